@@ -8,6 +8,8 @@ const schema = {
   engine: { type: "string", default: "leveldb", values: ["leveldb", "memory"], doc: "where data live" },
   pd: { type: "strings", default: [], format: "address", doc: "addresses" },
   labels: { type: "map", default: {}, doc: "where it runs" },
+  "kept.ms": { type: "integer", doc: "ms to keep" },
+  cacheBytes: { type: "integer", doc: "bytes of cache" },
   verbose: { type: "boolean", default: false, doc: "say more" },
 } as const satisfies ConfigSchema;
 
@@ -41,6 +43,45 @@ describe("loadConfig", () => {
     assert.equal(load("name: a").engine, "leveldb");
   });
 
+  it("reads sizes and durations alike in the file, flags and the environment", () => {
+    for (const config of [
+      load("name: a\ncacheBytes: 1.5Gi\nkept: { ms: 1h30m }"),
+      load("name: a", ["--cache-bytes=1.5Gi", "--kept.ms", "1h30m"]),
+      load("name: a", [], { RHEA_CACHE_BYTES: "1.5Gi", RHEA_KEPT_MS: "1h30m" }),
+    ])
+      assert.deepEqual([config.cacheBytes, config["kept.ms"]], [1_610_612_736, 5_400_000]);
+  });
+
+  it("names a wrong unit, and checks the range after conversion", () => {
+    assert.throws(() => load("cacheBytes: 5m"), /store\.yaml:1:13: .*"m" is not a unit of size/);
+    assert.throws(() => load("name: a", ["--kept.ms=5Mi"]), /--kept\.ms: .*"Mi" is not a unit of time/);
+    assert.throws(() => load("raft.tickMs: 2s"), /in 10\.\.1000 \(it is 2000\)/);
+  });
+
+  it("combines several documents, unless they set the same key", () => {
+    assert.equal(load("---\nname: a\n---\nengine: memory\n---\n").engine, "memory");
+    assert.throws(() => load("name: a\n---\nname: b"), /store\.yaml:3:1: "name" is set twice/);
+  });
+
+  it("keeps an equals sign in the value of a label", () => {
+    assert.deepEqual(load("name: a", ["--labels", "a=b=c"]).labels, { a: "b=c" });
+  });
+
+  it("names a no-break space in a flag", () => {
+    assert.throws(() => load("", ["--name\u00a0a"]), /no-break space/);
+    assert.throws(() => load("", ["--name", "a\u00a0"]), /no-break space/);
+  });
+
+  it("reads the same or names the cause, whichever space of a file is a no-break space", () => {
+    const text =
+      '# a b\nname: a # c\nraft:\n  tickMs: 50 \n  \npd:\n  - x:1\n  - "y:2" \nlabels:\n  a: b # c\n  d: e\nkept: { ms: 1 }\n--- \n';
+    for (const { index } of text.matchAll(/ /g)) {
+      const changed = `${text.slice(0, index)}\u00a0${text.slice(index + 1)}`;
+      if (/#.*$/.test(text.slice(0, index))) assert.deepEqual(load(changed), load(text));
+      else assert.throws(() => load(changed), /no-break space \(U\+00A0\)/, JSON.stringify(changed));
+    }
+  });
+
   it("names file, line, column and the allowed values", () => {
     const error = refusal(() => load("name: a\nraft:\n  tickMs: 5\n"));
     assert.match(error.message, /^store\.yaml:3:11: "raft\.tickMs" must be a whole number in 10\.\.1000/);
@@ -50,7 +91,7 @@ describe("loadConfig", () => {
       refusal(() => load("raft.tickMs: 50\nraft: { tickMs: 70 }")).message,
       /2:9: "raft.tickMs" is set twice/,
     );
-    assert.match(refusal(() => load("name: [*x]")).message, /^store\.yaml:1:7: .*alias/);
+    assert.match(refusal(() => load("name: [*x]")).message, /^store\.yaml:1:8: .*alias/);
     assert.match(
       refusal(() => load("name: a\nengin: memory\n")).message,
       /^store\.yaml:2:1: unknown key "engin"; known: .*engine/,

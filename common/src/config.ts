@@ -2,31 +2,11 @@
  * Configuration of a process: one name per key in YAML (`raft: {tickMs: 100}`), flag (`--raft.tick-ms 100`) and
  * environment (`RHEA_RAFT_TICK_MS`). Flags win over the environment, that over the file, that over the default.
  */
-import { createRequire } from "node:module";
-import type * as Yaml from "yaml";
+import { checkValue, parseText, type ConfigKey, type ConfigValue } from "./config-key.js";
 import { RheaError } from "./errors.js";
-
-/** Type, default and bounds of one key. */
-export interface ConfigKey {
-  /** `strings`: a YAML list or a comma list. `map`: a YAML map of strings, or `a=b,c=d`. */
-  readonly type: "integer" | "string" | "boolean" | "strings" | "map";
-  readonly default?: ConfigValue;
-  readonly required?: boolean;
-  /** Least and greatest integer. */
-  readonly min?: number;
-  readonly max?: number;
-  /** The allowed strings. */
-  readonly values?: readonly string[];
-  /** The one value that a boolean may have; `doc` says why. */
-  readonly only?: boolean;
-  /** What strings must look like; `strings`: each of them. Default: anything. */
-  readonly format?: "address" | "name";
-  /** What it is, with its unit. */
-  readonly doc: string;
-}
-
-/** What a key can hold. */
-export type ConfigValue = number | string | boolean | readonly string[] | Readonly<Record<string, string>>;
+import { fileError } from "./input/file-error.js";
+import { invisibleHint } from "./input/invisible.js";
+import { parseYaml, type YamlDocument } from "./input/yaml.js";
 
 /** All keys of a process by dotted name. */
 export type ConfigSchema = Readonly<Record<string, ConfigKey>>;
@@ -48,11 +28,15 @@ export type ConfigOf<S extends ConfigSchema> = {
 
 /** Where values come from. */
 export interface ConfigSources {
-  readonly file?: { readonly name: string; readonly text: string };
+  readonly file?: { readonly name: string; readonly text: string | Uint8Array };
   /** Arguments after the program's name, without `--config FILE`. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Applied to the values of keys that are paths. Default: they stay as given. */
+  readonly expandPath?: ExpandPath | undefined;
 }
+
+type ExpandPath = (path: string) => string;
 
 /** `raft.tickMs` -> `--raft.tick-ms`. */
 export function flagName(key: string): string {
@@ -64,37 +48,18 @@ function envName(key: string): string {
   return `RHEA_${key.replace(/[A-Z]/g, "_$&").replaceAll(".", "_").toUpperCase()}`;
 }
 
-function refuse(message: string, position: { line?: number; column?: number; file?: string } = {}): never {
-  throw new RheaError("INVALID_CONFIG", message, { details: position });
+function refuse(message: string): never {
+  throw new RheaError("INVALID_CONFIG", message);
 }
 
-/** What a `format` accepts, and its description. */
-const FORMATS = {
-  address: {
-    accepts: (text: string) =>
-      /^[^\s,]+:\d{1,5}$/.test(text) && Number(text.slice(text.lastIndexOf(":") + 1)) <= 65_535,
-    words: "host:port",
-  },
-  name: {
-    accepts: (text: string) => /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(text),
-    words: "a name of letters, digits, dots, dashes and underscores, 63 characters at most",
-  },
-} as const;
-
-function isWellFormed(key: ConfigKey, text: unknown): text is string {
-  return typeof text === "string" && (key.format === undefined || FORMATS[key.format].accepts(text));
-}
-
-function describe(key: ConfigKey): string {
-  if (key.only !== undefined) return String(key.only);
-  if (key.values !== undefined) return `one of ${key.values.join(", ")}`;
-  if (key.type === "integer")
-    return `a whole number in ${String(key.min ?? 0)}..${String(key.max ?? Number.MAX_SAFE_INTEGER)}`;
-  const words = key.format === undefined ? "string" : FORMATS[key.format].words;
-  if (key.type === "strings") return `a list of ${words}${key.format === undefined ? "s" : " entries"}`;
-  if (key.type === "map") return "a map of strings";
-  if (key.type === "string" && key.format !== undefined) return words;
-  return `a ${key.type}`;
+function withPathsExpanded(
+  key: ConfigKey,
+  value: ConfigValue | undefined,
+  expand: ExpandPath | undefined,
+): ConfigValue | undefined {
+  if (key.isPath !== true || expand === undefined) return value;
+  if (Array.isArray(value)) return value.map((path: string) => expand(path));
+  return typeof value === "string" ? expand(value) : value;
 }
 
 /** The text of `--help`. */
@@ -104,118 +69,45 @@ export function describeFlags(schema: ConfigSchema): string {
     return `  ${flagName(name)}${key.required === true ? " (required)" : preset}\n      ${key.doc}\n`;
   });
   const rule = "Each flag can also be set in the environment or the file: --data-dir as RHEA_DATA_DIR or dataDir.";
-  return `${rule}\n\n  --config\n      YAML file; the environment and flags override it\n${flags.join("")}`;
-}
-
-/** Checks a value against its key; undefined if it does not fit. */
-function conform(key: ConfigKey, value: unknown): ConfigValue | undefined {
-  switch (key.type) {
-    case "integer":
-      return Number.isSafeInteger(value) &&
-        Number(value) >= (key.min ?? 0) &&
-        Number(value) <= (key.max ?? Number.MAX_SAFE_INTEGER)
-        ? Number(value)
-        : undefined;
-    case "boolean":
-      return typeof value === "boolean" && value === (key.only ?? value) ? value : undefined;
-    case "string":
-      return isWellFormed(key, value) && (key.values?.includes(value) ?? true) ? value : undefined;
-    case "strings":
-      return Array.isArray(value) && value.every((item) => isWellFormed(key, item)) ? value : undefined;
-    case "map":
-      return isStringMap(value) ? value : undefined;
-  }
-}
-
-function isStringMap(value: unknown): value is Record<string, string> {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    !Array.isArray(value) &&
-    Object.values(value).every((item) => typeof item === "string")
-  );
-}
-
-/** Reads a flag's or variable's text. */
-function parseText(key: ConfigKey, text: string): unknown {
-  switch (key.type) {
-    case "integer":
-      return /^-?\d+$/.test(text) ? Number(text) : text;
-    case "boolean":
-      return text === "true" ? true : text === "false" ? false : text;
-    case "string":
-      return text;
-    case "strings":
-      return text === "" ? [] : text.split(",").map((item) => item.trim());
-    case "map":
-      return Object.fromEntries(
-        text === "" ? [] : text.split(",").map((item) => item.split("=", 2).map((part) => part.trim())),
-      );
-  }
+  const units =
+    "Times in ms also take a duration (1h30m), and numbers of bytes a size (1.5Gi). Paths may start with ~/.";
+  return `${rule}\n${units}\n\n  --config\n      YAML file; the environment and flags override it\n${flags.join("")}`;
 }
 
 function readText(schema: ConfigSchema, name: string, text: string, from: string): ConfigValue {
   const key = schema[name];
   if (key === undefined) throw new RheaError("INTERNAL", `no configuration key ${name}`);
-  const value = conform(key, parseText(key, text));
-  return value ?? refuse(`${from}: "${text}" is not ${describe(key)} (${key.doc})`);
+  return checkValue(name, key, parseText(key, text), (expected) => {
+    const hint = expected.includes("U+") ? "" : invisibleHint(text);
+    return refuse(`${from}: "${text}" is not ${expected} (${key.doc})${hint}`);
+  });
 }
 
-/** Values of the YAML file by dotted key. */
-function readFile(schema: ConfigSchema, file: { name: string; text: string }): Map<string, ConfigValue> {
-  // Loaded when a file is read: command line tools have none and start faster.
-  const { isMap, isScalar, isSeq, LineCounter, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml;
-  const lines = new LineCounter();
-  const document = parseDocument(file.text, {
-    lineCounter: lines,
-    prettyErrors: false,
-    schema: "core",
-    resolveKnownTags: false,
-  });
-  const at = (offset: number): { line: number; column: number; file: string } => {
-    const { line, col } = lines.linePos(offset);
-    return { line, column: col, file: file.name };
-  };
-  const fail = (offset: number, message: string): never => {
-    const position = at(offset);
-    return refuse(`${file.name}:${String(position.line)}:${String(position.column)}: ${message}`, position);
-  };
-  const broken = document.errors[0];
-  if (broken !== undefined) fail(broken.pos[0], broken.message.split("\n")[0] ?? "not YAML");
-  const valueOf = (node: Yaml.Node | null): unknown => {
-    try {
-      return isScalar(node) || isSeq(node) || isMap(node) ? node.toJS(document) : null;
-    } catch (cause) {
-      return fail(node?.range?.[0] ?? 0, RheaError.from(cause).message); // an alias without its anchor
-    }
-  };
+/** Values of the YAML file by dotted key. Several documents are combined; no key may be set twice. */
+function readFile(schema: ConfigSchema, file: NonNullable<ConfigSources["file"]>): Map<string, ConfigValue> {
+  const known = Object.keys(schema);
   const found = new Map<string, ConfigValue>();
-  const visit = (node: Yaml.Node | null, prefix: string): void => {
-    if (!isMap(node)) {
-      if (node !== null)
-        fail(node.range?.[0] ?? 0, `expected a map of keys${prefix === "" ? "" : ` under "${prefix}"`}`);
+  const visit = (document: YamlDocument, value: unknown, path: readonly string[]): void => {
+    function fail(at: "key" | "value", message: string): never {
+      throw fileError(file.name, [document.locate({ path, atKey: at === "key", message })]);
+    }
+    const name = path.join(".");
+    const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
+    if (found.has(name)) fail("key", `"${name}" is set twice`);
+    if (key !== undefined) {
+      found.set(
+        name,
+        checkValue(name, key, value, (expected) => fail("value", `"${name}" must be ${expected}: ${key.doc}`)),
+      );
       return;
     }
-    for (const pair of node.items) {
-      const keyNode = pair.key as Yaml.Node;
-      const name = `${prefix}${prefix === "" ? "" : "."}${String(isScalar(keyNode) ? keyNode.value : "?")}`;
-      const offset = keyNode.range?.[0] ?? 0;
-      const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
-      const valueNode = pair.value as Yaml.Node | null;
-      if (found.has(name)) fail(offset, `"${name}" is set twice`);
-      if (key !== undefined) {
-        const value = conform(key, valueOf(valueNode));
-        if (value === undefined)
-          fail(valueNode?.range?.[0] ?? offset, `"${name}" must be ${describe(key)}: ${key.doc}`);
-        else found.set(name, value);
-      } else if (Object.keys(schema).some((known) => known.startsWith(`${name}.`))) {
-        visit(valueNode, name);
-      } else {
-        fail(offset, `unknown key "${name}"; known: ${Object.keys(schema).join(", ")}`);
-      }
-    }
+    if (path.length > 0 && !known.some((one) => one.startsWith(`${name}.`)))
+      fail("key", `unknown key "${name}"; known: ${known.join(", ")}`);
+    if (typeof value !== "object" || value === null || Array.isArray(value))
+      fail("value", `expected a map of keys${name === "" ? "" : ` under "${name}"`}`);
+    for (const [step, child] of Object.entries(value)) visit(document, child, [...path, step]);
   };
-  visit(document.contents, "");
+  for (const document of parseYaml(file.name, file.text)) visit(document, document.value, []);
   return found;
 }
 
@@ -227,7 +119,10 @@ function readFlags(schema: ConfigSchema, argv: readonly string[]): Map<string, C
     const argument = argv[i] ?? "";
     const [flag = "", inline] = argument.split(/=(.*)/s, 2);
     const name = byFlag.get(flag);
-    if (name === undefined) refuse(`unknown argument "${argument}"; known: --config, ${[...byFlag.keys()].join(", ")}`);
+    if (name === undefined)
+      refuse(
+        `unknown argument "${argument}"${invisibleHint(argument)}; known: --config, ${[...byFlag.keys()].join(", ")}`,
+      );
     const next = argv[i + 1];
     if (inline !== undefined) found.set(name, readText(schema, name, inline, flag));
     else if (schema[name]?.type === "boolean" && next !== "true" && next !== "false") found.set(name, true);
@@ -256,7 +151,7 @@ export function loadConfig<S extends ConfigSchema>(schema: S, sources: ConfigSou
     if (value === undefined && key.required === true) {
       refuse(`"${name}" is missing: set it in the file, with ${flagName(name)} or with ${variable} (${key.doc})`);
     }
-    result[name] = value;
+    result[name] = withPathsExpanded(key, value, sources.expandPath);
   }
   return Object.freeze(result) as ConfigOf<S>;
 }
@@ -270,7 +165,11 @@ export function loadConfig<S extends ConfigSchema>(schema: S, sources: ConfigSou
 export function checkConfig<S extends ConfigSchema>(
   schema: S,
   options: unknown,
-  { source, others }: { readonly source: string; readonly others: readonly string[] },
+  {
+    source,
+    others,
+    expandPath,
+  }: { readonly source: string; readonly others: readonly string[] } & Pick<ConfigSources, "expandPath">,
 ): ConfigOf<S> {
   const known = Object.keys(schema);
   const found = new Map<string, ConfigValue>();
@@ -282,7 +181,10 @@ export function checkConfig<S extends ConfigSchema>(
       const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
       if (given === undefined || others.includes(name)) continue;
       if (key !== undefined)
-        found.set(name, conform(key, given) ?? refuse(`${source}: "${name}" must be ${describe(key)}: ${key.doc}`));
+        found.set(
+          name,
+          checkValue(name, key, given, (expected) => refuse(`${source}: "${name}" must be ${expected}: ${key.doc}`)),
+        );
       else if (known.some((one) => one.startsWith(`${name}.`))) visit(given, `${name}.`);
       else refuse(`${source}: unknown key "${name}"; known: ${[...known, ...others].join(", ")}`);
     }
@@ -291,7 +193,7 @@ export function checkConfig<S extends ConfigSchema>(
   const values = Object.entries(schema).map(([name, key]) => {
     const value = found.get(name) ?? key.default;
     if (value === undefined && key.required === true) refuse(`${source}: "${name}" is missing (${key.doc})`);
-    return [name, value];
+    return [name, withPathsExpanded(key, value, expandPath)];
   });
   return Object.freeze(Object.fromEntries(values)) as ConfigOf<S>;
 }

@@ -28,10 +28,15 @@ export const MEMBER_CONFIG = {
   },
   "tls.caFile": {
     type: "string",
+    isPath: true,
     doc: "PEM file of the CAs to verify peers with; set all three TLS files or none",
   },
-  "tls.certFile": { type: "string", doc: "PEM file of this process's certificate; reloaded when it changes" },
-  "tls.keyFile": { type: "string", doc: "PEM file of this process's private key" },
+  "tls.certFile": {
+    type: "string",
+    isPath: true,
+    doc: "PEM file of this process's certificate; reloaded when it changes",
+  },
+  "tls.keyFile": { type: "string", isPath: true, doc: "PEM file of this process's private key" },
   "tls.allowWithoutRole": {
     type: "boolean",
     default: false,
@@ -43,6 +48,7 @@ export const MEMBER_CONFIG = {
   },
   clusterKeyFile: {
     type: "string",
+    isPath: true,
     doc: "without TLS, on loopback: file of at least 16 random bytes, the same for all stores and PD members",
   },
   insecure: {

@@ -3,7 +3,7 @@ import type { ConnectOptions } from "@rhea/client";
 import { STORE_CONFIG } from "@rhea/store";
 import { RheaError, checkConfig, loadConfig, type ConfigOf, type Logger, type LogLevel } from "@rhea/common";
 
-/** Where a node keeps its data, and where it listens. Relative paths start at the working directory. */
+/** Where a node keeps its data, and where it listens. Relative paths start at the working directory, and `~/` at the home directory. */
 export interface StoreOptions {
   /** Default "RocksDB", which is LevelDB here. "Memory" keeps all data in memory, and a journal on disk. It cannot be changed later. */
   readonly storageType?: "RocksDB" | "Memory";
@@ -80,28 +80,28 @@ const SETTINGS = {
     doc: "an embedded cluster has no PD; to use a cluster that has one, call connect of @rhea/client",
   },
   "storeEngineOptions.storageType": { type: "string", values: ["RocksDB", "Memory"], doc: "the key-value engine" },
-  "storeEngineOptions.rocksDBOptions.dbPath": { type: "string", doc: "the folder for the data" },
+  "storeEngineOptions.rocksDBOptions.dbPath": { type: "string", isPath: true, doc: "the folder for the data" },
   "storeEngineOptions.rocksDBOptions.sync": {
     type: "boolean",
     only: true,
     doc: "raft trims its log once the engine has the data, so without sync a power cut would lose acknowledged writes; writes share their syncs",
   },
-  "storeEngineOptions.raftDataPath": { type: "string", doc: "the folder for the raft log" },
+  "storeEngineOptions.raftDataPath": { type: "string", isPath: true, doc: "the folder for the raft log" },
   "storeEngineOptions.serverAddress.ip": { type: "string", doc: "the host to listen on" },
   "storeEngineOptions.serverAddress.port": { type: "integer", min: 0, max: 65_535, doc: "the port to listen on" },
   initialServerList: { type: "string", doc: "host:port of all nodes, separated by commas" },
   splitKeys: { type: "strings", doc: "the keys at which regions begin" },
-  procedures: { type: "strings", doc: "files or folders with modules of procedures" },
+  procedures: { type: "strings", isPath: true, doc: "files or folders with modules of procedures" },
   "changelog.keepMs": withoutDefault(STORE_CONFIG["changelog.keepMs"]),
   "changelog.maxBytes": withoutDefault(STORE_CONFIG["changelog.maxBytes"]),
   onlyLeaderRead: { type: "boolean", doc: "whether only leaders serve reads" },
   failoverRetries: { type: "integer", min: 0, max: 1_000, doc: "each gives a call 5 s more" },
-  "tls.caFile": { type: "string", doc: "PEM file of the CAs" },
-  "tls.certFile": { type: "string", doc: "PEM file of the store's certificate" },
-  "tls.keyFile": { type: "string", doc: "PEM file of the store's private key" },
-  "tls.clientCertFile": { type: "string", doc: "PEM file of the client's certificate" },
-  "tls.clientKeyFile": { type: "string", doc: "PEM file of the client's private key" },
-  clusterKeyFile: { type: "string", doc: "file of at least 16 random bytes, the same for all nodes" },
+  "tls.caFile": { type: "string", isPath: true, doc: "PEM file of the CAs" },
+  "tls.certFile": { type: "string", isPath: true, doc: "PEM file of the store's certificate" },
+  "tls.keyFile": { type: "string", isPath: true, doc: "PEM file of the store's private key" },
+  "tls.clientCertFile": { type: "string", isPath: true, doc: "PEM file of the client's certificate" },
+  "tls.clientKeyFile": { type: "string", isPath: true, doc: "PEM file of the client's private key" },
+  clusterKeyFile: { type: "string", isPath: true, doc: "file of at least 16 random bytes, the same for all nodes" },
   insecure: { type: "boolean", doc: "whether plain text is allowed on any address" },
   logLevel: { type: "string", values: ["error", "warn", "info", "debug"], doc: "minimum log level" },
 } as const;
@@ -110,8 +110,12 @@ const SETTINGS = {
 export type Settings = ConfigOf<typeof SETTINGS>;
 
 /** Throws INVALID_CONFIG for unknown keys and wrong types: not every caller has a compiler. */
-export function settingsOf(options: EmbedOptions): Settings {
-  const settings = checkConfig(SETTINGS, options, { source: "embed", others: ["logger", "client", "onFatal"] });
+export function settingsOf(options: EmbedOptions, expandPath?: (path: string) => string): Settings {
+  const settings = checkConfig(SETTINGS, options, {
+    source: "embed",
+    others: ["logger", "client", "onFatal"],
+    expandPath,
+  });
   const flaw = flawOf(options, settings);
   if (flaw !== undefined) throw new RheaError("INVALID_CONFIG", `embed: ${flaw}`);
   return settings;
@@ -125,9 +129,14 @@ function flawOf({ tls, logger, onFatal }: EmbedOptions, settings: Settings): str
 }
 
 /** Reads the text of a YAML file. Throws INVALID_CONFIG with the file's name, line and column. */
-export function parseOptions(name: string, text: string): EmbedOptions {
+export function parseOptions(
+  name: string,
+  text: string | Uint8Array,
+  expandPath?: (path: string) => string,
+): EmbedOptions {
   const options: Record<string, unknown> = {};
-  for (const [dotted, value] of Object.entries(loadConfig(SETTINGS, { file: { name, text }, argv: [], env: {} }))) {
+  const settings = loadConfig(SETTINGS, { file: { name, text }, argv: [], env: {}, expandPath });
+  for (const [dotted, value] of Object.entries(settings)) {
     if (value === undefined) continue;
     const path = dotted.split(".");
     const key = path.pop() ?? "";

@@ -11,7 +11,7 @@ export { checkGuestAuthorities } from "./guest-admission.js";
 export { memberNet } from "./member-net.js";
 export { startStatusServer } from "./status-server.js";
 export type { StatusPage } from "./status-server.js";
-export { readConfigFile, readProcessConfig } from "./process-config.js";
+export { readProcessConfig } from "./process-config.js";
 export { runMain } from "./run-main.js";
 export type { MainContext } from "./run-main.js";
 export { SCREENED_TLS_1_2, isSignedBy } from "./certificate-screen.js";

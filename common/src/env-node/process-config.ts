@@ -1,17 +1,8 @@
 /** The configuration of a store or PD process, from its arguments, its environment and the file that `--config` names. */
-import { readFileSync } from "node:fs";
 import { describeFlags, loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";
 import { RheaError } from "../errors.js";
 import type { MainContext } from "./run-main.js";
-
-/** Reads a file that the configuration names. Throws INVALID_CONFIG. */
-export function readConfigFile(name: string): string {
-  try {
-    return readFileSync(name, "utf8");
-  } catch (cause) {
-    throw new RheaError("INVALID_CONFIG", `${name} cannot be read: ${RheaError.from(cause).message}`, { cause });
-  }
-}
+import { expandHome, readUserFile } from "./user-files.js";
 
 /** With `--help` it prints the flags and resolves with undefined. Throws INVALID_CONFIG. */
 export async function readProcessConfig<S extends ConfigSchema>(
@@ -24,8 +15,8 @@ export async function readProcessConfig<S extends ConfigSchema>(
   }
   const argv = [...given];
   const at = argv.findIndex((argument) => argument === "--config" || argument.startsWith("--config="));
-  if (at === -1) return loadConfig(schema, { argv, env });
+  if (at === -1) return loadConfig(schema, { argv, env, expandPath: expandHome });
   const [flag = "", name = flag.slice("--config=".length)] = argv.splice(at, argv[at] === "--config" ? 2 : 1);
   if (name === "") throw new RheaError("INVALID_CONFIG", "--config needs a file name");
-  return loadConfig(schema, { file: { name, text: readConfigFile(name) }, argv, env });
+  return loadConfig(schema, { file: { name, text: readUserFile(name) }, argv, env, expandPath: expandHome });
 }

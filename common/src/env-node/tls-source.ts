@@ -9,8 +9,10 @@ import { readFile, stat } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { callerOf, type Caller } from "../caller.js";
 import { RheaError } from "../errors.js";
+import { decodeLeniently } from "../input/text.js";
 import { silentLogger, type Logger } from "../logger.js";
 import type { TlsFiles } from "../net.js";
+import { expandHome } from "./user-files.js";
 import { SCREENED_TLS } from "./certificate-screen.js";
 
 /** How often the files are looked at, in ms. */
@@ -32,7 +34,7 @@ interface TlsMaterial {
 type Texts = readonly [ca: string, cert: string, key: string];
 
 function pathsOf({ caFile, certFile, keyFile }: TlsFiles): readonly [string, string, string] {
-  return [caFile, certFile, keyFile];
+  return [expandHome(caFile), expandHome(certFile), expandHome(keyFile)];
 }
 
 function refuse(file: string, what: string, cause?: unknown): RheaError {
@@ -132,7 +134,7 @@ export class TlsSource {
   #readNow(): { seen: string; texts: Texts } {
     const read = (file: string): { stat: Stats; text: string } => {
       try {
-        return { stat: statSync(file), text: readFileSync(file, "utf8") };
+        return { stat: statSync(file), text: decodeLeniently(readFileSync(file), file) };
       } catch (cause) {
         throw refuse(file, RheaError.from(cause).message, cause);
       }
@@ -159,7 +161,9 @@ export class TlsSource {
       const paths = pathsOf(this.#files);
       const before = signature(await Promise.all(paths.map((path) => stat(path))));
       if (before === this.#seen) return;
-      const [ca = "", cert = "", key = ""] = await Promise.all(paths.map((path) => readFile(path, "utf8")));
+      const [ca = "", cert = "", key = ""] = await Promise.all(
+        paths.map(async (path) => decodeLeniently(await readFile(path), path)),
+      );
       // Changed while it was read: what was read may be of two ages. The next look settles it.
       if (signature(await Promise.all(paths.map((path) => stat(path)))) !== before) return;
       this.#take(before, [ca, cert, key]);

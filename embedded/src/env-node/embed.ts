@@ -2,7 +2,7 @@
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Net } from "@rhea/common";
-import { createLogger, grpcNet, nodeDisk, readConfigFile } from "@rhea/common/env-node";
+import { createLogger, expandHome, grpcNet, nodeDisk, readUserFile } from "@rhea/common/env-node";
 import { parseOptions, settingsOf, type EmbedOptions } from "../options.js";
 import { planNode } from "../plan.js";
 import { startNode } from "./start-node.js";
@@ -24,7 +24,7 @@ export interface EmbeddedRhea extends RheaClient {
  * @throws RheaError INVALID_CONFIG, with file, line and column for an unknown key or a wrong value.
  */
 export function readOptions(file: string): EmbedOptions {
-  return parseOptions(file, readConfigFile(file));
+  return parseOptions(file, readUserFile(file), expandHome);
 }
 
 /**
@@ -39,7 +39,7 @@ export function embed(options: EmbedOptions): Promise<EmbeddedRhea> {
 
 /** {@link embed} with the log and snapshots on a disk of the caller's choice. */
 export async function embedOn(disk: Disk, options: EmbedOptions): Promise<EmbeddedRhea> {
-  const plan = planNode(settingsOf(options));
+  const plan = planNode(settingsOf(options, expandHome));
   const { security, layout, name } = plan;
   const logger =
     options.logger ?? createLogger({ name: `${layout.clusterName} ${name}`, level: options.logLevel ?? "warn" });

@@ -28,7 +28,7 @@ export const PD_CONFIG = {
     format: "address",
     doc: "host:port of the status pages (HTTP)",
   },
-  dataDir: { type: "string", required: true, doc: "data directory" },
+  dataDir: { type: "string", isPath: true, required: true, doc: "data directory" },
   join: {
     type: "strings",
     default: [],
@@ -50,6 +50,7 @@ export const PD_CONFIG = {
   },
   plugins: {
     type: "strings",
+    isPath: true,
     default: [],
     doc: "modules with handlers, checkers and schedulers of your own, or folders of them",
   },

@@ -1,6 +1,6 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
-import { type ConfigOf, type Logger, RheaError } from "@rhea/common";
+import { type ConfigOf, type Logger, RheaError, decodeLeniently } from "@rhea/common";
 import {
   checkGuestAuthorities,
   memberNet,
@@ -50,7 +50,10 @@ export async function startPd(
     onLogLevel,
     checkAuthorities: (pem, ofGuests) => {
       const caFile = config["tls.caFile"];
-      checkGuestAuthorities(pem, [caFile === undefined ? "" : readFileSync(caFile, "utf8"), ...ofGuests]);
+      checkGuestAuthorities(pem, [
+        caFile === undefined ? "" : decodeLeniently(readFileSync(caFile), caFile),
+        ...ofGuests,
+      ]);
     },
   });
 }

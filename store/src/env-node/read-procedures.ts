@@ -1,13 +1,20 @@
 /** Loads the modules that a configuration names. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { RheaError } from "@rhea/common";
-import { readConfigFile } from "@rhea/common/env-node";
+import { RheaError, decodeLeniently } from "@rhea/common";
+import { readUserFile } from "@rhea/common/env-node";
 import { compileProcedures, type Procedure } from "../procedures/compile.js";
 
 /** `paths`: files, or folders whose `.mjs` and `.js` files count. Throws INVALID_CONFIG. */
 export function readProcedures(paths: readonly string[]): Procedure[] {
-  return compileProcedures(paths.flatMap(filesAt).map((file) => ({ file, text: readConfigFile(file) })));
+  return compileProcedures(paths.flatMap(filesAt).map((file) => ({ file, text: readModule(file) })));
+}
+
+/** Keeps a UTF-8 byte order mark: it is part of the module's digest, on which stores of all releases must agree. */
+function readModule(file: string): string {
+  const bytes = readUserFile(file);
+  const mark = bytes.toString("utf8", 0, 3) === "\ufeff" ? "\ufeff" : "";
+  return mark + decodeLeniently(bytes, file);
 }
 
 function filesAt(path: string): string[] {

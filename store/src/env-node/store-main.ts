@@ -8,8 +8,8 @@ import {
   nodeDisk,
   nodeRng,
   nodeScheduler,
-  readConfigFile,
   readProcessConfig,
+  readTextFile,
   startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
@@ -80,7 +80,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
       env,
       procedures,
       heapLimitBytes: getHeapStatistics().heap_size_limit,
-      fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readConfigFile(config.fakePd)),
+      fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
       openEtcdPort: etcdPortOf(config, logger),

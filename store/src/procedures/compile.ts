@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as Acorn from "acorn";
-import { RheaError } from "@rhea/common";
+import { RheaError, requireDecoded } from "@rhea/common";
 import { flawOfName, type ProcedureCode } from "@rhea/proto";
 import { PROPERTIES } from "./built-ins.js";
 import { isObject } from "./meter.js";
@@ -68,6 +68,7 @@ function refuse(file: string, why: string, line?: number): never {
 
 function compile({ file, text: given }: Source): Procedure {
   const text = withoutComments(file, given);
+  requireDecoded(text, file);
   const program = parse(file, text);
   const code = `${emit({ file, text }, program)}\nreturn run;`;
   const { name, version, run } = exportsOf(program);
@@ -95,7 +96,9 @@ function parse(file: string, text: string, onComment: Acorn.Comment[] = []): Aco
   try {
     return acorn.parse(text, { ...LANGUAGE, onComment });
   } catch (cause) {
-    refuse(file, RheaError.from(cause).message, (cause as { loc?: Acorn.Position }).loc?.line);
+    const { pos = 0, loc } = cause as { pos?: number; loc?: Acorn.Position };
+    if (!text.isWellFormed()) requireDecoded(text, file, pos, pos + 1);
+    refuse(file, RheaError.from(cause).message, loc?.line);
   }
 }
 

@@ -38,12 +38,21 @@ export const STORE_CONFIG = {
     doc: "host:port to serve keyspaces on, by etcd's API; default: none",
   },
   pd: { type: "strings", default: [], format: "address", doc: "host:port of PD's members" },
-  fakePd: { type: "string", doc: "JSON file with fixed stores and regions, instead of PD" },
-  dataDir: { type: "string", required: true, doc: "data directory" },
-  logDir: { type: "string", doc: "directory of the write-ahead log, may be on another volume; default: dataDir/log" },
+  fakePd: { type: "string", isPath: true, doc: "JSON file with fixed stores and regions, instead of PD" },
+  dataDir: { type: "string", isPath: true, required: true, doc: "data directory" },
+  logDir: {
+    type: "string",
+    isPath: true,
+    doc: "directory of the write-ahead log, may be on another volume; default: dataDir/log",
+  },
   engine: { type: "string", default: "leveldb", values: ["leveldb", "memory"], doc: "the key-value engine" },
   labels: { type: "map", default: {}, doc: "the store's location, for placement: zone, rack, host" },
-  procedures: { type: "strings", default: [], doc: "modules of procedures: files, or folders of .mjs and .js files" },
+  procedures: {
+    type: "strings",
+    isPath: true,
+    default: [],
+    doc: "modules of procedures: files, or folders of .mjs and .js files",
+  },
   logLevel: {
     type: "string",
     default: "info",
@@ -53,6 +62,7 @@ export const STORE_CONFIG = {
   ...MEMBER_CONFIG,
   "tls.pdCaFile": {
     type: "string",
+    isPath: true,
     doc: "PEM file of the CAs to verify PD with, if PD belongs to another cluster; default: tls.caFile",
   },
   "raft.tickMs": { type: "integer", default: 75, min: 1, max: 10_000, doc: "ms per raft tick" },

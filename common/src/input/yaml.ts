@@ -1,0 +1,145 @@
+/** The YAML reader of all programs: from the bytes of a file to plain values, with positions for messages. */
+import { createRequire } from "node:module";
+import type * as Yaml from "yaml";
+import { RheaError } from "../errors.js";
+import { fileError, positionAt, type FileIssue } from "./file-error.js";
+import { findInvisible } from "./invisible.js";
+import { decodeLeniently, requireDecoded } from "./text.js";
+
+/** Something wrong in a document, at the keys and list indexes that lead to it. */
+export interface YamlIssue {
+  readonly path: readonly (string | number)[];
+  /** Whether the key itself is wrong, rather than its value. */
+  readonly atKey: boolean;
+  readonly message: string;
+}
+
+export interface YamlDocument {
+  /** With aliases and merge keys (`<<`) resolved. */
+  readonly value: unknown;
+  /** Gives an issue its position, for `fileError`. A path that the document lacks gets the position of its nearest parent. */
+  locate(issue: YamlIssue): FileIssue;
+}
+
+let library: typeof Yaml | undefined;
+
+/** Loaded on first use: most commands read no YAML, and start faster without it. */
+function yaml(): typeof Yaml {
+  return (library ??= createRequire(import.meta.url)("yaml") as typeof Yaml);
+}
+
+/**
+ * Parses the documents of a YAML 1.2 or JSON file, and leaves out the empty ones. Lines may end in LF, CRLF or CR.
+ *
+ * @param file the name for messages
+ * @param content text, or bytes in an encoding that `decodeText` accepts. Comments may hold any bytes.
+ * @throws RheaError INVALID_CONFIG with file, line and column
+ */
+export function parseYaml(file: string, content: string | Uint8Array): YamlDocument[] {
+  const text = (typeof content === "string" ? content : decodeLeniently(content, file)).replace(/\r\n?/g, "\n");
+  checkCharacters(file, text);
+  const options = {
+    prettyErrors: false,
+    schema: "core",
+    resolveKnownTags: false,
+    merge: true,
+    logLevel: "error",
+  } as const;
+  const documents = yaml().parseAllDocuments(text, options);
+  // Syntax errors after the first are mostly its consequences.
+  const [error] = "empty" in documents ? documents.errors : documents.flatMap(({ errors }) => errors);
+  const refuse = (offset: number, message: string): RheaError => fileError(file, [issueAt(text, offset, message)]);
+  if (error !== undefined) throw refuse(error.pos[0], error.message);
+  return documents
+    .map((document): YamlDocument => ({
+      value: valueOf(document, refuse),
+      locate: (issue) => issueAt(text, offsetOf(document, issue), issue.message),
+    }))
+    .filter(({ value }) => value !== null);
+}
+
+/** Refuses undecodable bytes outside comments, and invisible characters that look like syntax but would become part of a key or value. */
+function checkCharacters(file: string, text: string): void {
+  for (const { type, source, offset } of tokensOf(text)) {
+    if (type !== "comment") requireDecoded(text, file, offset, offset + source.length);
+    if (type !== "plain") continue;
+    for (const match of source.matchAll(/[^ -~\n]/gu)) {
+      const invisible = findInvisible(match[0]);
+      if (invisible === undefined || !isSyntaxPosition(text, offset, source, match)) continue;
+      const message = `found ${invisible.name}: delete it or type an ordinary space; if it belongs to a value, quote the value`;
+      throw fileError(file, [{ ...positionAt(text, offset + match.index), message }]);
+    }
+  }
+}
+
+/** Whether a space would be syntax at `match` in the unquoted `scalar`: at its ends, in indentation, after `-` or `key:`, or before `#`. */
+function isSyntaxPosition(text: string, offset: number, scalar: string, match: RegExpExecArray): boolean {
+  const at = offset + match.index;
+  const lineBefore = text.slice(text.lastIndexOf("\n", at) + 1, at);
+  const after = scalar.slice(match.index + match[0].length);
+  return match.index === 0 || /^[ -]*([\w./][\w./-]*:)?$/.test(lineBefore) || /^(#| *(\n|$))/.test(after);
+}
+
+/** The lexer's tokens with their offsets. Unquoted text has the type "plain", and the body of a `|` or `>` scalar "block". */
+function* tokensOf(text: string): Generator<{ type: string | null; source: string; offset: number }> {
+  const { CST, Lexer } = yaml();
+  let offset = 0;
+  let isScalar = false;
+  let style = "plain";
+  for (const source of new Lexer().lex(text)) {
+    const type: string | null = isScalar ? style : CST.tokenType(source);
+    if (isScalar) style = "plain";
+    if (type === "block-scalar-header") style = "block";
+    isScalar = type === "scalar";
+    // These three are markers that the lexer inserts; they are not in the text.
+    if (isScalar || type === "doc-mode" || type === "flow-error-end") continue;
+    yield { type, source, offset };
+    offset += source.length;
+  }
+}
+
+/** Also names an invisible character on the line, since it is the likely cause. */
+function issueAt(text: string, offset: number, message: string): FileIssue {
+  const position = positionAt(text, offset);
+  const invisible = findInvisible(text.split("\n")[position.line - 1] ?? "");
+  const hint = invisible === undefined ? "" : `; column ${invisible.index + 1} has ${invisible.name}`;
+  return { ...position, message: message + hint };
+}
+
+function valueOf(document: Yaml.Document.Parsed, refuse: (offset: number, message: string) => RheaError): unknown {
+  yaml().visit(document, {
+    Alias: (_key, alias, ancestors) => {
+      const [target, offset] = [alias.resolve(document), alias.range?.[0] ?? 0];
+      if (target === undefined)
+        throw refuse(offset, `the alias *${alias.source} refers to no earlier anchor: &${alias.source} is missing`);
+      if (ancestors.includes(target)) throw refuse(offset, `*${alias.source} refers to a value that contains it`);
+    },
+    Scalar: (_key, { value, range }) => {
+      if (typeof value === "string" && !value.isWellFormed())
+        throw refuse(range?.[0] ?? 0, "this text is not valid Unicode: it has half of a surrogate pair");
+    },
+  });
+  try {
+    return document.toJS();
+  } catch (cause) {
+    // Aliases that multiply without bounds, or a merge key whose value is no map.
+    throw refuse(document.range[0], `the document cannot be read: ${RheaError.from(cause).message}`);
+  }
+}
+
+function offsetOf(document: Yaml.Document.Parsed, { path, atKey }: YamlIssue): number {
+  const { isMap, isNode, isScalar, isSeq } = yaml();
+  let node: unknown = document.contents;
+  let offset = document.contents?.range[0] ?? 0;
+  for (const [depth, step] of path.entries()) {
+    const pair = isMap(node)
+      ? node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step))
+      : undefined;
+    node = isSeq(node) ? node.items[Number(step)] : pair?.value;
+    // A map starts on the line below its key, where a message would seem to be about its first entry.
+    const pointsAtKey = (atKey && depth === path.length - 1) || isMap(node) || node === null;
+    const target = pair !== undefined && pointsAtKey ? pair.key : node;
+    if (isNode(target)) offset = target.range?.[0] ?? offset;
+  }
+  return offset;
+}

@@ -467,7 +467,7 @@ spec:
                         description: Volume size, as a quantity. Can only be increased.
                           Defaults to 1Gi.
                         maxLength: 20
-                        pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                        pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
                     type: object
                   tolerations:
@@ -769,7 +769,7 @@ spec:
                         description: Volume size, as a quantity. Can only be increased.
                           Defaults to 10Gi.
                         maxLength: 20
-                        pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                        pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
                     type: object
                   maxParallelScaleOut:
@@ -894,7 +894,7 @@ spec:
                           Defaults to 10Gi. With npm start, the disk space a store
                           may use. Usage is only monitored if this field is set.
                         maxLength: 20
-                        pattern: ^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                        pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
                     type: object
                   tolerations:
@@ -1600,17 +1600,17 @@ spec:
                 - Delete
                 type: string
               history:
-                description: How long old revisions are kept, such as 90s, 30m or
-                  24h. With 0s, only clients compact. If unset, the keyspace keeps
+                description: How long old revisions are kept, such as 90s, 1h30m or
+                  7d. With 0s, only clients compact. If unset, the keyspace keeps
                   the setting it has; a new one gets 1h.
-                pattern: ^([0-9]{1,6}[sm]|[0-9]{1,4}h)$
+                pattern: ^([0-9]{1,6}([.][0-9]{1,3})?[sm]|[0-9]{1,4}([.][0-9]{1,3})?h|[0-9]{1,3}([.][0-9]{1,3})?d){1,3}$
                 type: string
               quota:
                 description: Size, history included, above which the keyspace refuses
                   writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota
                   it has; a new one gets 2Gi.
                 maxLength: 16
-                pattern: ^[1-9][0-9]*(Ki|Mi|Gi|k|M|G)?$
+                pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|k|M|G))$
                 type: string
                 x-kubernetes-validations:
                 - message: 'quota must be between 1Mi and 16Gi: spread more data over
@@ -2177,4 +2177,4 @@ spec:
             matchLabels:
               app.kubernetes.io/name: rhea-operator
               app.kubernetes.io/instance: rhea
-# checksum: 12babf672d335aaf773b95955b6a9dc2691bc000254ed0ccf8b1668c9ea03dbd
+# checksum: 6d01f79c1126c643c6896923e5da470fd5788926e0dece0ff5277665f4b16905

@@ -173,7 +173,7 @@ spec:
                         size:
                           description: Volume size, as a quantity. Can only be increased. Defaults to 1Gi.
                           type: string
-                          pattern: "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$"
+                          pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
                         className:
                           description: StorageClass of the volume. Immutable. If unset, the default StorageClass is used.
@@ -327,7 +327,7 @@ spec:
                         size:
                           description: Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.
                           type: string
-                          pattern: "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$"
+                          pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
                         className:
                           description: StorageClass of the volume. Immutable. If unset, the default StorageClass is used.
@@ -341,7 +341,7 @@ spec:
                         size:
                           description: Volume size, as a quantity. Can only be increased. Defaults to 10Gi.
                           type: string
-                          pattern: "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$"
+                          pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
                         className:
                           description: StorageClass of the volume. Immutable. If unset, the default StorageClass is used.

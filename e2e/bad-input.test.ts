@@ -35,7 +35,7 @@ describe("npm start with wrong input", () => {
       /:5:23: spec\.stores\.replicas is "three": wanted a whole number from 1/,
     ],
     ["an empty file", "", /:1:1: the file has no YAML document/],
-    ["bytes that are no text", Buffer.from([0xff, 0xfe, 0x00, 0x80]), /:1:1: the file is not UTF-8 text/],
+    ["bytes that are no text", Buffer.from([0xff, 0xd8, 0x00, 0x80]), /:1:1: the file is not UTF-8 text/],
     ["no file", undefined, /cannot be read: ENOENT/],
   ];
   for (const [name, content, message] of files) {

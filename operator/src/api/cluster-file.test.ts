@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { RheaError } from "@rhea/common";
-import { parseClusterFile } from "./cluster-file.js";
+import { parseClusterFile, parseManifests } from "./cluster-file.js";
 import { resolveCluster } from "./resolve.js";
 
 const HEAD = "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: demo }\n";
@@ -84,7 +84,7 @@ describe("cluster file", () => {
     [
       "another kind",
       `${HEAD.replace("RheaCluster", "Deployment")}spec: { stores: { replicas: 3 } }\n`,
-      /^c\.yaml:2:7: kind is "Deployment": allowed values: RheaCluster$/,
+      /^c\.yaml:2:7: kind is "Deployment": allowed values: RheaCluster, RheaKeyspace$/,
     ],
     [
       "a name that no process can carry",
@@ -92,9 +92,9 @@ describe("cluster file", () => {
       /^c\.yaml:3:19: metadata\.name is "De_mo": it must match/,
     ],
     [
-      "a status, which is the operator's",
-      `${HEAD}spec: { stores: { replicas: 3 } }\nstatus: {}\n`,
-      /^c\.yaml:5:1: unknown key status: allowed here: apiVersion, kind, metadata, spec$/,
+      "an unknown key beside spec",
+      `${HEAD}spec: { stores: { replicas: 3 } }\nstate: {}\n`,
+      /^c\.yaml:5:1: unknown key state: allowed here: apiVersion, kind, metadata, spec$/,
     ],
     ["broken YAML", `${HEAD}spec: { stores: [\n`, /^c\.yaml:\d+:\d+: /],
     [
@@ -106,7 +106,7 @@ describe("cluster file", () => {
     [
       "an alias without its anchor",
       `${HEAD}spec:\n  stores: { replicas: *three }\n`,
-      /^c\.yaml:5:23: \*three refers to no earlier anchor: &three is missing$/,
+      /^c\.yaml:5:23: the alias \*three refers to no earlier anchor: &three is missing$/,
     ],
     [
       "aliases that multiply without bounds",
@@ -129,7 +129,11 @@ describe("cluster file", () => {
       `${HEAD.replace("demo", "d".repeat(41))}spec: { stores: { replicas: 3 } }\n`,
       /^c\.yaml:3:19: metadata\.name is "d+": it must NOT have more than 40 characters$/,
     ],
-    ["two documents", `${HEAD}spec: { stores: { replicas: 3 } }\n---\na: 1\n`, /^c\.yaml:6:1: a second document/],
+    [
+      "a second document that is no Kubernetes object",
+      `${HEAD}spec: { stores: { replicas: 3 } }\n---\na: 1\n`,
+      /^c\.yaml:6:1: apiVersion is missing/,
+    ],
     [
       "fewer stores than peers per region",
       `${HEAD}spec:\n  stores: { replicas: 3 }\n  regions: { replicas: 5 }\n`,
@@ -174,4 +178,81 @@ describe("cluster file", () => {
   for (const [name, before, after, message] of transitions) {
     it(`refuses as a change ${name}`, () => assert.match(refusal(spec(after), spec(before)), message));
   }
+});
+
+describe("cluster file with several objects", () => {
+  const CLUSTER = `${HEAD}spec: { stores: { replicas: 3 } }\n`;
+  const keyspace = (name: string, spec = "clusterName: demo") =>
+    `---\napiVersion: rheakv.io/v1alpha1\nkind: RheaKeyspace\nmetadata: { name: ${name} }\nspec: { ${spec} }\n`;
+  const LIST = `apiVersion: v1
+items:
+- apiVersion: rheakv.io/v1alpha1
+  kind: RheaCluster
+  metadata:
+    creationTimestamp: "2030-01-01T00:00:00Z"
+    generation: 4
+    managedFields: [{ manager: kubectl, fieldsV1: { "f:spec": {} } }]
+    name: demo
+    resourceVersion: "7"
+    uid: 5f0c
+  spec: { stores: { replicas: 3 } }
+  status: { observedGeneration: 4 }
+- { apiVersion: rheakv.io/v1alpha1, kind: RheaStore, metadata: { name: demo-store-0 } }
+kind: List
+`;
+
+  it("hands on the keyspaces and names the other objects", () => {
+    const secret = "---\napiVersion: v1\nkind: Secret\nmetadata: { name: s }\n";
+    const { keyspaces, unused } = parseManifests(
+      "c.yaml",
+      `${keyspace("1st")}---\n${CLUSTER}${secret}${keyspace("b")}---\n`,
+    );
+    assert.deepEqual(
+      keyspaces.map(({ metadata }) => metadata?.name),
+      ["1st", "b"],
+    );
+    assert.deepEqual(unused, ["Secret/s"]);
+  });
+
+  it("reads the output of kubectl get as what was applied", () => {
+    const cluster = parseClusterFile("c.yaml", CLUSTER);
+    assert.deepEqual(parseManifests("c.yaml", LIST), { cluster, keyspaces: [], unused: ["RheaStore/demo-store-0"] });
+  });
+
+  const cases: readonly (readonly [name: string, text: string, message: RegExp])[] = [
+    [
+      "a mistake in an item of a list",
+      LIST.replace("replicas: 3", "replicas: 0"),
+      /^c\.yaml:12:31: spec\.stores\.replicas is 0/,
+    ],
+    ["misspelt metadata", LIST.replace("uid", "lables"), /^c\.yaml:11:5: unknown key metadata\.lables/],
+    ["two clusters", `${CLUSTER}---\n${CLUSTER}`, /^c\.yaml:7:7: a second RheaCluster/],
+    ["no cluster", keyspace("a"), /has no RheaCluster, only RheaKeyspace\/a$/],
+    ["a misspelt kind", CLUSTER + keyspace("a").replace("RheaK", "RehaK"), /^c\.yaml:7:7: kind is "RehaKeyspace"/],
+    ["a misspelt group", CLUSTER + keyspace("a").replace("rheakv", "kv"), /^c\.yaml:6:13: apiVersion is/],
+    [
+      "two keyspaces of one name",
+      CLUSTER + keyspace("a") + keyspace("a"),
+      /^c\.yaml:13:19: RheaKeyspace\/a is defined twice$/,
+    ],
+    ["a keyspace with a wrong name", CLUSTER + keyspace("A_"), /^c\.yaml:8:19: metadata\.name must be/],
+    [
+      "a keyspace of another cluster",
+      CLUSTER + keyspace("a", "clusterName: b"),
+      /"b", but this file describes RheaCluster\/demo$/,
+    ],
+    ["a quota out of range", CLUSTER + keyspace("a", "clusterName: demo, quota: 16.5Gi"), /quota must be between/],
+    ["a wrong unit of size", CLUSTER + keyspace("a", "clusterName: demo, quota: 2GB"), /Kubernetes has no unit "GB"/],
+    [
+      "a wrong unit of time",
+      CLUSTER + keyspace("a", "clusterName: demo, history: 5min"),
+      /"min" is not a unit of time/,
+    ],
+    [
+      "a unit in an integer field",
+      `${HEAD}spec: { stores: { replicas: 3 }, regions: { maxBytes: 64Mi } }`,
+      /write 67108864$/,
+    ],
+  ];
+  for (const [name, text, message] of cases) it(`refuses ${name}`, () => assert.match(refusal(text), message));
 });

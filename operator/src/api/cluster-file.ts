@@ -1,110 +1,139 @@
-import { RheaError } from "@rhea/common";
-import { LineCounter, isMap, isNode, isPair, isScalar, parseAllDocuments, visit, type Document, type Node } from "yaml";
-import { CEL_RULES, type RheaCluster } from "./gen/rhea-cluster.js";
-import { brokenRules } from "./rules.js";
-import { schemaIssues, type SpecIssue } from "./schema-check.js";
+/** Reads a cluster file: Kubernetes manifests as `kubectl apply` takes them and `kubectl get -o yaml` prints them. */
+import { fileError, parseYaml, type YamlDocument, type YamlIssue } from "@rhea/common";
+import { CEL_RULES, KIND, type CelRule, type RheaCluster } from "./gen/rhea-cluster.js";
+import { KEYSPACE_CEL_RULES, KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
+import { STORE_KIND } from "./gen/rhea-store.js";
+import { brokenRules, valueAt } from "./rules.js";
+import { keyspaceSchemaIssues, manifestSchemaIssues, schemaIssues } from "./schema-check.js";
+
+/** The objects of a cluster file, without their status and the metadata that Kubernetes maintains. */
+export interface ClusterManifests {
+  readonly cluster: RheaCluster;
+  /** Their names are unique, and all belong to `cluster`. */
+  readonly keyspaces: readonly RheaKeyspace[];
+  /** All other objects, as `Kind/name`. The caller tells the user that they have no effect. */
+  readonly unused: readonly string[];
+}
+
+const SERVER_METADATA = new Set([
+  "creationTimestamp",
+  "deletionGracePeriodSeconds",
+  "deletionTimestamp",
+  "finalizers",
+  "generateName",
+  "generation",
+  "managedFields",
+  "ownerReferences",
+  "resourceVersion",
+  "selfLink",
+  "uid",
+]);
 
 /**
- * Reads a RheaCluster from YAML and checks it against the CRD: syntax, schema with unknown keys refused, and the CEL rules.
+ * Reads one RheaCluster and any RheaKeyspaces, and checks them against their CRDs: the schema, with unknown keys refused, and the CEL rules.
  *
  * @param file name for messages
  * @param previous the cluster as it was accepted last; with it the transition rules (immutable fields, sizes that only grow) hold too
  * @throws {RheaError} INVALID_CONFIG whose message has one line `file:line:column: what, and what is allowed` per mistake, in the
  *   order of the file; its details carry the first position
  */
-export function parseClusterFile(file: string, text: string, previous?: RheaCluster): RheaCluster {
-  const lines = new LineCounter();
-  const documents = parseAllDocuments(text, {
-    lineCounter: lines,
-    uniqueKeys: true,
-    prettyErrors: false,
-    schema: "core",
-    resolveKnownTags: false,
-  });
-  const [document, second] = [...documents];
-  if (document === undefined) throw invalid(file, [{ line: 1, column: 1, message: "the file has no YAML document" }]);
-  const place = (offset: number) => {
-    const { line, col } = lines.linePos(offset);
-    return { line, column: col };
+export function parseManifests(file: string, content: string | Uint8Array, previous?: RheaCluster): ClusterManifests {
+  const documents = parseYaml(file, content);
+  const refuse = (message: string) => fileError(file, [{ line: 1, column: 1, message }]);
+  if (documents.length === 0) throw refuse("the file has no YAML document");
+  const objects = documents
+    .flatMap(flattenList)
+    .map((object) => ({ ...object, value: withoutServerFields(object.value) }));
+  const check = (issuesOf: (value: unknown) => readonly YamlIssue[]): void => {
+    const issues = objects.flatMap((object) => issuesOf(object.value).map((issue) => object.locate(issue)));
+    if (issues.length > 0) throw fileError(file, issues);
   };
-  if (document.errors.length > 0) {
-    throw invalid(
-      file,
-      document.errors.map((error) => ({ ...place(error.pos[0]), message: error.message })),
-    );
-  }
-  if (second !== undefined) {
-    const start = second.contents?.range[0] ?? text.length;
-    throw invalid(file, [
-      { ...place(start), message: "a second document: the file must hold exactly one RheaCluster" },
-    ]);
-  }
-  const value = valueOf(document, (offset, message) => invalid(file, [{ ...place(offset), message }]));
-  const issues = schemaIssues(value);
-  const found = issues.length > 0 ? issues : ruleIssues(value as RheaCluster, previous);
-  if (found.length === 0) return value as RheaCluster;
-  throw invalid(
-    file,
-    found
-      .map((issue) => ({ ...place(offsetOf(document, issue)), message: issue.message }))
-      .sort((a, b) => a.line - b.line || a.column - b.column),
-  );
-}
+  check(formIssues);
 
-function valueOf(document: Document.Parsed, refuse: (offset: number, message: string) => RheaError): unknown {
-  visit(document, {
-    Alias: (_key, alias, around) => {
-      const [target, offset] = [alias.resolve(document), alias.range?.[0] ?? 0];
-      if (target === undefined)
-        throw refuse(offset, `*${alias.source} refers to no earlier anchor: &${alias.source} is missing`);
-      if (around.includes(target)) throw refuse(offset, `*${alias.source} refers to a value that contains it`);
-    },
-    Scalar: (_key, { value, range }) => {
-      if (typeof value === "string" && !value.isWellFormed())
-        throw refuse(range?.[0] ?? 0, "this text is not valid Unicode: it has half of a surrogate pair");
-    },
+  const values = objects.map(({ value }) => value);
+  const cluster = values.find(isCluster);
+  const keyspaces = values.filter(isKeyspace);
+  if (cluster === undefined)
+    throw refuse(`the file has no ${KIND}, only ${values.map(labelOf).join(", ") || "an empty list"}`);
+  check((value) => {
+    if (value === cluster) return ruleIssues(CEL_RULES, cluster, previous);
+    if (isCluster(value))
+      return [issueAt("kind", `a second ${KIND}: a file describes one cluster; give each its own file`)];
+    return isKeyspace(value) ? keyspaceIssues(value, cluster, keyspaces) : [];
   });
-  try {
-    return document.toJS();
-  } catch (cause) {
-    throw refuse(0, `the document cannot be read: ${RheaError.from(cause).message}`); // aliases that multiply without bounds
-  }
+  return { cluster, keyspaces, unused: values.filter((value) => !isCluster(value) && !isKeyspace(value)).map(labelOf) };
 }
 
-function ruleIssues(cluster: RheaCluster, previous: RheaCluster | undefined): readonly SpecIssue[] {
-  return brokenRules(CEL_RULES, cluster, previous).map(({ path, fieldPath = "", message }) => ({
-    path: path === "" ? ["metadata", "name"] : `${path}${fieldPath}`.split("."),
-    atKey: false,
-    message,
-  }));
+/** The cluster of {@link parseManifests}. */
+export function parseClusterFile(file: string, text: string, previous?: RheaCluster): RheaCluster {
+  return parseManifests(file, text, previous).cluster;
 }
 
-/** The offset of what an issue speaks of: its key or its value, or of the nearest thing around it that the file has. */
-function offsetOf(document: Document.Parsed, { path, atKey }: SpecIssue): number {
-  for (let length = path.length; length > 0; length--) {
-    const parent = length === 1 ? document.contents : document.getIn(path.slice(0, length - 1), true);
-    if (!isMap(parent)) {
-      if (isNode(parent) && parent.range) return parent.range[0];
-      continue;
-    }
-    const pair = parent.items.find(
-      (item) => isPair(item) && isScalar(item.key) && String(item.key.value) === String(path[length - 1]),
-    );
-    if (pair === undefined) continue;
-    const key = pair.key as Node;
-    const value: unknown = pair.value;
-    const pointAtKey = (atKey && length === path.length) || isMap(value);
-    const node = !pointAtKey && isNode(value) && value.range ? value : key;
-    return node.range?.[0] ?? 0;
-  }
-  return document.contents?.range[0] ?? 0;
-}
-
-function invalid(file: string, issues: readonly { line: number; column: number; message: string }[]): RheaError {
-  const [first] = issues;
-  return new RheaError(
-    "INVALID_CONFIG",
-    issues.map(({ line, column, message }) => `${file}:${line}:${column}: ${message}`).join("\n"),
-    { details: { file, ...(first === undefined ? {} : { line: first.line, column: first.column }) } },
+/** Replaces a `List`, or a typed list such as `RheaClusterList`, with its items. */
+function flattenList(document: YamlDocument): YamlDocument[] {
+  const items = valueAt(document.value, "items");
+  if (!textAt(document.value, "kind").endsWith("List") || !Array.isArray(items)) return [document];
+  return items.flatMap((value: unknown, index) =>
+    flattenList({ value, locate: (issue) => document.locate({ ...issue, path: ["items", index, ...issue.path] }) }),
   );
+}
+
+function withoutServerFields(value: unknown): unknown {
+  if (!isMap(value) || !isMap(value["metadata"])) return value;
+  const { status: _status, ...object } = value;
+  const metadata = Object.entries(value["metadata"]).filter(([key]) => !SERVER_METADATA.has(key));
+  return { ...object, metadata: Object.fromEntries(metadata) };
+}
+
+function formIssues(value: unknown): readonly YamlIssue[] {
+  if (isCluster(value)) return schemaIssues(value);
+  if (isKeyspace(value)) return keyspaceSchemaIssues(value);
+  const kind = textAt(value, "kind");
+  const looksLikeOurs = /^rhea/i.test(kind) || /^rhea/i.test(textAt(value, "apiVersion"));
+  // `kubectl get rhea` also prints the RheaStores that the operator has created.
+  if (!looksLikeOurs || kind === "" || kind === STORE_KIND) return manifestSchemaIssues(value);
+  return [issueAt("kind", `kind is ${JSON.stringify(kind)}: allowed values: ${KIND}, ${KEYSPACE_KIND}`)];
+}
+
+function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: readonly RheaKeyspace[]): YamlIssue[] {
+  const issues = ruleIssues(KEYSPACE_CEL_RULES, keyspace, undefined);
+  const { clusterName } = keyspace.spec;
+  if (clusterName !== cluster.metadata?.name)
+    issues.push(
+      issueAt("spec.clusterName", `spec.clusterName is "${clusterName}", but this file describes ${labelOf(cluster)}`),
+    );
+  if (all.find(({ metadata }) => metadata?.name === keyspace.metadata?.name) !== keyspace)
+    issues.push(issueAt("metadata.name", `${labelOf(keyspace)} is defined twice`));
+  return issues;
+}
+
+function ruleIssues(rules: readonly CelRule[], object: unknown, previous: unknown): YamlIssue[] {
+  return brokenRules(rules, object, previous).map(({ path, fieldPath = "", message }) =>
+    issueAt(path === "" ? "metadata.name" : `${path}${fieldPath}`, message),
+  );
+}
+
+function issueAt(path: string, message: string): YamlIssue {
+  return { path: path.split("."), atKey: false, message };
+}
+
+function isCluster(value: unknown): value is RheaCluster {
+  return textAt(value, "kind") === KIND;
+}
+
+function isKeyspace(value: unknown): value is RheaKeyspace {
+  return textAt(value, "kind") === KEYSPACE_KIND;
+}
+
+function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function labelOf(value: unknown): string {
+  return [textAt(value, "kind"), textAt(value, "metadata.name")].filter(Boolean).join("/");
+}
+
+function textAt(root: unknown, path: string): string {
+  const value = valueAt(root, path);
+  return typeof value === "string" ? value : "";
 }

@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { parse, parseAllDocuments } from "yaml";
-import { parseClusterFile } from "./cluster-file.js";
+import { parseClusterFile, parseManifests } from "./cluster-file.js";
 import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
-import { KEYSPACE_CEL_RULES } from "./gen/rhea-keyspace.js";
-import { brokenRules } from "./rules.js";
-import { keyspaceSchemaIssues } from "./schema-check.js";
 
 const EXAMPLES = new URL("../../../examples/", import.meta.url);
 const read = (name: string) => readFileSync(new URL(name, EXAMPLES), "utf8");
@@ -36,13 +33,7 @@ describe("examples", () => {
   const files = ["rheacluster.yaml", ...readdirSync(new URL("kubernetes/", EXAMPLES)).map((n) => `kubernetes/${n}`)];
   for (const file of files) {
     it(`${file} is right`, () => {
-      const [cluster = "", ...keyspaces] = read(file).split(/^---\n/m);
-      parseClusterFile(file, cluster);
-      for (const keyspace of keyspaces.map((text): unknown => parse(text)))
-        assert.deepEqual(
-          [...keyspaceSchemaIssues(keyspace), ...brokenRules(KEYSPACE_CEL_RULES, keyspace, undefined)],
-          [],
-        );
+      assert.deepEqual(parseManifests(file, read(file)).unused, []);
     });
   }
 

@@ -3,7 +3,7 @@
  * without an API server needs beside them: reading a file, checking it as the API server would, filling in defaults. Called by the
  * process platform and by tools that check a file. It changes nothing and knows nothing of a running cluster.
  */
-export { parseClusterFile } from "./cluster-file.js";
+export { parseClusterFile, parseManifests, type ClusterManifests } from "./cluster-file.js";
 export { fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
 export {
   asFlags,
@@ -30,7 +30,7 @@ export type {
   StoreStatus,
 } from "./gen/rhea-cluster.js";
 export { KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
-export type { RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/rhea-keyspace.js";
+export type { RheaKeyspace, RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/rhea-keyspace.js";
 export { quantityBytes } from "./quantity.js";
 export { RULE_CASES } from "./rule-cases.js";
 export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";

@@ -1,28 +1,15 @@
-const FACTORS: Readonly<Record<string, number>> = {
-  "": 1,
-  k: 1e3,
-  M: 1e6,
-  G: 1e9,
-  T: 1e12,
-  Ki: 2 ** 10,
-  Mi: 2 ** 20,
-  Gi: 2 ** 30,
-  Ti: 2 ** 40,
-};
+/** Kubernetes quantities. Besides the units of a size they have fractions and `m` for thousandths. */
+import { parseSize } from "@rhea/common";
 
-/**
- * Turns a whole Kubernetes quantity such as `10Gi` or `500M` into bytes. The schema has checked its form, so anything else is NaN.
- */
+/** Turns a quantity such as `1.5Gi` into whole bytes; NaN if it is none. The API server rewrites a claim's `1.1Gi` as `1181116006400m`. */
 export function quantityBytes(quantity: string): number {
-  return /^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$/.test(quantity) ? quantityValue(quantity) : Number.NaN;
+  return Math.floor(quantityValue(quantity));
 }
 
-/**
- * Turns a Kubernetes quantity such as `500m`, `1.5` or `2Gi` into its number, in the unit of the thing that it measures. The schema has
- * checked its form, so anything else is NaN.
- */
-export function quantityValue(quantity: string | number): number {
-  const [, digits, suffix = ""] = /^([0-9]+(?:\.[0-9]+)?)(m|k|M|G|T|Ki|Mi|Gi|Ti)?$/.exec(String(quantity)) ?? [];
+/** Turns a quantity such as `500m`, `1.5` or `2Gi` into its number, in the unit of the thing that it measures; NaN if it is none. */
+export function quantityValue(quantity: string): number {
+  const [, digits, milli] = /^(\d+(?:\.\d+)?)(m)?$/.exec(quantity) ?? [];
+  if (digits === undefined) return parseSize(quantity).value ?? Number.NaN;
   // 700 * 0.001 is more than 0.7.
-  return suffix === "m" ? Number(digits) / 1000 : Number(digits) * (FACTORS[suffix] ?? Number.NaN);
+  return milli === undefined ? Number(digits) : Number(digits) / 1000;
 }

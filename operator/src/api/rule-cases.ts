@@ -207,6 +207,20 @@ const SPECS: Rows = [
     { stores: { storage: { size: "9Gi" } } },
     "stores.storage.size can only be increased",
   ],
+  [
+    "a volume that grows by a fraction",
+    { stores: { storage: { size: "0.5Gi" } } },
+    { stores: { storage: { size: "1.5Gi" } } },
+    ACCEPTED,
+  ],
+  [
+    "a volume that shrinks by a fraction",
+    { stores: { storage: { size: "1.5Gi" } } },
+    { stores: { storage: { size: "1535Mi" } } },
+    "stores.storage.size can only be increased",
+  ],
+  ["a volume of size zero", undefined, { stores: { storage: { size: "0.0Gi" } } }, "schema"],
+  ["a volume with a fraction and no unit", undefined, { stores: { storage: { size: "1.5" } } }, "schema"],
   ["a volume that is no quantity", undefined, { stores: { storage: { size: "10 Gi" } } }, "schema"],
   [
     "a StorageClass added later",
@@ -321,6 +335,8 @@ const SPECS: Rows = [
 const KEYSPACES: readonly (readonly [name: string, old: object | undefined, now: object, outcome: string])[] = [
   ["with nothing but its cluster", undefined, {}, ACCEPTED],
   ["with other settings", { quota: "1Mi" }, { quota: "16Gi", history: "0s", deletionPolicy: "Delete" }, ACCEPTED],
+  ["with a fractional quota and a compound history", { history: "7d" }, { quota: "1.5Gi", history: "1h30m" }, ACCEPTED],
+  ["with a history whose last part has no unit", undefined, { history: "1h30" }, "schema"],
   ["with too small a quota", undefined, { quota: "1M" }, "quota must be between"],
   ["with too large a quota", undefined, { quota: "17Gi" }, "quota must be between"],
   ["with a history without a unit", undefined, { history: "60" }, "schema"],

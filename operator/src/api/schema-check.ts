@@ -1,15 +1,9 @@
+import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 import { KEYSPACE_KIND, RHEA_KEYSPACE_SCHEMA } from "./gen/rhea-keyspace.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
-
-/** Something wrong in a cluster, at a place given by the keys that lead to it. */
-export interface SpecIssue {
-  readonly path: readonly (string | number)[];
-  /** Whether the key itself is wrong (so that a message points at it) and not its value. */
-  readonly atKey: boolean;
-  readonly message: string;
-}
+import { inUnitOfField, unitProblem } from "./unit-hints.js";
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -30,12 +24,14 @@ const UNIQUE_KEYS: KeywordDefinition = {
     new Set(items.map((item) => JSON.stringify(keys.map((key) => item?.[key])))).size === items.length,
 };
 
-const metadata = (maxLength: number): Schema => ({
+const NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$";
+
+const metadata = (name: Schema): Schema => ({
   type: "object",
   required: ["name"],
   additionalProperties: false,
   properties: {
-    name: { type: "string", pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$", minLength: 1, maxLength },
+    name: { type: "string", minLength: 1, ...name },
     namespace: { type: "string" },
     labels: { type: "object", additionalProperties: { type: "string" } },
     annotations: { type: "object", additionalProperties: { type: "string" } },
@@ -46,7 +42,7 @@ const metadata = (maxLength: number): Schema => ({
  * A CRD's schema as an API server would apply it to a user's file with strict field validation: unknown keys are errors, and the
  * parts that the server owns are closed.
  */
-function strictSchema(schema: Schema, kind: string, nameLength: number): Schema {
+function strictSchema(schema: Schema, kind: string, name: Schema): Schema {
   const closed = close(schema);
   const { status: _status, ...properties } = closed["properties"] as Record<string, Schema>;
   return {
@@ -56,7 +52,7 @@ function strictSchema(schema: Schema, kind: string, nameLength: number): Schema 
       ...properties,
       apiVersion: { enum: [API_VERSION] },
       kind: { enum: [kind] },
-      metadata: metadata(nameLength),
+      metadata: metadata(name),
     },
   };
 }
@@ -77,7 +73,7 @@ function close(node: Schema): Schema {
 }
 
 /** Makes the check of one kind. Its schema is compiled on first use: most programs check no file. */
-function checkOf(schema: Schema): (object: unknown) => readonly SpecIssue[] {
+function checkOf(schema: Schema): (object: unknown) => readonly YamlIssue[] {
   let check: ValidateFunction | undefined;
   return (object) => {
     const options = { strict: false, allErrors: true, verbose: true, formats: FORMATS };
@@ -87,16 +83,25 @@ function checkOf(schema: Schema): (object: unknown) => readonly SpecIssue[] {
 }
 
 /** Returns everything that the schema finds wrong in a parsed RheaCluster; empty if it is well formed. */
-export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, 40));
-export const storeSchemaIssues = checkOf(strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, 63));
-export const keyspaceSchemaIssues = checkOf(strictSchema(RHEA_KEYSPACE_SCHEMA, KEYSPACE_KIND, 63));
+export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, { pattern: NAME_PATTERN, maxLength: 40 }));
+export const storeSchemaIssues = checkOf(
+  strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, { pattern: NAME_PATTERN, maxLength: 63 }),
+);
+export const keyspaceSchemaIssues = checkOf(strictSchema(RHEA_KEYSPACE_SCHEMA, KEYSPACE_KIND, { maxLength: 63 }));
+/** Checks only what every Kubernetes object has. */
+export const manifestSchemaIssues = checkOf({
+  type: "object",
+  required: ["apiVersion", "kind"],
+  properties: { apiVersion: { type: "string" }, kind: { type: "string", minLength: 1 } },
+});
 
-function toIssue(error: ErrorObject): SpecIssue {
+function toIssue(error: ErrorObject): YamlIssue {
   const path = pathOf(error.instancePath);
   const here = path.length === 0 ? "the document" : path.join(".");
   const params = error.params as Readonly<Record<string, unknown>>;
   const parent = error.parentSchema as Schema | undefined;
   const value = shorten(JSON.stringify(error.data));
+  const field = String(path.at(-1));
   switch (error.keyword) {
     case "additionalProperties": {
       const key = String(params["additionalProperty"]);
@@ -115,15 +120,24 @@ function toIssue(error: ErrorObject): SpecIssue {
       const allowed = (params["allowedValues"] as readonly unknown[]).map(String).join(", ");
       return { path, atKey: false, message: `${here} is ${value}: allowed values: ${allowed}` };
     }
-    case "type":
-      return { path, atKey: false, message: `${here} is ${value}: wanted ${wanted(String(params["type"]), parent)}` };
+    case "type": {
+      const number = typeof error.data === "string" ? inUnitOfField(field, error.data) : undefined;
+      const advice = number === undefined ? "" : `, without a unit or quotes: write ${number}`;
+      return {
+        path,
+        atKey: false,
+        message: `${here} is ${value}: wanted ${wanted(String(params["type"]), parent)}${advice}`,
+      };
+    }
     case "minimum":
     case "maximum":
       return { path, atKey: false, message: `${here} is ${value}: wanted ${wanted("number", parent)}` };
     case "format":
       return { path, atKey: false, message: `${here} is ${value}: wanted a time such as 2030-01-31T12:00:00Z` };
-    case "pattern":
-      return { path, atKey: false, message: `${here} is ${value}: it must match ${String(params["pattern"])}` };
+    case "pattern": {
+      const problem = unitProblem(field, String(error.data)) ?? `it must match ${String(params["pattern"])}`;
+      return { path, atKey: false, message: `${here} is ${value}: ${problem}` };
+    }
     default:
       return { path, atKey: false, message: `${here} is ${value}: it ${error.message ?? "is wrong"}` };
   }

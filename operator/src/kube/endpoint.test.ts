@@ -23,7 +23,7 @@ function kubeconfig(user: object, name = "one"): string {
 describe("kube endpoint", () => {
   const at = folderPerTest();
   let savedKubeconfig: string | undefined;
-  const file = (name: string, text: string): string => {
+  const file = (name: string, text: string | Buffer): string => {
     const path = at(name);
     writeFileSync(path, text);
     return path;
@@ -38,6 +38,16 @@ describe("kube endpoint", () => {
     else process.env["KUBECONFIG"] = savedKubeconfig;
   });
   useNock();
+
+  it("reads a kubeconfig of several documents, and a token, in UTF-16", async () => {
+    const utf16 = (text: string) => Buffer.from(`\ufeff${text}\r\n`, "utf16le");
+    file("token", utf16("secret"));
+    const text = `${kubeconfig({})}\r\n---\r\n${kubeconfig({ tokenFile: "token" }, "two")}\r\n---`;
+    const endpoint = loadKubeConfig({ kubeconfig: file("config", utf16(text)), context: "two" });
+    assert.equal(endpoint.server, "https://two.test");
+    assert.equal((await endpoint.connect()).headers["authorization"], "Bearer secret");
+    endpoint.close();
+  });
 
   it("reads a rotated token with the next request", async () => {
     const token = file("token", "first\n");

@@ -1,13 +1,13 @@
 /** Where the API server is and how this process proves who it is. The one place that reads kubeconfig files and tokens. */
 import { readFile } from "node:fs/promises";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import { homedir } from "node:os";
-import { delimiter, dirname, join, resolve } from "node:path";
+import { basename, delimiter, dirname, join, resolve } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node";
-import { RheaError } from "@rhea/common";
-import { parse } from "yaml";
+import { RheaError, decodeText, parseYaml } from "@rhea/common";
+import { expandHome, readUserFile } from "@rhea/common/env-node";
 import { defined } from "../defined.js";
 
 const SERVICE_ACCOUNT_TOKEN = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -123,13 +123,16 @@ function loadFiles(files: readonly string[]): Loaded {
   const parts: KubeConfig[] = [];
   const tokenFiles = new Map<string, string>();
   for (const file of files) {
-    const path = resolve(file);
+    const path = resolve(expandHome(file));
     try {
-      const part = new KubeConfig();
-      part.loadFromFile(path);
-      parts.push(part);
-      for (const [user, tokenFile] of tokenFilesOf(readFileSync(path, "utf8"))) {
-        if (!tokenFiles.has(user)) tokenFiles.set(user, resolve(dirname(path), tokenFile));
+      for (const { value } of parseYaml(basename(path), readUserFile(path))) {
+        const part = new KubeConfig();
+        part.loadFromString(JSON.stringify(value));
+        part.makePathsAbsolute(dirname(path));
+        parts.push(part);
+        for (const [user, tokenFile] of tokenFilesOf(value)) {
+          if (!tokenFiles.has(user)) tokenFiles.set(user, resolve(dirname(path), tokenFile));
+        }
       }
     } catch (cause) {
       throw new RheaError("INVALID_CONFIG", `kubeconfig ${path}: ${messageOf(cause)}`, { cause });
@@ -152,9 +155,9 @@ function firstOfEachName<T extends { readonly name: string }>(rows: readonly T[]
 }
 
 /** Reads `tokenFile` of each user: client-node 1.4 knows only a misspelt form of it. */
-function tokenFilesOf(text: string): [string, string][] {
-  const content = parse(text) as { users?: { name?: string; user?: { tokenFile?: string } | null }[] | null } | null;
-  return (content?.users ?? []).flatMap(({ name, user }) =>
+function tokenFilesOf(kubeconfig: unknown): [string, string][] {
+  const content = kubeconfig as { users?: { name?: string; user?: { tokenFile?: string } | null }[] | null };
+  return (content.users ?? []).flatMap(({ name, user }) =>
     name !== undefined && typeof user?.tokenFile === "string" ? [[name, user.tokenFile] as [string, string]] : [],
   );
 }
@@ -175,7 +178,7 @@ async function bearerToken(loaded: Loaded): Promise<string | undefined> {
   const file = user === null ? undefined : loaded.tokenFiles.get(user.name);
   if (file === undefined) return undefined;
   try {
-    return (await readFile(file, "utf8")).trim();
+    return decodeText(await readFile(file), file).trim();
   } catch (cause) {
     throw new RheaError("INVALID_CONFIG", `token file ${file}: ${messageOf(cause)}`, { cause });
   }

@@ -894,7 +894,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "size": {
                   "description": "Volume size, as a quantity. Can only be increased. Defaults to 1Gi.",
                   "type": "string",
-                  "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
+                  "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
                 },
                 "className": {
@@ -1154,7 +1154,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "size": {
                   "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.",
                   "type": "string",
-                  "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
+                  "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
                 },
                 "className": {
@@ -1172,7 +1172,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "size": {
                   "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi.",
                   "type": "string",
-                  "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|Ti|k|M|G|T)?$",
+                  "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
                 },
                 "className": {

@@ -7,7 +7,7 @@ export interface RheaKeyspaceSpec {
   readonly clusterName: string;
   /** Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi. */
   readonly quota?: string;
-  /** How long old revisions are kept, such as 90s, 30m or 24h. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h. */
+  /** How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h. */
   readonly history?: string;
   /** Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd. */
   readonly secretName?: string;
@@ -166,7 +166,7 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           "description": "Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi.",
           "type": "string",
           "maxLength": 16,
-          "pattern": "^[1-9][0-9]*(Ki|Mi|Gi|k|M|G)?$",
+          "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|k|M|G))$",
           "x-kubernetes-validations": [
             {
               "rule": "quantity(self).compareTo(quantity('1Mi')) >= 0 && quantity(self).compareTo(quantity('16Gi')) <= 0",
@@ -175,9 +175,9 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           ]
         },
         "history": {
-          "description": "How long old revisions are kept, such as 90s, 30m or 24h. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h.",
+          "description": "How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h.",
           "type": "string",
-          "pattern": "^([0-9]{1,6}[sm]|[0-9]{1,4}h)$"
+          "pattern": "^([0-9]{1,6}([.][0-9]{1,3})?[sm]|[0-9]{1,4}([.][0-9]{1,3})?h|[0-9]{1,3}([.][0-9]{1,3})?d){1,3}$"
         },
         "secretName": {
           "description": "Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd.",

@@ -1,7 +1,7 @@
-import { isUtf8 } from "node:buffer";
-import { readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
-import { parseClusterFile, type RheaCluster } from "../../api/index.js";
+import { readUserFile } from "@rhea/common/env-node";
+import { parseManifests, type ClusterManifests, type RheaCluster } from "../../api/index.js";
 
 /** Where the wanted cluster comes from: a file that is watched, or a value that stays. */
 export type ClusterSource = { readonly file: string } | { readonly cluster: RheaCluster };
@@ -9,7 +9,7 @@ export type ClusterSource = { readonly file: string } | { readonly cluster: Rhea
 /** What a look at the source found. */
 export type SourceReading =
   | { readonly kind: "unchanged" }
-  | { readonly kind: "accepted"; readonly cluster: RheaCluster }
+  | ({ readonly kind: "accepted" } & ClusterManifests)
   /** The old cluster stays wanted. */
   | { readonly kind: "refused"; readonly message: string };
 
@@ -23,18 +23,18 @@ export function createSourceReader(source: ClusterSource): SourceReader {
     return () => {
       if (isRead) return { kind: "unchanged" };
       isRead = true;
-      return { kind: "accepted", cluster: source.cluster };
+      return { kind: "accepted", cluster: source.cluster, keyspaces: [], unused: [] };
     };
   }
   const { file } = source;
   let last: FileReading | undefined;
   return (previous) => {
     const reading = readFile(file);
-    if (reading.text === last?.text && reading.problem === last?.problem) return { kind: "unchanged" };
+    if (isDeepStrictEqual(reading, last)) return { kind: "unchanged" };
     last = reading;
-    if (reading.text === undefined) return { kind: "refused", message: reading.problem };
+    if (reading.bytes === undefined) return { kind: "refused", message: reading.problem };
     try {
-      return { kind: "accepted", cluster: parseClusterFile(file, reading.text, previous) };
+      return { kind: "accepted", ...parseManifests(file, reading.bytes, previous) };
     } catch (error) {
       return { kind: "refused", message: RheaError.from(error).message };
     }
@@ -42,15 +42,12 @@ export function createSourceReader(source: ClusterSource): SourceReader {
 }
 
 type FileReading =
-  { readonly text: string; readonly problem?: never } | { readonly text?: never; readonly problem: string };
+  { readonly bytes: Buffer; readonly problem?: never } | { readonly bytes?: never; readonly problem: string };
 
 function readFile(file: string): FileReading {
-  let bytes: Buffer;
   try {
-    bytes = readFileSync(file);
+    return { bytes: readUserFile(file) };
   } catch (error) {
-    return { problem: `${file} cannot be read: ${RheaError.from(error).message}` };
+    return { problem: RheaError.from(error).message };
   }
-  if (!isUtf8(bytes)) return { problem: `${file}:1:1: the file is not UTF-8 text: expected a RheaCluster in YAML` };
-  return { text: bytes.toString("utf8") };
 }

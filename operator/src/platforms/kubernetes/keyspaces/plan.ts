@@ -1,5 +1,6 @@
 /** Decides the next step for one RheaKeyspace. Pure. */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
+import { parseDuration } from "@rhea/common";
 import { quantityBytes, type RheaKeyspaceSpec } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
@@ -13,8 +14,6 @@ import {
   type Verdict,
 } from "./observed.js";
 import { obstacleOf, planSecrets, planUpkeep, wantedCas } from "./plan-secrets.js";
-
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000 };
 
 /** Returns the next step, or how things stand when there is none. */
 export function planKeyspace(seen: ObservedKeyspace): Step | Verdict {
@@ -80,8 +79,7 @@ function replaced({ metadata }: RheaKeyspaceObject, known: string, { id, name }:
 function settingsOf({ quota, history }: RheaKeyspaceSpec): { quotaBytes?: number; historyMs?: number } {
   return defined({
     quotaBytes: quota === undefined ? undefined : quantityBytes(quota),
-    historyMs:
-      history === undefined ? undefined : Number(history.slice(0, -1)) * (UNIT_MS[history.slice(-1)] ?? Number.NaN),
+    historyMs: history === undefined ? undefined : (parseDuration(history).value ?? Number.NaN),
   });
 }
 

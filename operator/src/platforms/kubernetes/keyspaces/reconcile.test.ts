@@ -40,6 +40,10 @@ describe("a RheaKeyspace", () => {
     const { settings, owner } = world.info ?? {};
     assert.deepEqual([settings?.quotaBytes, settings?.historyMs, owner], [2 ** 33, 90_000, "RheaKeyspace ns/a a-1"]);
     assert.deepEqual(world.events, ["Created", "NewCa", "Ready"]);
+    world.api.edit(KEYSPACES, "a", { spec: { quota: "1.5Gi", history: "1h30m" } });
+    await world.pass();
+    assert.deepEqual([world.object()?.status?.quota, world.info?.settings?.historyMs], ["1536Mi", 5_400_000]);
+
     world.api.edit(KEYSPACES, "a", { spec: { quota: "3Mi", history: "0s" } });
     await world.pass();
     assert.deepEqual([world.object()?.status?.quota, world.info?.settings?.historyMs], ["3Mi", 0]);

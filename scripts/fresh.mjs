@@ -12,13 +12,19 @@ const GENERATORS = [
   { script: "proto/generate.mjs", output: "proto/gen" },
   { script: "operator/generate-api.mjs", output: "operator/src/api/gen" },
   { script: "charts/copy-crds.mjs", output: "charts/rhea/files/crds" },
+  { script: "scripts/reference.mjs", output: "docs/reference" },
 ];
 /** Comes last: it reads the chart's CRDs. Writing it needs helm, checking it does not. */
 const MANIFEST = "charts/render-manifest.mjs";
+/** Lets a generator import the packages' TypeScript, so that it never reads a stale build. */
+const FROM_SOURCE = ["--conditions=rhea-source", "--import=tsx"];
 
 /** Runs a script and lets it speak for itself. */
 function run(/** @type {string} */ script, /** @type {string[]} */ ...args) {
-  const { status } = spawnSync(process.execPath, [join(ROOT, script), ...args], { cwd: ROOT, stdio: "inherit" });
+  const { status } = spawnSync(process.execPath, [...FROM_SOURCE, join(ROOT, script), ...args], {
+    cwd: ROOT,
+    stdio: "inherit",
+  });
   if (status !== 0) process.exitCode = 1;
   return status === 0;
 }

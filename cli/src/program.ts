@@ -73,7 +73,7 @@ async function runCommand(
   }
 }
 
-function buildProgram(cli: CliEnvironment): Command {
+export function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")
     .option("--pd <addresses>", "PD members, host:port[,host:port]; default: RHEA_PD, else the cluster of npm start")
     .option("--cluster-file <path>", "a cluster.json, as in the Secret NAME-client; default: RHEA_CLUSTER_FILE")

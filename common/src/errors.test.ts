@@ -24,7 +24,7 @@ const details: ErrorDetails = {
 
 describe("error table", () => {
   it("stands in the docs, row by row", () => {
-    const text = readFileSync(new URL("../../docs/errors.md", import.meta.url), "utf8");
+    const text = readFileSync(new URL("../../docs/reference/errors.md", import.meta.url), "utf8");
     const written = text.split("\n").flatMap((line) => {
       const cells = line.split("|").map((cell) => cell.trim());
       return cells[1]?.startsWith("`") === true ? [cells.slice(1, 6).join(" | ")] : [];

@@ -44,7 +44,7 @@ log = logging.getLogger("rhea")
 
 
 class RheaError(Exception):
-    """`code` is one of docs/errors.md. `maybe_applied`: the write that failed may have taken effect."""
+    """`code` is one of docs/reference/errors.md. `maybe_applied`: the write that failed may have taken effect."""
 
     def __init__(self, wire):
         super().__init__(f"{wire.code}: {wire.message}")

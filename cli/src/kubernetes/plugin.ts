@@ -44,7 +44,7 @@ export async function runPlugin(args: readonly string[], environment: PluginEnvi
   return (await runProgram(program, args, environment.cli)) || code;
 }
 
-function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {
+export function buildPlugin(environment: PluginEnvironment, onCode: (code: number) => void): Command {
   const program = createProgram(
     "kubectl-rhea",
     "Inspects and manages Rhea clusters on Kubernetes, and reads and writes their data through a port-forward.",

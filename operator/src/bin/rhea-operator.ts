@@ -2,12 +2,13 @@
 import { hostname } from "node:os";
 import { RheaError, type LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";
-import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
+import { CommanderError } from "commander";
 import { connectPd } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
 import { createRuntimeMetrics, startHealthServer } from "../runtime/index.js";
 import { MANAGER } from "../specs/index.js";
+import { operatorCommand } from "./operator-command.js";
 
 interface Options {
   readonly defaultImage: string;
@@ -20,7 +21,7 @@ interface Options {
 }
 
 runMain("rhea-operator", async (context) => {
-  const command = makeCommand(context.env);
+  const command = operatorCommand(context.env);
   try {
     command.parse([...context.argv], { from: "user" });
   } catch (error) {
@@ -30,35 +31,6 @@ runMain("rhea-operator", async (context) => {
   }
   return run(command.opts<Options>(), context);
 });
-
-function makeCommand(env: MainContext["env"]): Command {
-  const list = (text: string) => text.split(",").flatMap((item) => (item.trim() === "" ? [] : [item.trim()]));
-  const count = (text: string) => {
-    const value = Number(text);
-    if (!Number.isSafeInteger(value) || value < 1 || value > 64) throw new InvalidArgumentError("wanted 1 to 64");
-    return value;
-  };
-  return new Command("rhea-operator")
-    .description("Runs the Rhea clusters that RheaCluster objects describe.")
-    .requiredOption(
-      "--default-image <IMAGE>",
-      "image for a RheaCluster that sets none; spec.version uses its repository [RHEA_DEFAULT_IMAGE]",
-      env["RHEA_DEFAULT_IMAGE"],
-    )
-    .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
-    .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
-    .option("--health-address <HOST:PORT>", "where /livez, /readyz and /metrics are served", "0.0.0.0:8081")
-    .addOption(
-      new Option("--log-level <LEVEL>", "minimum log level")
-        .choices(["error", "warn", "info", "debug"])
-        .default("info"),
-    )
-    .option("--kubeconfig <FILE>", "default: KUBECONFIG, ~/.kube/config, or the service account of the pod")
-    .option("--workers <COUNT>", "clusters reconciled concurrently", count, 4)
-    .helpOption("--help", "print this")
-    .exitOverride()
-    .configureOutput({ writeErr: () => undefined });
-}
 
 async function run(options: Options, { shutdown }: MainContext): Promise<void> {
   const logger = createLogger({ name: "rhea-operator", level: options.logLevel });

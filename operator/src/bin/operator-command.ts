@@ -1,0 +1,32 @@
+/** The command line of `rhea-operator`. */
+import type { MainContext } from "@rhea/common/env-node";
+import { Command, InvalidArgumentError, Option } from "commander";
+
+export function operatorCommand(env: MainContext["env"]): Command {
+  const list = (text: string) => text.split(",").flatMap((item) => (item.trim() === "" ? [] : [item.trim()]));
+  const count = (text: string) => {
+    const value = Number(text);
+    if (!Number.isSafeInteger(value) || value < 1 || value > 64) throw new InvalidArgumentError("wanted 1 to 64");
+    return value;
+  };
+  return new Command("rhea-operator")
+    .description("Runs the Rhea clusters that RheaCluster objects describe.")
+    .requiredOption(
+      "--default-image <IMAGE>",
+      "image for a RheaCluster that sets none; spec.version uses its repository [RHEA_DEFAULT_IMAGE]",
+      env["RHEA_DEFAULT_IMAGE"],
+    )
+    .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
+    .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
+    .option("--health-address <HOST:PORT>", "where /livez, /readyz and /metrics are served", "0.0.0.0:8081")
+    .addOption(
+      new Option("--log-level <LEVEL>", "minimum log level")
+        .choices(["error", "warn", "info", "debug"])
+        .default("info"),
+    )
+    .option("--kubeconfig <FILE>", "default: KUBECONFIG, ~/.kube/config, or the service account of the pod")
+    .option("--workers <COUNT>", "clusters reconciled concurrently", count, 4)
+    .helpOption("--help", "print this")
+    .exitOverride()
+    .configureOutput({ writeErr: () => undefined });
+}

@@ -1,0 +1,15 @@
+// Writes the pages of docs/reference, or into the folder given as an argument. It imports TypeScript: run it through `npm run generate`.
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "./setup.mjs";
+import { commandsPage } from "./surface/commands.mjs";
+import { crdsPage } from "./surface/crds.mjs";
+import { errorsPage } from "./surface/errors.mjs";
+import { metricsPage } from "./surface/metrics.mjs";
+import { settingsPage } from "./surface/settings.mjs";
+
+const PAGES = { cli: commandsPage, crds: crdsPage, errors: errorsPage, metrics: metricsPage, settings: settingsPage };
+
+const folder = process.argv[2] ?? join(ROOT, "docs/reference");
+mkdirSync(folder, { recursive: true });
+for (const [name, render] of Object.entries(PAGES)) writeFileSync(join(folder, `${name}.md`), render());

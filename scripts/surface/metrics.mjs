@@ -1,0 +1,53 @@
+// Metrics, as a reference page and as a list.
+import { createPlatformMetrics } from "../../operator/src/platforms/kubernetes/metrics.ts";
+import { createRuntimeMetrics } from "../../operator/src/runtime/metrics.ts";
+import { HEARTBEAT_METRICS } from "../../pd/src/env-node/heartbeat-metrics.ts";
+import { CLUSTER_METRICS, LEADER_METRICS, MEMBER_METRICS } from "../../pd/src/env-node/metrics.ts";
+import { STORE_METRICS } from "../../store/src/status/metrics.ts";
+import { code, page, sentence, table } from "./markdown.mjs";
+
+/** @typedef {{ name: string, type: string, help: string, labels: readonly string[] }} Metric */
+
+/** @returns {Metric[]} */
+function operatorMetrics() {
+  const { registry } = createRuntimeMetrics();
+  createPlatformMetrics(registry);
+  return registry.getMetricsAsArray().map((metric) => ({
+    ...metric,
+    type: String(metric.type),
+    labels: /** @type {{ labelNames?: string[] }} */ (metric).labelNames ?? [],
+  }));
+}
+
+/** @type {readonly (readonly [introduction: string, metrics: readonly Metric[]])[]} */
+const GROUPS = [
+  ["## Store", STORE_METRICS],
+  ["## PD\n\nEvery member serves:", MEMBER_METRICS],
+  [
+    "Only the leader serves the rest. The series of a cluster that shares this PD also have the label `guest`, its cluster id.",
+    [...LEADER_METRICS, ...CLUSTER_METRICS, ...HEARTBEAT_METRICS],
+  ],
+  ["## Operator\n\nNames without `rhea_` are those of controller-runtime and client-go.", operatorMetrics()],
+];
+
+export function metricItems() {
+  return GROUPS.flatMap(([, metrics]) => metrics).flatMap(({ name, type, labels }) => [
+    `${name}: ${type}`,
+    ...labels.map((label) => `${name}{${label}}`),
+  ]);
+}
+
+/** @param {readonly Metric[]} metrics */
+function metricsTable(metrics) {
+  const rows = metrics
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    .map(({ name, type, labels, help }) => [code(name), type, labels.map(code).join(", "), sentence(help)]);
+  return table(["Metric", "Type", "Labels", "Description"], rows);
+}
+
+export function metricsPage() {
+  return page("Metrics", "the metric definitions in store, pd and operator", [
+    "Each process serves Prometheus metrics at `/metrics`: stores and PD on their `statusAddress`, the operator on its `--health-address`.",
+    ...GROUPS.flatMap(([introduction, metrics]) => [introduction, metricsTable(metrics)]),
+  ]);
+}

@@ -41,3 +41,8 @@ export function assertSafeUint(value: number, what: string): number {
     throw new RangeError(`${what}: ${String(value)} is not a whole number in 0..2^53-1`);
   return value;
 }
+
+/** Compares in key order: -1, 0 or 1. */
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  return Buffer.compare(a, b);
+}

@@ -44,7 +44,7 @@ export function flagName(key: string): string {
 }
 
 /** `raft.tickMs` -> `RHEA_RAFT_TICK_MS`. */
-function envName(key: string): string {
+export function envName(key: string): string {
   return `RHEA_${key.replace(/[A-Z]/g, "_$&").replaceAll(".", "_").toUpperCase()}`;
 }
 

@@ -13,8 +13,17 @@ export {
   isOfStranger,
   isUnknownCall,
 } from "./errors.js";
-export type { ErrorCode, ErrorDetails, RegionDetail } from "./errors.js";
-export { EMPTY_BYTES, asBuffer, assertSafeUint, fromLatin1, isInRange, prefixedLatin1, toLatin1 } from "./bytes.js";
+export type { ErrorCode, ErrorCodeRow, ErrorDetails, RegionDetail } from "./errors.js";
+export {
+  EMPTY_BYTES,
+  asBuffer,
+  assertSafeUint,
+  compareBytes,
+  fromLatin1,
+  isInRange,
+  prefixedLatin1,
+  toLatin1,
+} from "./bytes.js";
 export { crc32, crc32OfLatin1 } from "./crc32.js";
 export { SAME_ROLE, callerUri, requireOwnName } from "./caller.js";
 export type { Caller } from "./caller.js";
@@ -45,10 +54,11 @@ export { silentLogger } from "./logger.js";
 export { seldomLogger } from "./seldom-logger.js";
 export { writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
-export { errorFromWire, errorToWire } from "./error-wire.js";
-export { checkConfig, flagName, loadConfig } from "./config.js";
+export { errorFromJson, errorToJson } from "./error-json.js";
+export { errorFromWire, errorToWire, type WireError } from "./error-wire.js";
+export { checkConfig, envName, flagName, loadConfig } from "./config.js";
 export type { ConfigKey } from "./config-key.js";
-export type { ConfigOf, ConfigSchema } from "./config.js";
+export type { ConfigOf, ConfigSchema, ConfigSources, ConfigValue } from "./config.js";
 export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";
 export { invisibleHint } from "./input/invisible.js";
 export { fileError } from "./input/file-error.js";

@@ -1,4 +1,4 @@
-# The cluster that `npm start` runs. It also works with `kubectl apply -f` once the operator is installed (docs/kubernetes.md), and fits
+# The cluster that `npm start` runs. It also works with `kubectl apply -f` once the operator is installed (docs/operating/kubernetes.md), and fits
 # on one node with 2 CPUs. While `npm start` is running, changes to this file apply on save.
 # All fields, defaults and units: crds/rheacluster.yaml. Larger examples: examples/kubernetes/.
 apiVersion: rheakv.io/v1alpha1

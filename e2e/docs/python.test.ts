@@ -1,4 +1,4 @@
-/** examples/python and docs/grpc.md: another language's gRPC and TLS against real processes. */
+/** examples/python and docs/guides/grpc.md: another language's gRPC and TLS against real processes. */
 import assert from "node:assert/strict";
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
@@ -163,11 +163,11 @@ describe("examples/python (skipped without python3, or if pip cannot fetch gRPC)
   });
 });
 
-describe("docs/grpc.md", () => {
+describe("docs/guides/grpc.md", () => {
   it("retries the same codes as the example", () => {
     const codes = (text: string) => [...text.matchAll(/[`"]([A-Z_]{6,})[`"]/g)].map(([, code]) => code).sort();
     const example = readFileSync(inClone("examples/python/rhea.py"), "utf8");
-    const page = readFileSync(inClone("docs/grpc.md"), "utf8");
+    const page = readFileSync(inClone("docs/guides/grpc.md"), "utf8");
     for (const group of ["moved", "elsewhere", "later", "broken"]) {
       const row = new RegExp(`^\\| ${group} +\\|([^|]+)`, "m").exec(page)![1]!;
       const set = new RegExp(`^${group.toUpperCase()} = {([^}]+)`, "m").exec(example)![1]!;

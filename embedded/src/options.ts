@@ -19,7 +19,7 @@ export interface StoreOptions {
   readonly serverAddress?: { readonly ip?: string; readonly port: number };
 }
 
-/** PEM files for mutual TLS. They are read again when they change. SECURITY.md describes the roles. */
+/** PEM files for mutual TLS. They are read again when they change. docs/operating/security.md describes the roles. */
 export interface TlsOptions {
   readonly caFile: string;
   /** For the node's host, with the URI `rhea://<clusterId>/store/store-<N>`. N is the place of its address in the sorted server list, from 1. */

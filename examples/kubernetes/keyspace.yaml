@@ -1,4 +1,4 @@
-# A cluster that speaks etcd, and one keyspace in it. Clients use the Secret tenant-a-etcd; see docs/etcd.md.
+# A cluster that speaks etcd, and one keyspace in it. Clients use the Secret tenant-a-etcd; see docs/guides/etcd.md.
 apiVersion: rheakv.io/v1alpha1
 kind: RheaCluster
 metadata:

@@ -1,4 +1,4 @@
-"""A small client of Rhea, as docs/grpc.md describes it. It makes one call at a time: give each thread its own.
+"""A small client of Rhea, as docs/guides/grpc.md describes it. It makes one call at a time: give each thread its own.
 
 Keys and values are bytes.
 """
@@ -26,7 +26,7 @@ CHANNEL_OPTIONS = [
     ("grpc.enable_http_proxy", 0),
 ]
 
-# The groups of the table in docs/grpc.md. Any other code is final.
+# The groups of the table in docs/guides/grpc.md. Any other code is final.
 MOVED = {"EPOCH_NOT_MATCH", "KEY_NOT_IN_REGION"}
 ELSEWHERE = {"NOT_LEADER", "LEADER_NOT_AVAILABLE", "REGION_NOT_FOUND", "CLUSTER_MISMATCH"}
 LATER = {

@@ -2,7 +2,7 @@
 import * as pb from "../gen/rhea.js";
 import { toBytes } from "./to-bytes.js";
 
-/** What a certificate can name its owner as. SECURITY.md says who holds which. */
+/** What a certificate can name its owner as. docs/operating/security.md says who holds which. */
 export type Role = "store" | "pd" | "operator" | "admin" | "client" | "same role";
 
 /** Who runs the cluster, by hand or by rule. */

@@ -20,7 +20,7 @@ export interface ProcedureCall {
 /** The call for procedures, as RheaClient documents it. */
 export interface ExecuteCalls {
   /**
-   * Runs a procedure atomically, at most once, and resolves with what it returns (docs/procedures.md). Rejects with PROCEDURE_FAILED if it throws or
+   * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects with PROCEDURE_FAILED if it throws or
    * goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of the region lacks it; INVALID_ARGUMENT for keys in several regions.
    */
   execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;

@@ -1,5 +1,5 @@
 /**
- * plugins: handlers, checkers and schedulers that users write (docs/pd-plugins.md). They see copies and return wishes; PD plans the steps itself.
+ * plugins: handlers, checkers and schedulers that users write (docs/guides/pd-plugins.md). They see copies and return wishes; PD plans the steps itself.
  * Called by the planner and the pipeline, on the event loop. It reads no files, and is no sandbox.
  */
 export { makePlugins } from "./plugin.js";

@@ -148,7 +148,7 @@ const HANDS_ON: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** What docs/recovery.md asks of a person: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
+/** What docs/operating/recovery.md asks of a person: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
 export function endWaits(world: World): void {
   const stores = [...world.census.serving].flatMap(({ store }) => store ?? []);
   for (const { storeId, registered, engine } of stores) {

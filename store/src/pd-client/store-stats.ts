@@ -1,4 +1,4 @@
-/** A store's figures for PD, all measured. docs/monitoring.md says what each means. */
+/** A store's figures for PD, all measured. docs/operating/monitoring.md says what each means. */
 import type { Clock, Disk } from "@rhea/common";
 import type { FollowerReadsInit, StoreStatsInit } from "@rhea/proto";
 import type { StoreEngineCore } from "../engine/store-engine.js";

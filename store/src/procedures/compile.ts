@@ -186,7 +186,7 @@ function childrenOf(node: Node): Node[] {
 /** The text of a node, with the calls of the hooks in it. */
 function emit(source: Source, node: Node, isWritten = false): string {
   const flaw = flawOf(node);
-  if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/procedures.md)`, node.loc?.start.line);
+  if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/guides/procedures.md)`, node.loc?.start.line);
   if (node.type === "ExportNamedDeclaration" && node.declaration) return emit(source, node.declaration);
   if (isWritten && node.type === "MemberExpression" && mayLengthen(node)) {
     const key = node.computed ? `(${emit(source, node.property)})` : '"length"';

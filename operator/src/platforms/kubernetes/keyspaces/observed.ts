@@ -66,7 +66,7 @@ export type Step =
   /** Takes the finalizer off. `warning`: what could not be done before. */
   | { readonly kind: "release"; readonly warning?: string };
 
-/** The reasons of the condition Ready. `stalled`: only a person can help. docs/kubernetes-status.md explains each. */
+/** The reasons of the condition Ready. `stalled`: only a person can help. docs/operating/troubleshooting.md explains each. */
 export const REASONS = {
   Ready: "ready",
   Preparing: "waiting",

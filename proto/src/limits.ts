@@ -7,9 +7,9 @@ export const LIMITS = {
   valueBytes: 6 << 20,
   /** One encoded command: a value with its key, or one region's part of a list. */
   commandBytes: 8 << 20,
-  /** Keys that one command writes or deletes. */
+  /** Keys that one command compares, writes or deletes. */
   writtenKeys: 16_384,
-  /** Keys that one command compares, or one read asks for. Clients divide a longer `multiGet` by themselves. */
+  /** Keys that one read asks for. Clients divide a longer `multiGet` by themselves. */
   readKeys: 1_024,
   /** The time to live of a write: ten years. */
   ttlMs: 3_650 * 86_400_000,
@@ -59,9 +59,7 @@ export const PROCEDURE_LIMITS = {
   depth: 64,
 } as const;
 
-/** The most keys that one command of a kind may list. */
+/** The most keys that one command of a kind may list. Checked before the command enters the log, never at apply. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
-  if (kind === CommandKind.CMD_EXECUTE) return PROCEDURE_LIMITS.keys;
-  const compares = kind === CommandKind.CMD_COMPARE_AND_PUT_ALL || kind === CommandKind.CMD_COMPARE_AND_WRITE_ALL;
-  return compares ? LIMITS.readKeys : LIMITS.writtenKeys;
+  return kind === CommandKind.CMD_EXECUTE ? PROCEDURE_LIMITS.keys : LIMITS.writtenKeys;
 }

@@ -34,7 +34,7 @@ describe("a client's message, read bit by bit", () => {
   });
 
   it("has no command with more fields than the longest list, known or not", () => {
-    const longest = Command.encode({ entries: many(LIMITS.writtenKeys, { key, value: key }) }).finish();
+    const longest = Command.encode({ entries: many(LIMITS.writtenKeys, { key, value: key, expect: key }) }).finish();
     assert.equal(decodeCommand(longest).entries.length, LIMITS.writtenKeys);
     const numbers = Command.encode({ split: { childPeerIds: many(100_000, 1) } }).finish();
     for (const bytes of [Buffer.concat([longest, longest]), numbers, Buffer.alloc(300_000, "f80100", "hex")])

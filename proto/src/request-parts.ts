@@ -91,7 +91,8 @@ function decodeAtMost<T>(codec: MessageCodec<T, never>, bytes: Uint8Array, field
 
 /** Decodes a client's command. Throws {@link TooManyFields}, or another error for malformed bytes. */
 export function decodeCommand(bytes: Uint8Array): Command {
-  return decodeAtMost(Command, bytes, 3 * LIMITS.writtenKeys);
+  // The fields of a comparison: the entry itself, key, expect, and value or remove.
+  return decodeAtMost(Command, bytes, 4 * LIMITS.writtenKeys);
 }
 
 /** The parts of an encoded KvRequests, whose fields stand in order of their numbers, as every encoder writes them. Throws at malformed bytes. */

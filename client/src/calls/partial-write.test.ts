@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { WriteRecord } from "./partial-write.js";
+import { PartialWriteError, WriteRecord } from "./partial-write.js";
 
 describe("the record of a write", () => {
   it("counts a part as written that has more keys than a call can have arguments", () => {
@@ -16,5 +16,14 @@ describe("the record of a write", () => {
       error: new RheaError("DISK_FULL", "full"),
     };
     assert.throws(() => record.end([failure]), /200000 written; 1 not written/);
+  });
+});
+
+describe("PartialWriteError", () => {
+  it("can be made from the number of keys", () => {
+    const cause = new RheaError("DEADLINE_EXCEEDED", "late", { details: { maybeApplied: true } });
+    const error = new PartialWriteError("putAll", 5, [{ regionId: 2, count: 3, error: cause }], cause);
+    assert.equal(error.message, "putAll: 3 of 5 not confirmed (region 2: DEADLINE_EXCEEDED): late");
+    assert.deepEqual([error.details.maybeApplied, error.failures[0]?.maybeApplied], [true, true]);
   });
 });

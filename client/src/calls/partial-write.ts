@@ -44,22 +44,47 @@ export class PartialWriteError extends RheaError {
   readonly failures: readonly RegionFailure[];
   readonly outcome: WriteOutcome;
 
-  constructor(name: string, outcome: WriteOutcome, failures: readonly RegionFailure[], first: RheaError) {
-    const { applied, notApplied, unknown } = outcome;
-    const places = failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`).join(", ");
-    const lists = [
-      `${applied.length} written`,
-      ...(unknown.length === 0 ? [] : [`${unknown.length} possibly written: ${namesOf(unknown)}`]),
-      ...(notApplied.length === 0 ? [] : [`${notApplied.length} not written: ${namesOf(notApplied)}`]),
-    ];
-    super(first.code, `${name}: ${lists.join("; ")} (${places}): ${first.message}`, {
-      details: { ...first.details, maybeApplied: applied.length + unknown.length > 0 },
+  /** `outcome` may be the number of keys in the call instead. The lists of {@link PartialWriteError.outcome} are then empty. */
+  constructor(
+    name: string,
+    outcome: WriteOutcome | number,
+    failures: readonly (Omit<RegionFailure, "maybeApplied"> & { readonly maybeApplied?: boolean })[],
+    first: RheaError,
+  ) {
+    const parts = failures.map((part) => ({
+      ...part,
+      maybeApplied: part.maybeApplied ?? part.error.details.maybeApplied === true,
+    }));
+    const { summary, maybeApplied } =
+      typeof outcome === "number" ? summarizeCounts(outcome, parts) : summarizeKeys(outcome);
+    const places = failures.map(({ regionId, error }) => `region ${regionId}: ${error.code}`);
+    super(first.code, `${name}: ${summary} (${[...new Set(places)].join(", ")}): ${first.message}`, {
+      details: { ...first.details, maybeApplied },
       cause: first,
     });
     this.name = "PartialWriteError";
-    this.failures = failures;
-    this.outcome = outcome;
+    this.failures = parts;
+    this.outcome = typeof outcome === "number" ? { applied: [], notApplied: [], unknown: [] } : outcome;
   }
+}
+
+interface Summary {
+  readonly summary: string;
+  readonly maybeApplied: boolean;
+}
+
+function summarizeCounts(total: number, failures: readonly RegionFailure[]): Summary {
+  const failed = failures.reduce((sum, { count }) => sum + count, 0);
+  return { summary: `${failed} of ${total} not confirmed`, maybeApplied: failures.some((part) => part.maybeApplied) };
+}
+
+function summarizeKeys({ applied, notApplied, unknown }: WriteOutcome): Summary {
+  const lists = [
+    `${applied.length} written`,
+    ...(unknown.length === 0 ? [] : [`${unknown.length} possibly written: ${namesOf(unknown)}`]),
+    ...(notApplied.length === 0 ? [] : [`${notApplied.length} not written: ${namesOf(notApplied)}`]),
+  ];
+  return { summary: lists.join("; "), maybeApplied: applied.length + unknown.length > 0 };
 }
 
 /** Collects what became of the parts of one call. */

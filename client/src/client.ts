@@ -3,6 +3,8 @@ import { RheaError, sleep } from "@rhea/common";
 import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
+import { DATA_CALLS } from "./arguments/data-calls.js";
+import { withChecks } from "./arguments/signature.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
 import type { Kit } from "./calls/kit.js";
@@ -108,7 +110,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const singleKey = createSingleKeyCalls(kit);
   const locks = createLockCalls(kit, env);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
-  return {
+  const client: RheaClient = {
     ...locks.calls,
     ...timestamps.calls,
     ...singleKey,
@@ -128,6 +130,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
       locks.close();
     },
   };
+  return withChecks(client, DATA_CALLS);
 }
 
 /** Makes the administration alone. Throws INVALID_ARGUMENT for wrong options. */

@@ -10,7 +10,7 @@ export type { ErrorCode, ErrorDetails, RegionDetail, TlsFiles } from "@rhea/comm
 export type { ClientEnvironment, StoreCache } from "./environment.js";
 export type { CallOptions, ConnectOptions, ReadOptions, WriteOptions } from "./options.js";
 export type { ReadFrom, ReadModeOptions } from "./read-mode.js";
-export type { Key, Value } from "./keys.js";
+export type { Key, KeyRange, Value } from "./keys.js";
 export type { Sequence, SingleKeyCalls } from "./calls/single-key.js";
 export { PartialWriteError } from "./calls/partial-write.js";
 export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-key.js";

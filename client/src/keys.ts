@@ -7,6 +7,15 @@ export type Key = string | Uint8Array;
 /** A value: a string is taken as its UTF-8 bytes, so it must be well-formed. Up to 6 MiB, may be empty. */
 export type Value = string | Uint8Array;
 
+/** The keys in [start, end) that begin with `prefix`. An absent or empty field does not restrict the range. */
+export interface KeyRange {
+  readonly prefix?: Key | undefined;
+  /** Inclusive. A whole key, also when `prefix` is given. */
+  readonly start?: Key | undefined;
+  /** Exclusive. A whole key, also when `prefix` is given. */
+  readonly end?: Key | undefined;
+}
+
 /** The beginning of a key, for messages. */
 export function quoteKey(bytes: Uint8Array): string {
   return JSON.stringify(Buffer.from(bytes.subarray(0, 40)).toString()) + (bytes.length > 40 ? "..." : "");
@@ -76,11 +85,18 @@ export function encodeBound(bound: Key | undefined): Buffer {
   return bytes.length === 0 ? EMPTY_BYTES : encodeKey(bytes);
 }
 
-/** Encodes a range as Latin-1; an empty end is the end of the keyspace. Throws INVALID_ARGUMENT unless start < end. */
-export function encodeRange(from: Key | undefined, to: Key | undefined): { start: string; end: string } {
-  const [start, end] = [encodeBound(from), encodeBound(to)];
-  if (end.length === 0 || start.compare(end) < 0) return { start: toLatin1(start), end: toLatin1(end) };
-  const message = `range: start ${quoteKey(start)} is not below end ${quoteKey(end)} (the end is exclusive)`;
+/** Encodes a range as Latin-1; an empty end is the end of the keyspace. Throws INVALID_ARGUMENT if no key can be in it. */
+export function encodeRange(range: KeyRange): { start: string; end: string } {
+  const [from, to, prefix] = [encodeBound(range.start), encodeBound(range.end), encodeBound(range.prefix ?? "")];
+  if (to.length > 0 && from.compare(to) >= 0) {
+    const message = `range: start ${quoteKey(from)} is not below end ${quoteKey(to)} (the end is exclusive)`;
+    throw new RheaError("INVALID_ARGUMENT", message);
+  }
+  const start = toLatin1(from.compare(prefix) > 0 ? from : prefix);
+  const [givenEnd, afterPrefix] = [toLatin1(to), prefixEnd(toLatin1(prefix))];
+  const end = afterPrefix !== undefined && (givenEnd === "" || afterPrefix < givenEnd) ? afterPrefix : givenEnd;
+  if (end === "" || start < end) return { start, end };
+  const message = `range: no key with prefix ${quoteKey(prefix)} lies between start and end, which are whole keys`;
   throw new RheaError("INVALID_ARGUMENT", message);
 }
 

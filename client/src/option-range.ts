@@ -1,5 +1,5 @@
 /** The range checks of options. Both throw INVALID_ARGUMENT. */
-import { RheaError } from "@rhea/common";
+import { mismatch } from "./arguments/checks.js";
 
 /** For times that callers compute, and that may so have a fraction. */
 export function within(value: unknown, name: string, min: number, max: number): number {
@@ -21,5 +21,5 @@ export function whole<Fallback>(
 }
 
 function refuse(value: unknown, name: string, expected: string): never {
-  throw new RheaError("INVALID_ARGUMENT", `option ${name}: ${String(value)} given, expected ${expected}`);
+  throw mismatch(`option ${name}`, value, expected);
 }

@@ -1,6 +1,7 @@
 /** The options of a client: what callers may leave out, and what is in force. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
+import { CONNECT } from "./arguments/connect.js";
 import { whole } from "./option-range.js";
 import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.js";
 
@@ -95,6 +96,7 @@ function labelList(labels: unknown = {}): [string, string][] {
 
 /** Checks options and fills in the defaults. Throws INVALID_ARGUMENT. */
 export function resolveOptions(options: ConnectOptions): ClientOptions {
+  CONNECT(options, "connect: options");
   const pd = addresses(options.pd, "pd");
   const stores = addresses(options.stores, "stores");
   if (pd.length + stores.length === 0) {

@@ -121,9 +121,13 @@ export function settingsOf(options: EmbedOptions, expandPath?: (path: string) =>
   return settings;
 }
 
-function flawOf({ tls, logger, onFatal }: EmbedOptions, settings: Settings): string | undefined {
+function flawOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
   // Paths from environment variables that are not set must not mean plain text.
   if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
+  if (client && (typeof client !== "object" || Array.isArray(client)))
+    return "client must be an object, such as { timeoutMs: 5000 }";
+  if ((client as ConnectOptions | undefined)?.stores !== undefined)
+    return "client.stores would be ignored: name the nodes in initialServerList";
   if (logger !== undefined && typeof logger.log !== "function") return "logger has no method log";
   return onFatal === undefined || typeof onFatal === "function" ? undefined : "onFatal is no function";
 }

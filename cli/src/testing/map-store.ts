@@ -102,7 +102,9 @@ export class MapStore {
         this.#compare(entries, options),
       ),
       deleteAll: list("deleteAll", remove),
-      deleteRange: this.#call("deleteRange", (start, end?: Key) => remove(this.#within(start, end))),
+      deleteRange: this.#call("deleteRange", (start, end?: Key) =>
+        remove(this.#within(start, end)),
+      ) as RheaClient["deleteRange"],
     };
   }
 

@@ -67,6 +67,17 @@ describe("administration", () => {
     assert.deepEqual([await first(), await first()], [2, undefined]);
   });
 
+  it("asks for the regions of a prefix", async () => {
+    const { admin, net, time } = await makeMembers();
+    const bounds: string[] = [];
+    (await listen(net, "pd-0:1")).unary(PdMethods.ScanRegions, ({ startKey, endKey }) => {
+      bounds.push(Buffer.from(startKey).toString(), Buffer.from(endKey).toString());
+      return Promise.resolve({ routes: [{ region: { regionId: 2 } }] });
+    });
+    await time.finish(admin.regions({ prefix: "user/" }));
+    assert.deepEqual(bounds, ["user/", "user0"]);
+  });
+
   it("names cluster and origin and returns what PD says", async () => {
     const { admin, asked, time } = await makeMembers();
     const store = await time.finish(admin.drainStore(3, { origin: "operator" }));

@@ -1,5 +1,5 @@
 /** Administration through PD: what operators, `rheactl` and tools ask for. Every call is idempotent and follows the leading member. */
-import { RheaError, sleep, type Environment, type Scheduler } from "@rhea/common";
+import { RheaError, fromLatin1, sleep, type Environment, type Scheduler } from "@rhea/common";
 import {
   numbersOutOfRange,
   PdMethods,
@@ -18,7 +18,9 @@ import {
   type StoreResponseInit,
   type PdMember,
 } from "@rhea/proto";
-import { encodeBound, type Key } from "../keys.js";
+import { ADMIN_CALLS, KEPT_CALLS, KEYSPACE_CALLS } from "../arguments/admin-calls.js";
+import { withChecks } from "../arguments/signature.js";
+import { encodeBound, encodeRange, type Key } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
@@ -133,6 +135,8 @@ export interface Admin extends GuestAdmin {
    */
   regions(
     options?: CallOptions & {
+      /** Only the regions that can hold keys with this prefix. */
+      readonly prefix?: Key | undefined;
       readonly startKey?: Key | undefined;
       readonly endKey?: Key | undefined;
       readonly limit?: number;
@@ -229,11 +233,11 @@ export function createAdminCalls(
   const { net, scheduler } = environment;
   const { header } = pd;
   const within: Within = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
-  return {
+  const admin: Admin = {
     ...storeCalls(pd, within),
     ...regionCalls(pd, within, scheduler),
     ...guestCalls(pd, within),
-    keyspaces: keyspaceCalls(pd, within, environment),
+    keyspaces: withChecks(keyspaceCalls(pd, within, environment), KEYSPACE_CALLS),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
       pd.learn(info.members.map(({ address }) => address));
@@ -266,11 +270,12 @@ export function createAdminCalls(
       const request = { clusterId: header.clusterId, storeId, origin: originOf(options) };
       return pd.callAt(address, RaftMethods.EndWait, request, within(options));
     },
-    keptOn: (address) => createStoreKept(net, address, timeoutMs, header),
+    keptOn: (address) => withChecks(createStoreKept(net, address, timeoutMs, header), KEPT_CALLS),
     compareRegion: (regionId, options) =>
       compareRegion(pd, scheduler, regionId, options?.timeoutMs ?? COMPARE_TIMEOUT_MS),
     close: () => pd.close(),
   };
+  return withChecks(admin, ADMIN_CALLS);
 }
 
 function storeCalls(pd: PdClient, within: Within) {
@@ -306,8 +311,12 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
   const { header } = pd;
   return {
     async regions(options) {
-      const { startKey, endKey, limit = REGION_LIMIT, withHealth = false } = options ?? {};
+      const { prefix, startKey, endKey, limit = REGION_LIMIT, withHealth = false } = options ?? {};
       const request = { header, startKey: encodeBound(startKey), endKey: encodeBound(endKey), limit, withHealth };
+      if (prefix !== undefined) {
+        const { start, end } = encodeRange({ prefix, start: startKey, end: endKey });
+        [request.startKey, request.endKey] = [fromLatin1(start), fromLatin1(end)];
+      }
       const call = within(options);
       for (let waitedMs = 0; ; waitedMs += GAP.pauseMs) {
         const answer = await pd.call(PdMethods.ScanRegions, request, { ...call, timeoutMs: call.timeoutMs - waitedMs });

@@ -1,4 +1,5 @@
 /** Mixed operations in one call. */
+import { checkBatchOperation } from "../arguments/data-calls.js";
 import { encodeKey, ownBytes, type Key, type Value } from "../keys.js";
 import type { ReadOptions, WriteOptions } from "../options.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
@@ -110,8 +111,10 @@ function run(
 export function createBatchCalls(calls: SingleKeyCalls): BatchCalls {
   return {
     async batch(operations, options) {
+      const list = [...operations];
+      for (const [index, operation] of list.entries()) checkBatchOperation(operation, `batch: operations[${index}]`);
       const results: PromiseSettledResult<BatchValue>[] = [];
-      for (const group of groupBatch(operations)) {
+      for (const group of groupBatch(list)) {
         const settled = await Promise.allSettled(group.map((operation) => run(calls, operation, options)));
         for (const result of settled) results.push(result);
       }

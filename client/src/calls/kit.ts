@@ -27,7 +27,7 @@ export interface Kit {
 export type CommandBody = Omit<CommandInit, "clientId" | "seq" | "lowestOutstanding" | "issuedAt">;
 
 export function submit(kit: Kit, operation: Operation, options: CallOptions | undefined): void {
-  kit.sender.submit(operation, timeoutOf(options, kit.options.timeoutMs), options?.signal);
+  kit.sender.submit(operation, timeoutOf(options, kit.options.timeoutMs), options?.signal ?? undefined);
 }
 
 /** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */

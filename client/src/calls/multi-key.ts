@@ -1,11 +1,22 @@
 /** Calls on lists of keys and on ranges. */
 import { RheaError } from "@rhea/common";
 import { CommandKind, LIMITS, ReadKind, type KeyValueInit, type KvResult } from "@rhea/proto";
-import { detach, encodeKey, encodeRange, encodeValue, type Key, type Value } from "../keys.js";
+import { isObject } from "../arguments/checks.js";
+import {
+  detach,
+  encodeBound,
+  encodeKey,
+  encodeRange,
+  encodeValue,
+  type Key,
+  type KeyRange,
+  type Value,
+} from "../keys.js";
 import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { commandResult, readResult, type Kit } from "./kit.js";
+import { writeList, type EntryPiece } from "./list-write.js";
 import { inOneRegion } from "./one-region.js";
 import { WriteRecord } from "./partial-write.js";
 
@@ -13,6 +24,8 @@ import { WriteRecord } from "./partial-write.js";
 export interface PutEntry {
   readonly key: Key;
   readonly value: Value;
+  /** Overrides the `ttlMs` of the call, so scanned entries keep their TTLs. Infinity: the key never expires. */
+  readonly ttlMs?: number | undefined;
 }
 
 /** A key, the value it must have (undefined: it must be absent) and the one it gets (undefined: it is deleted). */
@@ -20,21 +33,29 @@ export interface CompareAndPutEntry {
   readonly key: Key;
   readonly expect?: Value | undefined;
   readonly update: Value | undefined;
+  /** Overrides the `ttlMs` of the call. All values that one call writes must have the same TTL. */
+  readonly ttlMs?: number | undefined;
 }
 
 /** The calls on several keys, as RheaClient documents them. */
 export interface MultiKeyCalls {
   /** Values in the order of `keys`, undefined where a key is absent. Linearizable per key; no snapshot over all of them. */
   multiGet(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;
-  /** Writes all entries, atomically per region, not across. Rejects with `PartialWriteError` if any part failed. */
+  /**
+   * Writes any number of entries; if a key is listed twice, its last entry wins. The entries of one region are written atomically if they are
+   * at most 16,384 keys and 8 MiB with the same TTL. Otherwise they are sent in several batches: the call's `timeoutMs` covers all of them, and
+   * without it each batch gets the client's. Rejects with `PartialWriteError` if any part failed.
+   */
   putAll(entries: readonly PutEntry[], options?: WriteOptions): Promise<void>;
-  /** Deletes all keys, atomically per region, not across. Rejects with `PartialWriteError` if any part failed. */
+  /** Deletes any number of keys. Atomicity, timeouts and errors are those of {@link MultiKeyCalls.putAll}. */
   deleteAll(keys: readonly Key[], options?: CallOptions): Promise<void>;
+  /** Deletes a range, atomically per region, not across. The range needs at least one field; `{ prefix: "" }` is all keys. */
+  deleteRange(range: KeyRange, options?: CallOptions): Promise<void>;
   /** Deletes [start, end), atomically per region, not across. An absent bound is the end of the keyspace. */
   deleteRange(start: Key | undefined, end: Key | undefined, options?: CallOptions): Promise<void>;
   /**
    * Writes all updates if all expectations hold, and says whether it did. All keys must lie in one region, else INVALID_ARGUMENT.
-   * `perRegion`: decides and writes region by region instead; true only if all of them did.
+   * `perRegion`: decides and writes region by region instead; true only if all of them did. At most 16,384 keys and 8 MiB per region.
    */
   compareAndPutAll(
     entries: readonly CompareAndPutEntry[],
@@ -46,13 +67,38 @@ interface KeyPiece extends Piece {
   readonly index: number;
   readonly key: Buffer;
 }
-interface EntryPiece extends Piece {
-  readonly entry: KeyValueInit;
-}
 type RangePiece = Piece & { readonly end: string };
 
-function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number): EntryPiece {
-  return { index, start: entry.key.toString("latin1"), entry };
+function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number, ttlMs?: number): EntryPiece {
+  return { index, start: entry.key.toString("latin1"), entry, ttlMs };
+}
+
+/** Infinity is what `ttl` returns for a key that never expires. */
+function entryTtl(entry: Pick<PutEntry, "ttlMs">, callTtlMs: number | undefined): number | undefined {
+  return entry.ttlMs === Infinity ? undefined : ttlOf({ ttlMs: entry.ttlMs ?? callTtlMs });
+}
+
+/** A command has one TTL, and a comparison cannot be split into several commands. */
+function commonTtl(entries: readonly CompareAndPutEntry[], callTtlMs: number | undefined): number | undefined {
+  const ttls = new Set(entries.filter(({ update }) => update !== undefined).map((entry) => entryTtl(entry, callTtlMs)));
+  if (ttls.size <= 1) return [...ttls][0];
+  throw new RheaError(
+    "INVALID_ARGUMENT",
+    "compareAndPutAll: the entries differ in ttlMs; give one ttlMs for the whole call",
+  );
+}
+
+type RangeDeletion = KeyRange & CallOptions;
+
+/** Merges the arguments of either form of `deleteRange`. A range field counts wherever it is given: dropping it would delete too much. */
+function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, third?: RangeDeletion): RangeDeletion {
+  const range = isObject(first) ? (first as RangeDeletion) : ({ start: first, end: second } as RangeDeletion);
+  const options = (range === first ? (second as RangeDeletion | undefined) : third) ?? {};
+  const { prefix = options.prefix, start = options.start, end = options.end } = range;
+  if (range === first && (prefix ?? start ?? end) === undefined)
+    throw new RheaError("INVALID_ARGUMENT", 'deleteRange: give prefix, start or end; { prefix: "" } deletes all keys');
+  const { timeoutMs = range.timeoutMs, signal = range.signal } = options;
+  return { prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
 }
 
 async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]> {
@@ -107,7 +153,8 @@ const listOf = (name: string, kind: CommandKind, ttlMs?: number) => ({
   name,
   command: (part: readonly EntryPiece[]) => ({ kind, ttlMs, entries: part.map(({ entry }) => entry) }),
 });
-const DELETE_ALL = listOf("deleteAll", CommandKind.CMD_DELETE_LIST);
+const PUT_ALL = { name: "putAll", kind: CommandKind.CMD_PUT_LIST };
+const DELETE_ALL = { name: "deleteAll", kind: CommandKind.CMD_DELETE_LIST };
 const DELETE_RANGE = {
   name: "deleteRange",
   cut: (_piece: RangePiece, start: string, end: string) => ({ start, end }),
@@ -135,24 +182,26 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
   return {
     multiGet: (keys, options) => multiGet(kit, keys, options),
     async putAll(entries, options) {
-      const pieces = entries.map(({ key, value }, index) =>
-        toPiece({ key: encodeKey(key), value: encodeValue(value) }, index),
+      const ttlMs = ttlOf(options);
+      const pieces = entries.map((entry, index) =>
+        toPiece({ key: encodeKey(entry.key), value: encodeValue(entry.value) }, index, entryTtl(entry, ttlMs)),
       );
-      await writeInParts(kit, pieces, listOf("putAll", CommandKind.CMD_PUT_LIST, ttlOf(options)), options);
+      await writeList(kit, pieces, PUT_ALL, options);
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
-      await writeInParts(kit, pieces, DELETE_ALL, options);
+      await writeList(kit, pieces, DELETE_ALL, options);
     },
-    async deleteRange(start, end, options) {
-      await writeInParts(kit, [encodeRange(start, end)], DELETE_RANGE, options);
+    async deleteRange(first: Key | KeyRange | undefined, second?: Key | CallOptions, third?: CallOptions) {
+      const deletion = rangeDeletion(first, second, third);
+      await writeInParts(kit, [encodeRange(deletion)], DELETE_RANGE, deletion);
     },
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(toComparison);
       // Only a list that deletes needs stores that know the newer kind.
       const deletes = entries.some(({ update }) => update === undefined);
       const kind = deletes ? CommandKind.CMD_COMPARE_AND_WRITE_ALL : CommandKind.CMD_COMPARE_AND_PUT_ALL;
-      const work = listOf("compareAndPutAll", kind, ttlOf(options));
+      const work = listOf("compareAndPutAll", kind, commonTtl(entries, ttlOf(options)));
       if (pieces.length === 0) return true;
       if (options?.perRegion === true) return writeInParts(kit, pieces, work, options);
       const advice = "perRegion: true decides region by region";

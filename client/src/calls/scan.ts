@@ -1,7 +1,7 @@
 /** Scans: paged over regions, each page linearizable, no snapshot over pages. */
 import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
-import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type Key } from "../keys.js";
+import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type KeyRange } from "../keys.js";
 import { whole } from "../option-range.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
 import { readModeOf, type ReadMode } from "../read-mode.js";
@@ -19,10 +19,8 @@ export interface Entry {
   readonly ttlMs?: number;
 }
 
-/** What to scan: [start, end); an absent bound is the end of the keyspace on that side. */
-export interface ScanOptions extends ReadOptions {
-  readonly start?: Key | undefined;
-  readonly end?: Key | undefined;
+/** What to scan; by default all keys. */
+export interface ScanOptions extends KeyRange, ReadOptions {
   /** Entries at most; default all. With a limit, regions are read one after the other, and no more than it needs. */
   readonly limit?: number | undefined;
   /** Default true. False: keys only, values come empty. */
@@ -130,13 +128,13 @@ function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: Ab
       resolve,
       reject,
     });
-    kit.sender.submit(operation, timeoutMs, signal, request.sinceMs);
+    kit.sender.submit(operation, timeoutMs, signal ?? undefined, request.sinceMs);
   });
 }
 
 function firstRequest(kit: Kit, options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
   return {
-    ...encodeRange(options?.start, options?.end),
+    ...encodeRange(options ?? {}),
     isReverse,
     limit: 0,
     isKeysOnly: options?.returnValue === false,
@@ -200,6 +198,12 @@ export function createScanCalls(kit: Kit): ScanCalls {
     scan: (options) => scanAll(kit, options, false),
     reverseScan: (options) => scanAll(kit, options, true),
     // It begins with the first page that is asked for.
-    iterator: (options) => iterate(kit, { ...options, start: ownBytes(options?.start), end: ownBytes(options?.end) }),
+    iterator: (options) =>
+      iterate(kit, {
+        ...options,
+        prefix: ownBytes(options?.prefix),
+        start: ownBytes(options?.start),
+        end: ownBytes(options?.end),
+      }),
   };
 }

@@ -3,6 +3,7 @@ import { RheaError, type Scheduler, type TlsFiles } from "@rhea/common";
 import { grpcNet, nodeClock, nodeRng } from "@rhea/common/env-node";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
+import { checkConnect } from "../arguments/connect.js";
 import type { ClientEnvironment } from "../environment.js";
 import type { ConnectOptions } from "../options.js";
 import { fileCache } from "./file-cache.js";
@@ -57,6 +58,7 @@ export async function connect(
   options: ConnectOptions & Connection,
   environment: Partial<ClientEnvironment> = {},
 ): Promise<RheaClient> {
+  checkConnect("connect", options, environment);
   const { cacheDir = "" } = options;
   const storeCache = cacheDir === "" ? undefined : fileCache(cacheDir, options);
   const client = createClient(options, nodeEnvironment(options, { storeCache, ...environment }));
@@ -74,5 +76,6 @@ export function connectAdmin(
   options: Pick<ConnectOptions, "clusterId" | "timeoutMs"> & Connection & { readonly pd: readonly string[] },
   environment: Partial<ClientEnvironment> = {},
 ): Admin {
+  checkConnect("connectAdmin", options, environment);
   return createAdmin(options, nodeEnvironment(options, environment));
 }

@@ -1,4 +1,6 @@
 /** Leader election: a lock with a watchdog, whose context says who leads. */
+import { ACQUIRE } from "../arguments/data-options.js";
+import { checkOptions } from "../arguments/signature.js";
 import type { Value } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { AcquireOptions } from "./lock-options.js";
@@ -34,7 +36,7 @@ export function createElection(newLock: () => Lock): Election {
     leader: (options) => observer.readOwner(options),
     async campaign(candidate, options) {
       const lock = newLock();
-      await lock.lock({ ...options, context: candidate });
+      await lock.lock({ ...checkOptions(ACQUIRE, options, "campaign"), context: candidate });
       return {
         fencingToken: lock.fencingToken,
         get signal() {

@@ -22,8 +22,8 @@ export function createLockCalls(kit: Kit, { scheduler, rng }: ClientEnvironment)
   return {
     calls: {
       lock: (target, options) => new Lock(shared, encodeKey(target), resolveLease(options)),
-      elect(name, { leaseMs = ELECTION_LEASE_MS } = {}) {
-        const [key, lease] = [encodeKey(name), resolveLease({ leaseMs, watchdog: true })];
+      elect(name, { leaseMs = ELECTION_LEASE_MS, ...others } = {}) {
+        const [key, lease] = [encodeKey(name), resolveLease({ ...others, leaseMs, watchdog: true })];
         return createElection(() => new Lock(shared, key, lease));
       },
     },

@@ -27,18 +27,41 @@ export interface Lease {
   readonly leaseMs: number;
   /** Between renewals; undefined: there are none. */
   readonly intervalMs: number | undefined;
+  /** The options of acquiring that were passed to `kv.lock` or `kv.elect`, where they have no effect. */
+  readonly unused: readonly (keyof AcquireOptions)[];
 }
 
+const ACQUIRE_OPTIONS = ["context", "timeoutMs", "signal"] as const;
 const MIN_INTERVAL_MS = 10;
 const MAX_INTERVAL_RATIO = 0.8;
 
 /** Throws INVALID_ARGUMENT. Callers without types may give nothing. */
-export function resolveLease(options: LockOptions | undefined): Lease {
+export function resolveLease(options: (LockOptions & AcquireOptions) | undefined): Lease {
   const leaseMs = Math.floor(within(options?.leaseMs, "leaseMs", LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs));
   const watchdog = options?.watchdog ?? false;
-  if (typeof watchdog === "boolean") return { leaseMs, intervalMs: watchdog ? leaseMs / 3 : undefined };
+  const unused = ACQUIRE_OPTIONS.filter((name) => options?.[name] !== undefined);
+  if (typeof watchdog === "boolean") return { leaseMs, unused, intervalMs: watchdog ? leaseMs / 3 : undefined };
   const mostMs = Math.floor(leaseMs * MAX_INTERVAL_RATIO);
-  return { leaseMs, intervalMs: within(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs) };
+  return { leaseMs, unused, intervalMs: within(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs) };
+}
+
+/** Throws INVALID_ARGUMENT for an option that was given only to the wrong one of `kv.lock` and `tryLock`. One object may be passed to both. */
+export function refuseMisplaced(lease: Lease, options: AcquireOptions & Partial<LockOptions>): void {
+  const dropped = lease.unused.find((name) => options[name] === undefined);
+  if (dropped !== undefined)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `option ${dropped} has no effect on kv.lock or kv.elect: pass it to tryLock, lock or campaign`,
+    );
+  const isRenewed = lease.intervalMs !== undefined;
+  if (
+    Math.floor(options.leaseMs ?? lease.leaseMs) !== lease.leaseMs ||
+    Boolean(options.watchdog ?? isRenewed) !== isRenewed
+  )
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      "options leaseMs and watchdog cannot change when acquiring: pass them to kv.lock or kv.elect",
+    );
 }
 
 /** How long to wait. Throws INVALID_ARGUMENT. */

@@ -2,11 +2,13 @@
 import { EventEmitter } from "node:events";
 import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
+import { ACQUIRE, CALL } from "../arguments/data-options.js";
+import { checkOptions } from "../arguments/signature.js";
 import type { Kit } from "../calls/kit.js";
 import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { Hold, type HoldOptions } from "./hold.js";
-import { contextOf, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
+import { contextOf, refuseMisplaced, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
 import { LockRequests, type LockOwner } from "./lock-requests.js";
 
 /** What the locks of one client share. */
@@ -95,7 +97,8 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   }
 
   /** Asks the cluster who holds the lock; undefined: nobody. For display: only acquiring proves that a lock is free. */
-  readOwner(options?: CallOptions): Promise<LockOwner | undefined> {
+  async readOwner(options?: CallOptions): Promise<LockOwner | undefined> {
+    checkOptions(CALL, options, "readOwner");
     return this.#requests.owner(options);
   }
 
@@ -105,12 +108,12 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
    * on this object is still acquiring.
    */
   tryLock(options: AcquireOptions = {}): Promise<boolean> {
-    return this.#acquire(options, 0);
+    return this.#acquire("tryLock", options, 0);
   }
 
   /** As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is away. Rejects with LOCK_HELD instead of returning false. */
   async lock(options: AcquireOptions = {}): Promise<void> {
-    if (await this.#acquire(options, Infinity)) return;
+    if (await this.#acquire("lock", options, Infinity)) return;
     const context = this.#owner?.context.length ? ` by ${quoteKey(this.#owner.context)}` : "";
     const what = `lock ${this.#name()} is held${context} with token ${this.#owner?.fencingToken ?? 0}`;
     throw new RheaError("LOCK_HELD", `${what}: gave up after ${options.timeoutMs ?? 0} ms; wait longer, or try later`);
@@ -121,6 +124,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
    * does not hold it, also after a lost lease. If the cluster does not answer, the lock is given up all the same, and is free when its lease ends.
    */
   async unlock(options?: CallOptions): Promise<void> {
+    checkOptions(CALL, options, "unlock");
     timeoutOf(options, 0); // a wrong option must not end the hold
     const hold = this.#hold;
     if (hold?.isHeld() !== true) {
@@ -136,7 +140,9 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     await this.#release(claim, options);
   }
 
-  async #acquire(options: AcquireOptions, defaultWaitMs: number): Promise<boolean> {
+  async #acquire(call: string, given: AcquireOptions, defaultWaitMs: number): Promise<boolean> {
+    const options = checkOptions(ACQUIRE, given, call) ?? {};
+    refuseMisplaced(this.#lease, options);
     const { signal } = options;
     const [context, waitMs] = [contextOf(options), waitOf(options, defaultWaitMs)];
     if (signal?.aborted === true)

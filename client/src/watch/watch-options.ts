@@ -1,7 +1,7 @@
 /** What to watch: as callers say it, and checked. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
-import { encodeBound, encodeKey, encodeRange, keyAfter, prefixEnd, type Key } from "../keys.js";
+import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange } from "../keys.js";
 import { whole } from "../option-range.js";
 import type { CallOptions } from "../options.js";
 import { cutTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
@@ -12,7 +12,7 @@ export interface WatchOptions extends CallOptions {
   /** All keys that begin with it; `""`: all keys. */
   readonly prefix?: Key | undefined;
   /** [start, end); an absent bound is the end of the keyspace on that side. */
-  readonly range?: { readonly start?: Key | undefined; readonly end?: Key | undefined } | undefined;
+  readonly range?: KeyRange | undefined;
   /** The `position` of an earlier watch, whose keys include these. Default: now. */
   readonly from?: string | undefined;
   /** Default false. True: events carry the value that they replace. To resume, the earlier watch must have asked for that too. */
@@ -68,13 +68,10 @@ function askedRange({ key, prefix, range }: WatchOptions): Range | undefined {
     const start = toLatin1(encodeKey(key));
     return { start, end: keyAfter(start) ?? "" };
   }
-  if (prefix !== undefined) {
-    const start = toLatin1(encodeBound(prefix));
-    return { start, end: prefixEnd(start) ?? "" };
-  }
+  if (prefix !== undefined) return encodeRange({ prefix: encodeBound(prefix) });
   if (range === undefined) return undefined;
   // Anything else, such as a list of two keys, would pass for all keys.
-  if (!isPlain(range) || Object.keys(range).some((name) => name !== "start" && name !== "end"))
-    throw invalid("range must be { start, end }");
-  return encodeRange(range.start, range.end);
+  if (!isPlain(range) || Object.keys(range).some((name) => !["start", "end", "prefix"].includes(name)))
+    throw invalid("range must be { start, end } or { prefix }");
+  return encodeRange(range);
 }

@@ -126,6 +126,9 @@ describe("embed", function () {
     });
     const port = Number(other.address?.split(":")[1]);
     await assert.rejects(start({ serverAddress: { port } }), { code: "UNAVAILABLE" });
+    await assert.rejects(start({}, { client: { timeout: 5 } as never }), /use timeoutMs/);
+    for (const client of [5_000, { stores: [] }])
+      await assert.rejects(start({}, { client: client as never }), { code: "INVALID_CONFIG" });
     await assert.rejects(start({}, { client: { timeoutMs: -1 } }), { code: "INVALID_ARGUMENT" });
     await (await start()).put("a", "1");
   });

@@ -1,0 +1,161 @@
+/** The signatures of the administrative calls. */
+import { CLUSTER_SETTINGS, type KeyspaceSettings } from "@rhea/proto";
+import {
+  arrayOf,
+  bytes,
+  flag,
+  labels,
+  number,
+  optional,
+  string,
+  unchecked,
+  unsigned,
+  quantity,
+  type Check,
+} from "./checks.js";
+import { CALL, CALL_FIELDS, DRY_RUN, END_ALIASES, LIMIT_ALIASES, PREFIX, START_ALIASES } from "./data-options.js";
+import { shape, type Field, type Refusal } from "./shape.js";
+import { asyncCall, generatorCall, syncCall } from "./signature.js";
+
+const change = (fields: Readonly<Record<string, Field>> = {}): Check =>
+  shape({ ...fields, origin: string, ...CALL_FIELDS }, [DRY_RUN]);
+const CHANGE = change();
+const REQUEST = shape(CALL_FIELDS, [DRY_RUN]);
+const MISPLACED: readonly Refusal[] = [
+  DRY_RUN,
+  { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the next argument" },
+];
+
+// A grant without a prefix covers all keys.
+const GRANT = shape({ prefix: [string, `${PREFIX[1]} prefixes key start range`], access: string });
+const SETTING_TYPES = { integer: number, boolean: flag, string };
+const CLUSTER_CONFIG = shape(
+  {
+    ...Object.fromEntries(
+      Object.entries(CLUSTER_SETTINGS).map(([name, { type, key }]): [string, Field] => [
+        name,
+        [SETTING_TYPES[type], `${key} ${key.replace(/.*\./, "")}`],
+      ]),
+    ),
+    replicas: [number, "maxReplicas replicationFactor"],
+    logLevel: string,
+    users: shape({ list: arrayOf(shape({ name: string, grants: [arrayOf(GRANT), "grant"] })) }),
+  },
+  [
+    ...MISPLACED,
+    { names: "region merge schedule config", advice: "settings are not nested; use names such as regionMaxBytes" },
+  ],
+);
+const OPERATION = shape(
+  {
+    kind: [string, "type"],
+    regionId: [unsigned, "region"],
+    storeId: [unsigned, "store to toStore toStoreId targetStoreId"],
+    fromStoreId: [unsigned, "from fromStore sourceStoreId"],
+    peerId: unsigned,
+    splitKey: [unchecked, "key keys at"],
+    targetRegionId: [unsigned, "into targetRegion"],
+    origin: string,
+    reason: string,
+  },
+  [DRY_RUN],
+  ["kind", "regionId"],
+);
+const GUEST = shape(
+  { clusterId: unchecked, name: string, authorities: [string, "ca caFile authority"], hasData: flag, origin: string },
+  MISPLACED,
+);
+const REGIONS = shape(
+  {
+    prefix: PREFIX,
+    startKey: [bytes, `key ${START_ALIASES}`],
+    endKey: [bytes, END_ALIASES],
+    limit: [unsigned, LIMIT_ALIASES],
+    withHealth: [flag, "health includeHealth"],
+    ...CALL_FIELDS,
+  },
+  [{ names: "regionId storeId", advice: "regions are selected by key; filter the result" }],
+);
+const OPERATIONS = shape({
+  includeFinished: [flag, "finished all"],
+  regionId: [unsigned, "region"],
+  operationId: [unsigned, "id"],
+  limit: [unsigned, LIMIT_ALIASES],
+  ...CALL_FIELDS,
+});
+
+const query = asyncCall({ options: CALL });
+const storeChange = asyncCall({ storeId: unsigned, options: CHANGE });
+const memberChange = asyncCall({ name: string, options: CHANGE });
+
+export const ADMIN_CALLS = {
+  clusterInfo: query,
+  setClusterConfig: asyncCall({ config: CLUSTER_CONFIG, options: REQUEST }),
+  stores: asyncCall({
+    options: shape({ includeTombstones: [flag, "includeTombstone tombstones all"], ...CALL_FIELDS }),
+  }),
+  drainStore: storeChange,
+  cancelDrain: storeChange,
+  removeStore: asyncCall({ storeId: unsigned, options: change({ force: flag }) }),
+  reportDiskLost: asyncCall({ storeId: unsigned, report: change({ reason: string }) }),
+  evictLeaders: asyncCall({
+    storeId: unsigned,
+    options: change({ ttlMs: [quantity, "duration lease"], release: flag }),
+  }),
+  releaseLeaders: storeChange,
+  setStoreLabels: asyncCall({ storeId: unsigned, labels, options: CHANGE }),
+  members: query,
+  removeMember: memberChange,
+  transferPdLeader: memberChange,
+  regions: asyncCall({ options: REGIONS }),
+  operations: asyncCall({ options: OPERATIONS }),
+  addOperation: asyncCall({ request: OPERATION, options: REQUEST }),
+  merge: asyncCall({ regionId: unsigned, options: change({ into: [unsigned, "to target targetRegionId"] }) }),
+  cancelOperation: asyncCall({ operationId: unsigned, options: CHANGE }),
+  storeWait: asyncCall({ address: string, options: CALL }),
+  endStoreWait: asyncCall({ address: string, storeId: unsigned, options: CHANGE }),
+  keptOn: syncCall({ address: string }),
+  rebuildRecords: asyncCall({
+    request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
+  }),
+  compareRegion: asyncCall({ regionId: unsigned, options: REQUEST }),
+  guests: query,
+  addGuest: asyncCall({ guest: GUEST, options: REQUEST }),
+  removeGuest: asyncCall({ clusterId: unchecked, options: change({ force: flag }) }),
+};
+
+export const KEPT_CALLS = {
+  keep: asyncCall({ id: unsigned, ms: optional(quantity) }),
+  drop: asyncCall({ id: unsigned }),
+  rows: generatorCall({ id: unsigned }),
+};
+
+const SETTINGS = {
+  quotaBytes: [quantity, "quotaBackend"],
+  historyMs: [quantity, "retention autoCompactionRetention"],
+  progressMs: quantity,
+  clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
+} as const satisfies Record<keyof KeyspaceSettings, Field>;
+const NEW_KEYSPACE = shape({ settings: [shape(SETTINGS), "setting"], owner: string, forLoading: [flag, "loading"] }, [
+  ...MISPLACED,
+  {
+    names: `quota history ${Object.keys(SETTINGS).join(" ")}`,
+    advice: `use settings: { ${Object.keys(SETTINGS).join(", ")} }`,
+  },
+]);
+const KEYSPACE_CHANGE = shape({ ...SETTINGS, owner: string }, [
+  ...MISPLACED,
+  { names: "settings", advice: "give the settings directly, such as { quotaBytes }" },
+]);
+const ROWS = shape({ leases: arrayOf(bytes), keys: [arrayOf(bytes), "kvs entries"] }, MISPLACED);
+const keyspace = shape({ name: string, id: unsigned }, [], ["name", "id"]);
+
+export const KEYSPACE_CALLS = {
+  create: asyncCall({ name: string, keyspace: optional(NEW_KEYSPACE), options: REQUEST }),
+  describe: asyncCall({ name: string, options: CALL }),
+  names: asyncCall({ options: shape(CALL_FIELDS, [{ names: "prefix limit", advice: "filter the result" }]) }),
+  configure: asyncCall({ keyspace, change: KEYSPACE_CHANGE, options: REQUEST }),
+  delete: asyncCall({ keyspace, options: REQUEST }),
+  load: asyncCall({ keyspace, rows: ROWS, options: REQUEST }),
+  open: asyncCall({ keyspace, revision: unsigned, options: REQUEST }),
+};

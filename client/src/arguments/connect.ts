@@ -1,0 +1,56 @@
+/** The arguments of `connect` and `connectAdmin`. */
+import { callback, flag, iterable, milliseconds, string, unchecked } from "./checks.js";
+import { shape } from "./shape.js";
+import { checkOptions } from "./signature.js";
+
+const TLS = shape({
+  caFile: [unchecked, "ca caCert caPath rootCertificate"],
+  certFile: [unchecked, "cert certPath certChain"],
+  keyFile: [unchecked, "key keyPath privateKey"],
+});
+
+const FIELDS = {
+  pd: iterable,
+  stores: iterable,
+  clusterId: unchecked,
+  timeoutMs: [milliseconds, "requestTimeout commandTimeout connectTimeout dialTimeout futureTimeout failoverRetries"],
+  attemptTimeoutMs: milliseconds,
+  batching: flag,
+  maxMessageBytes: unchecked,
+  maxInflightPerStore: [unchecked, "maxInflight"],
+  maxOutstanding: unchecked,
+  readFrom: [unchecked, "readPreference scaleReads"],
+  labels: unchecked,
+  tls: [TLS, "ssl credentials ca cert caFile certFile keyFile"],
+  dial: callback,
+  cacheDir: string,
+} as const;
+
+export const CONNECT = shape(FIELDS, [
+  {
+    names: "endpoints endpoint hosts host url address addresses servers initialServerList",
+    advice: 'use pd: ["host:port"]',
+    when: (_, { pd, stores }) => (pd ?? stores) === undefined,
+  },
+  { names: "keyPrefix", advice: "put the prefix into each key", when: Boolean },
+  { names: "keyspace", advice: "connect to a keyspace with an etcd client" },
+  { names: "ttlMs ttl defaultTtl defaultTtlMs", advice: "pass ttlMs to each write" },
+  { names: "maxStalenessMs", advice: "pass it to each read", when: Boolean },
+  { names: "readOnlySafe", advice: "pass it to each read", when: (value) => value === false },
+  {
+    names: "onlyLeaderRead",
+    advice: 'use readFrom: "any"',
+    when: (value, { readFrom }) => value === false && readFrom === undefined,
+  },
+]);
+
+const ENVIRONMENT = shape({ net: unchecked, clock: unchecked, scheduler: unchecked, rng: unchecked }, [
+  { names: Object.keys(FIELDS).join(" "), advice: "pass it in the first argument" },
+]);
+
+/** Throws INVALID_ARGUMENT. */
+export function checkConnect(call: string, options: unknown, environment: unknown): void {
+  CONNECT(options, `${call}: options`);
+  // `list.map(connect)` passes an index.
+  if (typeof environment !== "number") checkOptions(ENVIRONMENT, environment, call);
+}

@@ -1,0 +1,125 @@
+/** The signatures of the client's data calls, and the entries of their lists. */
+import { RheaError } from "@rhea/common";
+import {
+  arrayOf,
+  bytes,
+  isObject,
+  iterable,
+  milliseconds,
+  mismatch,
+  number,
+  optional,
+  unchecked,
+  type Check,
+} from "./checks.js";
+import * as options from "./data-options.js";
+import { shape, type Refusal } from "./shape.js";
+import { asyncCall, generatorCall, syncCall, type Signature } from "./signature.js";
+
+const [key, value] = [unchecked, unchecked];
+const ttlMs = [unchecked, options.TTL_ALIASES] as const;
+
+/** An undefined `expect` or `update` has a meaning, so a misnamed one would write or delete the wrong thing. */
+const COMPARISON: readonly Refusal[] = [
+  {
+    names: "expected expectValue expectedValue old oldValue prev prevValue previous compare",
+    advice: "use expect",
+    when: (_, entry) => !("expect" in entry),
+  },
+  {
+    names: "value new newValue next updated updateValue",
+    advice: "use update",
+    when: (_, entry) => !("update" in entry),
+  },
+];
+const PUT_ENTRY = shape(
+  { key: [bytes, "k"], value: [bytes, "v val update"], ttlMs: [milliseconds, options.TTL_ALIASES] },
+  [options.CONDITION, options.IF_ABSENT],
+  ["key", "value"],
+);
+const COMPARE_ENTRY = shape({ key: bytes, expect: bytes, update: bytes, ttlMs }, COMPARISON, ["key"]);
+const PROCEDURE_CALL = shape(
+  { name: unchecked, version: unchecked, keys: [unchecked, "key"], args: [bytes, "arg argv arguments params input"] },
+  [
+    options.NO_PROCEDURE_TTL,
+    { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the second argument" },
+  ],
+);
+
+const PER_BATCH: Refusal = {
+  names: "timeoutMs signal readFrom maxStalenessMs",
+  advice: "pass it in the options of the batch",
+};
+const KEY_OPERATION = shape({ key }, [PER_BATCH, ...options.rangeRefusals("scan")]);
+const PUT_OPERATION = shape({ key, value, ttlMs }, [PER_BATCH, options.CONDITION, options.IF_ABSENT]);
+
+/** By type. Wrong values are left to each operation, which fails on its own. */
+const BATCH_OPERATIONS = {
+  get: KEY_OPERATION,
+  containsKey: KEY_OPERATION,
+  ttl: KEY_OPERATION,
+  put: PUT_OPERATION,
+  putIfAbsent: shape({ key, value, ttlMs }, [PER_BATCH, options.CONDITION]),
+  getAndPut: PUT_OPERATION,
+  merge: PUT_OPERATION,
+  compareAndPut: shape({ key, expect: value, update: value, ttlMs }, [PER_BATCH, ...COMPARISON]),
+  delete: shape({ key }, [PER_BATCH, options.CONDITION, ...options.rangeRefusals("deleteRange")]),
+  getSequence: shape({ key, step: [unchecked, "steps count by increment"] }, [PER_BATCH, options.NO_SEQUENCE_TTL]),
+  getLatestSequence: KEY_OPERATION,
+};
+const OPERATION_CHECKS = new Map<unknown, Check>(Object.entries(BATCH_OPERATIONS));
+
+export const checkBatchOperation: Check = (operation, path) => {
+  if (!isObject(operation)) throw mismatch(path, operation, "an object { type, key }");
+  const { type } = operation;
+  const check = OPERATION_CHECKS.get(type);
+  if (check === undefined)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `${path}.type: ${String(type)} given, expected one of ${Object.keys(BATCH_OPERATIONS).join(", ")}`,
+    );
+  check(operation, path);
+};
+
+const deleteRange: Signature = (name, call) => {
+  const byRange = asyncCall({ range: options.DELETE_RANGE, options: options.DELETE_RANGE })(name, call);
+  const byBounds = asyncCall({ start: optional(bytes), end: optional(bytes), options: options.DELETE_RANGE })(
+    name,
+    call,
+  );
+  return (...args) => (isObject(args[0]) ? byRange : byBounds)(...args);
+};
+
+const read = asyncCall({ key, options: options.READ });
+
+export const DATA_CALLS = {
+  get: read,
+  containsKey: read,
+  ttl: read,
+  put: asyncCall({ key, value, options: options.PUT }),
+  merge: asyncCall({ key, value, options: options.PUT }),
+  putIfAbsent: asyncCall({ key, value, options: options.PUT_IF_ABSENT }),
+  getAndPut: asyncCall({ key, value, options: options.GET_AND_PUT }),
+  compareAndPut: asyncCall({ key, expect: value, update: value, options: options.COMPARE }),
+  delete: asyncCall({ key, options: options.DELETE }),
+  getSequence: asyncCall({ key, step: optional(number), options: options.SEQUENCE }),
+  getLatestSequence: read,
+  resetSequence: asyncCall({ key, options: options.RESET_SEQUENCE }),
+  multiGet: asyncCall({ keys: arrayOf(bytes), options: options.READ }),
+  putAll: asyncCall({ entries: arrayOf(PUT_ENTRY), options: options.PUT }),
+  deleteAll: asyncCall({ keys: arrayOf(bytes), options: options.DELETE }),
+  deleteRange,
+  compareAndPutAll: asyncCall({ entries: arrayOf(COMPARE_ENTRY), options: options.COMPARE_ALL }),
+  scan: asyncCall({ options: options.SCAN }),
+  reverseScan: asyncCall({ options: options.REVERSE_SCAN }),
+  iterator: generatorCall({ options: options.ITERATOR }),
+  // The operations may come from a generator, which can be read only once, so `batch` checks them itself.
+  batch: asyncCall({ operations: iterable, options: options.BATCH }),
+  execute: asyncCall({ call: PROCEDURE_CALL, options: options.EXECUTE }),
+  watch: asyncCall({ options: options.WATCH }),
+  lock: syncCall({ target: key, options: options.LOCK }),
+  elect: syncCall({ name: key, options: options.ELECT }),
+  getTimestamp: asyncCall({ options: options.TIMESTAMP }),
+  getTimestamps: asyncCall({ count: number, options: options.CALL }),
+  ready: asyncCall({ options: options.CALL }),
+};

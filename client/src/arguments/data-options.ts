@@ -1,0 +1,190 @@
+/** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
+import { abortSignal, boolean, bytes, milliseconds, unchecked } from "./checks.js";
+import { shape, type Refusal } from "./shape.js";
+
+export const CALL_FIELDS = {
+  timeoutMs: [milliseconds, "deadline requestTimeout commandTimeout"],
+  signal: [abortSignal, "abortSignal"],
+} as const;
+export const TTL_ALIASES =
+  "ex px expire expires expiry expiration expireIn expiresIn expireAfter expirationTtl timeToLive maxAge lease";
+const TTL_NAMES = `ttl ttlMs ttlSeconds ${TTL_ALIASES}`;
+export const START_ALIASES =
+  "start startKey from fromKey gt gte min begin after startAt startAfter lowerBound rangeStart cursor";
+export const END_ALIASES = "end endKey to toKey lt lte max stop before until endAt endBefore upperBound rangeEnd";
+export const PREFIX = [bytes, "keyPrefix withPrefix startsWith match pattern"] as const;
+export const LIMIT_ALIASES = "count take maxKeys maxResults maxCount";
+
+const READ_FIELDS = {
+  readOnlySafe: boolean,
+  readFrom: unchecked,
+  maxStalenessMs: [milliseconds, "staleness maxStale"],
+  ...CALL_FIELDS,
+} as const;
+const WRITE_FIELDS = {
+  ttlMs: [milliseconds, `${TTL_ALIASES} leaseId exAt pxAt expireAt expiresAt`],
+  ...CALL_FIELDS,
+} as const;
+const RANGE_FIELDS = { prefix: PREFIX, start: [bytes, START_ALIASES], end: [bytes, END_ALIASES] } as const;
+const SCAN_FIELDS = {
+  ...RANGE_FIELDS,
+  limit: [unchecked, LIMIT_ALIASES],
+  returnValue: boolean,
+  ...READ_FIELDS,
+} as const;
+const LEASE = [milliseconds, `ttl duration leaseTime ${TTL_ALIASES}`] as const;
+
+export const DRY_RUN: Refusal = { names: "dryRun preview", advice: "this call has no dry run" };
+export const CONDITION: Refusal = {
+  names: "xx ifExists expect expected prevValue ifMatch",
+  advice: "pass the expected value to compareAndPut",
+};
+export const IF_ABSENT: Refusal = { names: "nx ifAbsent ifNotExists onlyIfAbsent", advice: "use putIfAbsent" };
+const PREVIOUS: Refusal = {
+  names: "prevKv get",
+  advice: "getAndPut returns the previous value",
+  when: (value) => value === true,
+};
+const ENCODING: Refusal = {
+  names: "encoding keyEncoding valueEncoding",
+  advice: "strings are written as UTF-8 and results are Buffers, so convert them yourself",
+  when: (value) => !/^(?:utf-?8|buffer|view|binary)$/i.test(String(value)),
+};
+const READS: readonly Refusal[] = [
+  ENCODING,
+  { names: "revision rev", advice: "only the current value can be read", when: Boolean },
+  {
+    names: "serializable stale",
+    advice: "use readOnlySafe: false or maxStalenessMs",
+    when: (value, { readOnlySafe, maxStalenessMs }) => value === true && (readOnlySafe ?? maxStalenessMs) === undefined,
+  },
+];
+const WRITES = [
+  ENCODING,
+  DRY_RUN,
+  { names: "keepTtl ignoreLease", advice: "read the TTL with ttl and pass it as ttlMs" },
+];
+const PUTS = [...WRITES, CONDITION, IF_ABSENT, PREVIOUS];
+const OTHER_RANGE: Refusal = {
+  names: "range key",
+  advice: "use prefix, or start and end",
+  when: (_, { prefix, start, end }) => (prefix ?? start ?? end) === undefined,
+};
+const SCANS: readonly Refusal[] = [
+  ...READS,
+  OTHER_RANGE,
+  {
+    names: "keysOnly keyOnly onlyKeys countOnly",
+    advice: "use returnValue: false",
+    when: (value, { returnValue }) => value !== false && returnValue !== false,
+  },
+  {
+    names: "values withValues",
+    advice: "use returnValue: false",
+    when: (value, { returnValue }) => value === false && returnValue !== false,
+  },
+  { names: "offset skip", advice: "use start to continue from a key", when: Boolean },
+  { names: "inclusive includeEnd endInclusive", advice: 'end is exclusive; append "\\0" to include it' },
+];
+
+const ORDER_NAMES = "reverse reversed desc descending backward backwards order sort sortOrder direction";
+const isDescending = (value: unknown): boolean => /^(?:true|-?1$|desc|rev|back|prev)/i.test(String(value));
+
+/** Options with which etcd turns a call on one key into a call on a range. The options of a scan may be reused for its keys, so they pass. */
+export function rangeRefusals(call: string): Refusal[] {
+  return [
+    {
+      names: "prefix withPrefix isPrefix recursive",
+      advice: `use ${call}({ prefix })`,
+      when: (value) => value === true,
+    },
+    { names: "rangeEnd endKey fromKey", advice: `use ${call}({ start, end })` },
+    {
+      names: "end",
+      advice: `use ${call}({ start, end })`,
+      when: (_, { start, prefix }) => (start ?? prefix) === undefined,
+    },
+  ];
+}
+
+export const CALL = shape(CALL_FIELDS);
+export const READ = shape(READ_FIELDS, [...READS, ...rangeRefusals("scan")]);
+export const PUT = shape(WRITE_FIELDS, PUTS);
+export const PUT_IF_ABSENT = shape(WRITE_FIELDS, [...WRITES, CONDITION]);
+export const GET_AND_PUT = shape(WRITE_FIELDS, [...WRITES, CONDITION, IF_ABSENT]);
+export const COMPARE = shape(WRITE_FIELDS, [...WRITES, PREVIOUS]);
+export const COMPARE_ALL = shape({ perRegion: boolean, ...WRITE_FIELDS }, [...WRITES, PREVIOUS]);
+export const BATCH = shape({ ...WRITE_FIELDS, ...READ_FIELDS }, [
+  ...PUTS,
+  ...READS,
+  { names: "atomic", advice: "use compareAndPutAll or execute" },
+]);
+export const DELETE = shape(CALL_FIELDS, [DRY_RUN, CONDITION, PREVIOUS, ...rangeRefusals("deleteRange")]);
+export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
+  DRY_RUN,
+  PREVIOUS,
+  OTHER_RANGE,
+  { names: `limit ${LIMIT_ALIASES}`, advice: "scan with a limit and pass the keys to deleteAll" },
+]);
+export const NO_SEQUENCE_TTL: Refusal = { names: TTL_NAMES, advice: "sequences never expire" };
+export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL]);
+export const RESET_SEQUENCE = shape(CALL_FIELDS, [
+  { names: "to value", advice: "a sequence restarts at 0; advance it with getSequence", when: Boolean },
+]);
+export const NO_PROCEDURE_TTL: Refusal = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
+export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL]);
+export const TIMESTAMP = shape(CALL_FIELDS, [{ names: "count", advice: "use getTimestamps(count)" }]);
+
+export const SCAN = shape(SCAN_FIELDS, [
+  ...SCANS,
+  { names: ORDER_NAMES, advice: "use reverseScan", when: isDescending },
+]);
+export const REVERSE_SCAN = shape(SCAN_FIELDS, SCANS);
+export const ITERATOR = shape(
+  { ...SCAN_FIELDS, reverse: boolean, bufSize: [unchecked, "bufferSize batchSize pageSize"] },
+  [
+    ...SCANS,
+    {
+      names: ORDER_NAMES,
+      advice: "use reverse: true",
+      when: (value, { reverse }) => isDescending(value) && reverse !== true,
+    },
+  ],
+);
+
+/** Only adds suggestions: `planWatch` refuses every unknown option. */
+export const WATCH = shape({
+  key: bytes,
+  prefix: PREFIX,
+  range: [shape(RANGE_FIELDS), "start end startKey endKey rangeEnd"],
+  from: [unchecked, "position revision rev startRevision since"],
+  previous: [unchecked, "prevKv prevValue withPrevious"],
+  onProgress: [unchecked, "progressNotify"],
+  progressMs: milliseconds,
+  ...CALL_FIELDS,
+});
+
+const WAIT_NAMES = "timeout wait waitMs waitTime acquireTimeout";
+const WAIT: Refusal = { names: WAIT_NAMES, advice: "pass timeoutMs to tryLock, lock or campaign" };
+export const LOCK = shape(
+  { leaseMs: LEASE, watchdog: [unchecked, "keepAlive renew autoRenew autoExtend intervalMs"] },
+  [WAIT],
+);
+export const ELECT = shape({ leaseMs: LEASE }, [
+  WAIT,
+  {
+    names: "watchdog",
+    advice: "a leader always renews its lease, every third of leaseMs",
+    when: (value) => value !== true,
+  },
+]);
+export const ACQUIRE = shape(
+  { context: [bytes, "ctx"], ...CALL_FIELDS, timeoutMs: [milliseconds, `deadline ${WAIT_NAMES}`] },
+  [
+    {
+      names: TTL_NAMES,
+      advice: "pass leaseMs to kv.lock or kv.elect",
+      when: (_, { leaseMs }) => leaseMs === undefined,
+    },
+  ],
+);

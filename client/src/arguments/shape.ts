@@ -1,0 +1,92 @@
+/**
+ * Checks the properties of an options object or list entry. An unknown property is refused only if it evidently asks for something that
+ * would not happen. All others pass, because callers add fields of their own and share one object between calls.
+ */
+import { RheaError } from "@rhea/common";
+import { isObject, mismatch, type Check } from "./checks.js";
+
+type Properties = Readonly<Record<string, unknown>>;
+
+/** A property's check, optionally with the names that other libraries use for it, separated by spaces. Null and undefined are not checked. */
+export type Field = Check | readonly [check: Check, aliases: string];
+
+/** Properties that a call must not ignore. */
+export interface Refusal {
+  /** Separated by spaces. Case, hyphens and underscores do not matter. */
+  readonly names: string;
+  /** What to do instead. */
+  readonly advice: string;
+  /** Whether ignoring this value would change the result. Default: unless it is false. */
+  readonly when?: (value: unknown, object: Properties) => boolean;
+}
+
+/** Bounds the memory for objects whose property names are data. */
+const MAX_CACHED_NAMES = 256;
+/** Shorter names are one edit away from too many ordinary words. */
+const MIN_TYPO_LENGTH = 5;
+const UNIT = /^(?:in)?(?:[mnu]?s|m?secs?|(?:milli)?seconds?|millis|mins?|minutes|hours|days|bytes|size|[kmg]i?b)?$/;
+
+const normalize = (name: string): string => name.toLowerCase().replace(/[-_.]/g, "");
+const listed = (names: string): string[] => names.split(" ").map(normalize);
+
+/** Whether one letter is inserted, deleted, replaced or swapped with the next. `label` for `labels` is another word, not a typo. */
+function isTypo(given: string, name: string): boolean {
+  if (name.length < MIN_TYPO_LENGTH || `${given}s` === name) return false;
+  let at = 0;
+  while (at < name.length && given[at] === name[at]) at++;
+  const [a, b] = [given.slice(at), name.slice(at)];
+  return (
+    a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1) || a.charAt(1) + a.charAt(0) + a.slice(2) === b
+  );
+}
+
+/** The refusal of `given` (normalized) if it stands for the field. It is harmless where the field is given as well. */
+function misnaming(given: string, name: string, field: Field): Refusal[] {
+  const stem = name.replace(/(?:Ms|Bytes)$/, "");
+  const matches = (other: string): boolean =>
+    given === other || (stem !== name && given.startsWith(other) && UNIT.test(given.slice(other.length)));
+  const isMisspelt = matches(normalize(stem)) || isTypo(given, normalize(name)) || isTypo(given, normalize(stem));
+  if (!isMisspelt && (typeof field === "function" || !listed(field[1]).some(matches))) return [];
+  const advice = `use ${name}${name.endsWith("Ms") ? ", in milliseconds" : ""}`;
+  return [
+    { names: given, advice, when: (value, object) => object[name] === undefined && (isMisspelt || value !== false) },
+  ];
+}
+
+/** Makes the check of an object. `required` fields are checked also when they are absent. */
+export function shape(
+  fields: Readonly<Record<string, Field>>,
+  refusals: readonly Refusal[] = [],
+  required: readonly string[] = [],
+): Check {
+  const entries = Object.entries(fields);
+  const checks = new Map(entries.map(([name, field]) => [name, typeof field === "function" ? field : field[0]]));
+  const cache = new Map<string, readonly Refusal[]>();
+  const refusalsOf = (property: string): readonly Refusal[] => {
+    const given = normalize(property);
+    const explicit = refusals.filter(({ names }) => listed(names).includes(given));
+    const found = explicit.length > 0 ? explicit : entries.flatMap(([name, field]) => misnaming(given, name, field));
+    if (cache.size < MAX_CACHED_NAMES) cache.set(property, found);
+    return found;
+  };
+  return (object, path) => {
+    if (!isObject(object)) throw mismatch(path, object, `an object { ${[...checks.keys()].join(", ")} }`);
+    for (const name in object) {
+      const check = checks.get(name);
+      if (check !== undefined) {
+        const value = object[name];
+        if (value !== undefined && value !== null) check(value, `${path}.${name}`);
+        continue;
+      }
+      for (const { advice, when } of cache.get(name) ?? refusalsOf(name)) {
+        const value = object[name];
+        if (value !== undefined && value !== null && (when?.(value, object) ?? value !== false))
+          throw new RheaError("INVALID_ARGUMENT", `${path}.${name} is not supported: ${advice}`);
+      }
+    }
+    for (const name of required) {
+      const value = object[name];
+      if (value === undefined || value === null) checks.get(name)?.(value, `${path}.${name}`);
+    }
+  };
+}

@@ -8,7 +8,7 @@ import { runCommand } from "./run-command.mjs";
 import { ROOT } from "./setup.mjs";
 import { workspaces } from "./setup/workspaces.mjs";
 
-describe("rules: lint", function () {
+describe("rules: lint @slow", function () {
   this.timeout(120_000);
 
   const eslint = new ESLint({ cwd: ROOT });
@@ -140,7 +140,7 @@ async function judge(sources, command) {
   }
 }
 
-describe("rules: arrows", function () {
+describe("rules: arrows @slow", function () {
   this.timeout(120_000);
 
   const planted = /** @type {const} */ ([
@@ -197,7 +197,7 @@ describe("rules: arrows", function () {
   });
 });
 
-describe("rules: dead code", function () {
+describe("rules: dead code @slow", function () {
   this.timeout(60_000);
 
   const knip = (/** @type {Record<string, string>} */ sources) =>

@@ -29,7 +29,7 @@ function collidingIds(count: number): bigint[] {
   }).filter((id) => id < 2n ** 63n);
 }
 
-describe("a hostile tenant", function () {
+describe("a hostile tenant @slow", function () {
   this.timeout(60_000);
 
   it("gets few puts that copy their values into one entry", async () => {

@@ -27,7 +27,7 @@ const QUICK_E2E = "e2e/rheactl.test.ts";
  * @returns {string[]} the suites among which its tests are divided
  */
 function suitesOf(file) {
-  if (/^sim\/src\/[^/]*campaign\.test\.ts$/.test(file)) return ["sim"];
+  if (/^sim\/src\/.*(?:campaign|-world)\.test\.ts$/.test(file)) return ["sim"];
   if (file.startsWith("e2e/") && file !== QUICK_E2E) return ["e2e"];
   return ["quick", "slow"];
 }

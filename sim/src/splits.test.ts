@@ -73,7 +73,7 @@ async function untilMeasured(world: World, after: string, keys: number): Promise
   assert.deepEqual(world.violations, []);
 }
 
-describe("sizes in a store world", function () {
+describe("sizes in a store world @slow", function () {
   this.timeout(120_000);
 
   it("are right at PD and on every replica within 15 s of any change, without further traffic", () =>
@@ -113,7 +113,7 @@ describe("sizes in a store world", function () {
     }));
 });
 
-describe("load in a store world", function () {
+describe("load in a store world @slow", function () {
   this.timeout(120_000);
   const settings = {
     loadSplitKeysPerSecond: 100,

@@ -11,7 +11,7 @@ import { startStoreProcess, type StoreProcess } from "../env-node/testing/store-
 
 const REGION = { regionId: 2, confVer: 1, version: 1 };
 
-describe("three store processes with a fake PD", function () {
+describe("three store processes with a fake PD @slow", function () {
   this.timeout(90_000);
   let root: string;
   let ports: number[];

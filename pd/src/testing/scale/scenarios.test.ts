@@ -1,6 +1,6 @@
 import { runScenario, SCENARIOS } from "./scenarios.js";
 
-describe("a virtual cluster whose PD leader fails midway", () => {
+describe("a virtual cluster whose PD leader fails midway @slow", () => {
   for (const name of Object.keys(SCENARIOS)) {
     it(`is safe, settles in time with few moves and rests when ${name}`, async function () {
       this.timeout(120_000);

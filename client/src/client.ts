@@ -10,6 +10,7 @@ import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
 import type { Kit } from "./calls/kit.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
+import { createSequenceCalls, type SequenceCalls } from "./calls/sequences.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
 import type { ClientEnvironment } from "./environment.js";
 import { KnownCluster } from "./known-cluster.js";
@@ -47,7 +48,16 @@ export interface ClientStats {
  * writes. Every write is applied at most once, however often it is retried. Calls that are not awaited may take effect in any order.
  */
 export interface RheaClient
-  extends SingleKeyCalls, MultiKeyCalls, ScanCalls, BatchCalls, LockCalls, ExecuteCalls, WatchCalls, TimestampCalls {
+  extends
+    SingleKeyCalls,
+    MultiKeyCalls,
+    ScanCalls,
+    SequenceCalls,
+    BatchCalls,
+    LockCalls,
+    ExecuteCalls,
+    WatchCalls,
+    TimestampCalls {
   /** Administration through PD. Calls reject with INVALID_ARGUMENT where no PD was given. */
   readonly admin: Admin;
   /** Resolves once the cluster answers a route lookup. Rejects with DEADLINE_EXCEEDED and the cause. */
@@ -116,6 +126,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...singleKey,
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
+    ...createSequenceCalls(kit),
     ...createExecuteCalls(kit),
     ...createBatchCalls(singleKey),
     ...createWatchCalls(kit, env.scheduler, cluster),

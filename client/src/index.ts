@@ -16,6 +16,7 @@ export { PartialWriteError } from "./calls/partial-write.js";
 export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-key.js";
 export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-write.js";
 export type { Entry, IteratorOptions, ScanCalls, ScanOptions } from "./calls/scan.js";
+export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";

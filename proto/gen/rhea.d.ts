@@ -521,6 +521,7 @@ export declare const ReadKind: {
   readonly READ_LOCK: 7;
   readonly READ_TTL: 8;
   readonly READ_CHANGES: 9;
+  readonly READ_SCAN_SEQUENCES: 10;
 };
 export type ReadKind = (typeof ReadKind)[keyof typeof ReadKind];
 export interface Read {

@@ -899,7 +899,7 @@ function writeCommandResult({ error: $error, value: $value, applied: $applied, s
 }
 export const CommandResult = { encode: writeCommandResult, decode: (bytes) => readCommandResult(readerOf(bytes)) };
 
-export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_TTL":8,"READ_CHANGES":9};
+export const ReadKind = {"READ_NONE":0,"READ_GET":1,"READ_MULTI_GET":2,"READ_CONTAINS_KEY":3,"READ_SCAN":4,"READ_REVERSE_SCAN":5,"READ_LATEST_SEQUENCE":6,"READ_LOCK":7,"READ_TTL":8,"READ_CHANGES":9,"READ_SCAN_SEQUENCES":10};
 
 function readRead(r) {
   let $kind = 0;

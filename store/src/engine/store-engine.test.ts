@@ -174,6 +174,19 @@ describe("store engine", () => {
     assert.deepEqual(await scan(ReadKind.READ_REVERSE_SCAN, 2), ["cb", true]);
   });
 
+  it("scans sequences apart from values, with their next numbers as digits", async () => {
+    const subject = await open();
+    await put(subject, "a", "value");
+    for (const key of ["b", "c"])
+      await settled(
+        subject.env,
+        subject.region.execute({ kind: CommandKind.CMD_GET_SEQUENCE, key: bytes(key), step: 12 }),
+      );
+    const page = await settled(subject.env, subject.region.read({ kind: ReadKind.READ_SCAN_SEQUENCES, limit: 1 }));
+    const found = page.entries.flatMap(({ key, value }) => [key, value].map((each) => Buffer.from(each).toString()));
+    assert.deepEqual([found, page.more], [["b", "12"], true]);
+  });
+
   it("fails waiting and later commands with NOT_LEADER when leadership goes, reads stay possible", async () => {
     const subject = await open();
     await put(subject, "a", "1");

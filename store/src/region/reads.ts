@@ -89,7 +89,10 @@ export class ReadQueue implements WaveTask {
 
 function serve(region: RegionView, pending: PendingRead): void {
   const { sink, read } = pending;
-  const isScan = read.kind === ReadKind.READ_SCAN || read.kind === ReadKind.READ_REVERSE_SCAN;
+  const isScan =
+    read.kind === ReadKind.READ_SCAN ||
+    read.kind === ReadKind.READ_REVERSE_SCAN ||
+    read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const mayTakeLong = isScan || read.kind === ReadKind.READ_MULTI_GET || read.kind === ReadKind.READ_CHANGES;
   if (sink.whenReady === undefined) void serveNow(region, pending);
   else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
@@ -191,6 +194,7 @@ function executeRead(
     }
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
+    case ReadKind.READ_SCAN_SEQUENCES:
       return scan(region, read, sink, sight);
     case ReadKind.READ_CHANGES:
       return readChanges(region, pending);
@@ -276,7 +280,9 @@ async function scan(region: RegionView, read: Read, sink: ReplySink, sight: Sigh
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const beganMs = env.clock.monotonicMs();
+  const isOfSequences = read.kind === ReadKind.READ_SCAN_SEQUENCES;
   const page = await scanPage(region, {
+    namespace: isOfSequences ? SEQUENCES : DATA,
     start: toLatin1(read.key),
     end: toLatin1(read.endKey),
     isReverse: read.kind === ReadKind.READ_REVERSE_SCAN,
@@ -288,11 +294,15 @@ async function scan(region: RegionView, read: Read, sink: ReplySink, sight: Sigh
   sink.onValuesRead?.(page.workBytes);
   const tookMs = env.clock.monotonicMs() - beganMs;
   if (tookMs >= SLOW_PAGE_MS) sink.onSlowWork?.(tookMs);
+  if (isOfSequences && !read.keysOnly)
+    for (const row of page.rows) row.value = Buffer.from(String(decodeSequence(row.value)));
   return { entries: page.rows, more: page.more, lastKey: page.lastKey };
 }
 
 /** What a page holds at most, and of which range (Latin-1; cut to the region's). */
 export interface PageRequest extends KeyRange {
+  /** Default: users' values. */
+  readonly namespace?: typeof DATA | typeof SEQUENCES;
   readonly isReverse: boolean;
   readonly maxRows: number;
   readonly maxBytes: number;
@@ -311,9 +321,12 @@ interface Page {
 
 /** Reads a page as applied here at the moment of the call; steps aside while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
-  const { sight = new Sight(region.time) } = request;
+  const { namespace = DATA, sight = new Sight(region.time) } = request;
   const { start, end } = cutToRegion(region, request);
-  const iterator = region.context.overlay.iterate({ ...namespaceRange(DATA, start, end), reverse: request.isReverse });
+  const iterator = region.context.overlay.iterate({
+    ...namespaceRange(namespace, start, end),
+    reverse: request.isReverse,
+  });
   const { clock, scheduler } = region.context.env;
   const pace = createPacer(clock, scheduler);
   const rows: Page["rows"] = [];

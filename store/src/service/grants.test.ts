@@ -45,7 +45,7 @@ describe("grants", () => {
           inside.every((each) => some.some(({ prefix }) => each.startsWith(prefix)));
         const range = { key: Buffer.from(start), endKey: Buffer.from(end) };
         const reach = reachOf(given);
-        for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN])
+        for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN, ReadKind.READ_SCAN_SEQUENCES])
           assert.equal(mayRead(reach, read({ kind, ...range })), covers(given));
         const deletion = command({ kind: CommandKind.CMD_DELETE_RANGE, ...range });
         assert.equal(mayWrite(reach, deletion), covers(given.filter(({ access }) => access === "write")));

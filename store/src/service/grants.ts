@@ -46,6 +46,7 @@ export function mayRead({ readable, writable }: Reach, read: Read): boolean {
       return read.keys.every((key) => hasKey(readable, key));
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
+    case ReadKind.READ_SCAN_SEQUENCES:
     case ReadKind.READ_CHANGES:
       return hasRange(readable, read);
     default:

@@ -1,11 +1,13 @@
 /** Finds the cluster: by flag, by variable, or by a cluster.json (that of a mounted Secret, or what `npm start` leaves in its data directory). */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { RheaError, tlsFiles, type TlsFiles } from "@rhea/common";
+import { RheaError, decodeText, tlsFiles, type TlsFiles } from "@rhea/common";
+import { expandHome, readTextFile } from "@rhea/common/env-node";
 import type { Target } from "./environment.js";
 
 const FILE = "cluster.json";
 const DATA_DIR = ".rhea";
+const START_COMMAND = "rhea (in a clone: npm start)";
 
 export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
   /** Where this comes from, for messages. */
@@ -28,6 +30,8 @@ export interface ClusterSearch {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
+const resolvePath = (from: string, path: string): string => resolve(from, expandHome(path, from));
+
 function splitAddresses(list: string, source: string): string[] {
   const addresses = list
     .split(",")
@@ -38,13 +42,13 @@ function splitAddresses(list: string, source: string): string[] {
 }
 
 function readClusterFile(path: string): FoundCluster | undefined {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = readFileSync(path, "utf8");
+    bytes = readFileSync(path);
   } catch {
     return undefined; // not here; whoever needs it names where else to look
   }
-  const content = parseJson(text, path);
+  const content = parseJson(decodeText(bytes, path), path);
   refuseCopy(content, path);
   return toCluster(content, path);
 }
@@ -55,7 +59,7 @@ function refuseCopy({ dataDir }: ClusterFile, path: string): void {
   if (original === undefined || original === directoryAt(dirname(path))) return;
   throw new RheaError(
     "INVALID_CONFIG",
-    `${path} is a copy and points to the cluster in ${String(dataDir)}: start the cluster here (npm start), or pass --pd or --cluster-file`,
+    `${path} is a copy and points to the cluster in ${String(dataDir)}: start the cluster here with ${START_COMMAND}, or pass --pd or --cluster-file`,
   );
 }
 
@@ -68,7 +72,7 @@ function directoryAt(path: string): string | undefined {
 function readNamedFile(path: string, source: string): FoundCluster {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = readTextFile(path);
   } catch (cause) {
     const { message } = RheaError.from(cause);
     throw new RheaError("INVALID_ARGUMENT", `${source}: cannot read the cluster file: ${message}`, { cause });
@@ -108,7 +112,7 @@ function readTls(tls: unknown, path: string): { tls?: TlsFiles } {
   const named = tls as Readonly<Record<string, unknown>>;
   const pathOf = (key: string): string | undefined => {
     const file = named[key];
-    return typeof file === "string" ? resolve(dirname(path), file) : undefined;
+    return typeof file === "string" ? resolvePath(dirname(path), file) : undefined;
   };
   const keys = { caFile: `"caFile"`, certFile: `"certFile"`, keyFile: `"keyFile"` };
   const files = tlsFiles({ caFile: pathOf("caFile"), certFile: pathOf("certFile"), keyFile: pathOf("keyFile") }, keys);
@@ -121,7 +125,7 @@ function givenTls(search: ClusterSearch): { tls?: TlsFiles } {
   const { RHEA_CA_FILE, RHEA_CERT_FILE, RHEA_KEY_FILE } = search.env;
   const from = (flag: string | undefined, variable: string | undefined): string | undefined => {
     const file = flag ?? variable;
-    return file === undefined || file === "" ? undefined : resolve(search.cwd, file);
+    return file === undefined || file === "" ? undefined : resolvePath(search.cwd, file);
   };
   const files = tlsFiles(
     {
@@ -167,11 +171,11 @@ export function findCluster(search: ClusterSearch): FoundCluster {
     if (found !== undefined) return withId(found);
     throw new RheaError(
       "INVALID_ARGUMENT",
-      `--data-dir: there is no ${path}: start the cluster of this directory with npm start, or check the path`,
+      `--data-dir: there is no ${path}: start the cluster of this directory with ${START_COMMAND}, or check the path`,
     );
   }
   const { RHEA_CLUSTER_FILE: namedFile = "" } = search.env;
-  if (namedFile !== "") return withId(readNamedFile(resolve(search.cwd, namedFile), "RHEA_CLUSTER_FILE"));
+  if (namedFile !== "") return withId(readNamedFile(resolvePath(search.cwd, namedFile), "RHEA_CLUSTER_FILE"));
   const { RHEA_PD: pd = "", RHEA_CLUSTER_ID: id = "" } = search.env;
   if (pd !== "") {
     const clusterId = id === "" ? undefined : Number(id);
@@ -183,6 +187,6 @@ export function findCluster(search: ClusterSearch): FoundCluster {
   }
   throw new RheaError(
     "INVALID_ARGUMENT",
-    `no cluster found: start one with npm start (it writes ${DATA_DIR}/${FILE}), set RHEA_PD=host:port or pass --pd host:port or --cluster-file PATH`,
+    `no cluster found: there is no ${DATA_DIR}/${FILE} in this folder or above; start a cluster with ${START_COMMAND}, set RHEA_PD=host:port or pass --pd host:port or --cluster-file PATH`,
   );
 }

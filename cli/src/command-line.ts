@@ -4,6 +4,8 @@ import { Command, CommanderError, Option } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import { COMPLETE, renderCandidates } from "./completion/candidates.js";
 import type { CliEnvironment } from "./environment.js";
+import { checkRepeatedFlags, expandPaths } from "./flag-rules.js";
+import { warn } from "./notes.js";
 import { OUTPUT_FORMATS, renderRecord, type OutputFormat } from "./output.js";
 
 /** Thrown to end with this exit code and no message: that of a program which has spoken for itself. */
@@ -41,7 +43,11 @@ function formatIn(args: readonly string[]): OutputFormat {
 }
 
 /** Prints an error as one line, or as a record in the format that the command line `args` asks for. Returns its exit code. */
-export function fail({ stderr }: CliEnvironment, error: RheaError, args: readonly string[] = []): number {
+export function fail(
+  { stderr }: Pick<CliEnvironment, "stderr">,
+  error: RheaError,
+  args: readonly string[] = [],
+): number {
   const { code, retryable, details } = error;
   const message = error.message.replace(/\s*\n\s*/g, "; ");
   const exitCode = ERROR_CODES[code].exit;
@@ -59,6 +65,8 @@ export async function runProgram(program: Command, args: readonly string[], cli:
   }
   let help = "";
   for (const command of withChildren(program)) {
+    checkRepeatedFlags(command, (message) => warn({ cli, output: formatIn(args) }, message));
+    command.hook("preAction", () => expandPaths(command, cli.cwd));
     command.exitOverride().configureOutput({
       writeOut: (text) => cli.stdout.write(text),
       writeErr: (text) => (help = text), // of a group without its command; errors are printed below, in our form

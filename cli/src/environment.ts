@@ -41,6 +41,8 @@ export interface CliEnvironment {
   readonly openScreen?: ((onQuit: () => void) => Screen) | undefined;
   /** Calls `listener` on Ctrl-C or a request to end, instead of ending, until the returned function is called. Absent: nothing interrupts. */
   onInterrupt?(listener: () => void): () => void;
+  /** The cluster that `kubectl rhea` has chosen; absent: flags, variables and files choose it. */
+  readonly target?: Target | undefined;
   connect(target: Target): Promise<RheaClient>;
   /** Makes a client with connections of its own, where `connect` lends the same one to all. */
   connectAnother?(target: Target): Promise<RheaClient>;

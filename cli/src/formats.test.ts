@@ -108,7 +108,9 @@ describe("progress", () => {
 
   it("counts the rows of an export", async () => {
     const rows = () => Readable.from([[{ key: Buffer.from("a"), value: Buffer.from("12"), next: null }]]);
-    const pd = withAdmin({ keptOn: () => ({ rows, close: () => undefined }) as unknown as StoreKept });
+    const pd = withAdmin({
+      keptOn: () => ({ rows, list: async () => [], close: () => undefined }) as unknown as StoreKept,
+    });
     const { out, err } = await rheactl("kept export x:1 3 --progress", pd);
     assert.deepEqual([out, err], ['{"key":"a","value":"12"}\n', "1 rows exported, 3 B\n"]);
   });

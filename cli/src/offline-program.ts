@@ -31,7 +31,9 @@ export function addOfflineCommands(program: Command, cli: CliEnvironment): void 
     .action(async (dir: string) => (await commands()).dataList(context(), dir));
   data
     .command("export <dir> <kind> <id>")
-    .description("print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list")
+    .description(
+      "print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list; fails for an etcd keyspace",
+    )
     .action(async (dir: string, kind: string, id: string) =>
       (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID")),
     );

@@ -100,9 +100,31 @@ export async function write(stream: Writable, chunk: string | Uint8Array): Promi
   if (!stream.write(chunk)) await once(stream, "drain");
 }
 
+/** Characters that {@link writeLines} collects for one write. */
+const BATCH_LENGTH = 64 << 10;
+
+/** Writes a line for each item, in batches of bounded size. */
+export async function writeLines<T>(
+  items: AsyncIterable<T>,
+  render: (item: T) => string,
+  append: (text: string) => Promise<void>,
+): Promise<void> {
+  let batch = "";
+  for await (const item of items) {
+    batch += `${render(item)}\n`;
+    if (batch.length < BATCH_LENGTH) continue;
+    await append(batch);
+    batch = "";
+  }
+  if (batch !== "") await append(batch);
+}
+
 /**
- * A field of JSON output. Bytes that are no text, and all with `isBase64`, go into `<name>Base64`: the name says the encoding, and `import` reads either.
+ * Bytes as fields of JSON output: UTF-8 goes into `<name>`, anything else into `<name>Base64`. With `isBase64` both hold base64: scripts
+ * read either, and the second tells `import` the encoding.
  */
 export function jsonBytes(name: string, bytes: Buffer, isBase64: boolean): Readonly<Record<string, string>> {
-  return !isBase64 && isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString("base64") };
+  if (!isBase64 && isUtf8(bytes)) return { [name]: bytes.toString() };
+  const base64 = bytes.toString("base64");
+  return { ...(isBase64 && { [name]: base64 }), [`${name}Base64`]: base64 };
 }

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { CliEnvironment, Target } from "./environment.js";
+import { standardOutput } from "./standard-output.js";
 import { onInterrupt, openScreen } from "./terminal.js";
 
 /** Where the stores' addresses are kept for times without PD; empty: nowhere. Through a tunnel they come from Kubernetes. */
@@ -15,8 +16,6 @@ function cacheDirOf({ dial }: Target): string {
 
 /** The environment of this process. From now on it ends when nobody reads its output. */
 export function processEnvironment(isTerminal: boolean): CliEnvironment {
-  // A reader that has seen enough (`rheactl scan | head`) is no error.
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
   // A terminal that has gone must not keep a command from cleaning up.
   process.stderr.on("error", () => undefined);
   return {
@@ -27,7 +26,7 @@ export function processEnvironment(isTerminal: boolean): CliEnvironment {
     cwd: process.cwd(),
     projectRoot: fileURLToPath(new URL("../..", import.meta.url)),
     stdin: process.stdin,
-    stdout: process.stdout,
+    stdout: standardOutput(),
     stderr: process.stderr,
     connect: async (target) =>
       (await import("@rhea/client/env-node")).connect({ ...target, cacheDir: cacheDirOf(target) }),

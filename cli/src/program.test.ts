@@ -97,7 +97,7 @@ describe("rheactl", () => {
     await rheactl(["put", "a", "1", "--ttl", "2m"]);
     await rheactl(["append", "b", "1", "--ttl", "5ms"]);
     await rheactl(["import"], (await rheactl(["scan", "-o", "json"])).out);
-    for (const wrong of ["60", "0s", "1.5s"]) assert.equal((await rheactl(["put", "a", "1", "--ttl", wrong])).code, 2);
+    for (const wrong of ["60", "0s", "1.5ms"]) assert.equal((await rheactl(["put", "a", "1", "--ttl", wrong])).code, 2);
     assert.deepEqual(writes, ["a 120000", "+b 5", "c 9"]);
     const [a, b, c] = [await rheactl(["ttl", "a"]), await rheactl(["ttl", "b"]), await rheactl(["ttl", "c"])];
     assert.deepEqual([a.out, b.out, c.code], ["70ms\n", "never\n", 1]);
@@ -112,7 +112,7 @@ describe("rheactl", () => {
   it("imports what scan --base64 printed, with or without that flag", async () => {
     values.set("a", Buffer.from("1"));
     const { out } = await rheactl(["scan", "--base64", "-o", "json"]);
-    assert.equal(out, '{"keyBase64":"YQ==","valueBase64":"MQ=="}\n');
+    assert.equal(out, '{"key":"YQ==","keyBase64":"YQ==","value":"MQ==","valueBase64":"MQ=="}\n');
     for (const flags of [[], ["--base64"]]) {
       values.clear();
       await rheactl(["import", ...flags], out);
@@ -273,7 +273,7 @@ describe("rheactl", () => {
     assert.equal(code, 2);
     assert.deepEqual(JSON.parse(out), { imported: 2, failed: 3, seconds: 0 });
     assert.match(err, /"line 3: INVALID_ARGUMENT: it is not JSON","line":3,/);
-    assert.match(err, /"line 4: INVALID_ARGUMENT: \\"value\\" is not a string"/);
+    assert.match(err, /"line 4: INVALID_ARGUMENT: \\"value\\" is missing: the line has \\"key\\""/);
     assert.match(err, /"line 5: VALUE_TOO_LARGE: /);
     assert.match(err, /^\{"error":\{"code":"INVALID_ARGUMENT","message":"import: 3 of 5 records failed/m);
     assert.deepEqual([...values.keys()], ["a", "c"]);

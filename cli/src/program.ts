@@ -2,7 +2,6 @@
 import { Argument, Option, type Command } from "commander";
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
-import { findCluster } from "./cluster-file.js";
 import { createProgram, fail, outputOption, runProgram } from "./command-line.js";
 import { cancelDrain, cancelOperation, drain, merge, onStore, removePeer, split } from "./commands/change.js";
 import { cluster, operations, regions, stores } from "./commands/cluster.js";
@@ -10,7 +9,6 @@ import { lazy, optionalNumber, type CommandContext, type Runner } from "./comman
 import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
 import { endWait } from "./commands/end-wait.js";
-import { importLines } from "./commands/import.js";
 import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
 import { lock } from "./commands/lock.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
@@ -20,7 +18,10 @@ import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
+import { checkConnectionFlags } from "./flag-rules.js";
+import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
+import { warn } from "./notes.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
 
@@ -46,10 +47,10 @@ async function runCommand(
   const { pd, clusterFile, dataDir, caFile, certFile, keyFile, output } = options;
   const timeoutMs = durationMs(options.timeout, "--timeout", { bare: "ms" });
   const clusterId = optionalNumber(options.clusterId, "--cluster-id");
-  const target = (): Target => ({
-    ...findCluster({ ...cli, pd, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } }),
-    timeoutMs,
-  });
+  const target = async (): Promise<Target> => {
+    const search = { ...cli, pd, clusterFile, dataDir, clusterId, tls: { caFile, certFile, keyFile } };
+    return { ...(cli.target ?? (await import("./cluster-file.js")).findCluster(search)), timeoutMs };
+  };
   const open: { client?: RheaClient; admin?: Admin } = {};
   const others: RheaClient[] = [];
   try {
@@ -58,13 +59,13 @@ async function runCommand(
       output,
       progress: options.progress,
       timeoutMs,
-      client: async () => (open.client ??= await cli.connect(target())),
+      client: async () => (open.client ??= await cli.connect(await target())),
       async anotherClient() {
-        const client = await (cli.connectAnother?.(target()) ?? cli.connect(target()));
+        const client = await (cli.connectAnother?.(await target()) ?? cli.connect(await target()));
         others.push(client);
         return client;
       },
-      admin: async () => (open.admin ??= await cli.connectAdmin(target())),
+      admin: async () => (open.admin ??= await cli.connectAdmin(await target())),
     });
   } finally {
     for (const client of others) await client.close();
@@ -75,9 +76,12 @@ async function runCommand(
 
 export function buildProgram(cli: CliEnvironment): Command {
   const program = createProgram("rheactl", "Reads, writes and administers a Rhea cluster.")
-    .option("--pd <addresses>", "PD members, host:port[,host:port]; default: RHEA_PD, else the cluster of npm start")
+    .option(
+      "--pd <addresses>",
+      "PD members, host:port[,host:port]; default: RHEA_PD, else the local cluster, whose .rhea is in this folder or above",
+    )
     .option("--cluster-file <path>", "a cluster.json, as in the Secret NAME-client; default: RHEA_CLUSTER_FILE")
-    .option("--data-dir <dir>", "data directory of npm start, if it is not found automatically")
+    .option("--data-dir <dir>", "data directory of a local cluster, if it is not found automatically")
     .option("--cluster-id <id>", "expected cluster id; default: any")
     .option("--ca-file <path>", "CA bundle to verify the servers with; default: RHEA_CA_FILE")
     .option("--cert-file <path>", "your certificate; default: RHEA_CERT_FILE")
@@ -87,6 +91,10 @@ export function buildProgram(cli: CliEnvironment): Command {
     .option("--progress", "report the progress of long work on standard error; default: on a terminal")
     .option("--no-progress", "never report progress")
     .addHelpText("after", exitCodes());
+  program.hook("preAction", () => {
+    const { output } = program.opts<GlobalOptions>();
+    checkConnectionFlags(program, cli.target !== undefined, (message) => warn({ cli, output }, message));
+  });
 
   const run: Runner =
     (command) =>
@@ -110,16 +118,16 @@ function addDataCommands(program: Command, run: Runner): void {
     .command("put <key> [value]")
     .description("write a value")
     .option("--file <path>", "read the value from a file; - is standard input")
-    .option("--base64", "the value is given in base64")
+    .option("--base64", "the value or file is in base64; the key is not")
     .option("--if-absent", "fail with ALREADY_EXISTS if the key has a value")
-    .option("--ttl <time>", "expire after this time, such as 30s or 7d; default: never")
+    .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: never")
     .action(run(put));
   program
     .command("append <key> [value]")
     .description("append a comma and a value to the key's value, or write it if the key is absent")
     .option("--file <path>", "read the value from a file; - is standard input")
-    .option("--base64", "the value is given in base64")
-    .option("--ttl <time>", "expire after this time, such as 30s or 7d; default: as before")
+    .option("--base64", "the value or file is in base64; the key is not")
+    .option("--ttl <time>", "expire after this time, such as 30s, 1h30m or 7d; default: as before")
     .action(run(append));
   program.command("ttl <key>").description("print the time until a key expires, or never").action(run(ttl));
   program
@@ -137,7 +145,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .action(run(del));
   program
     .command("scan")
-    .description("print keys and values in key order; JSON output is what import reads")
+    .description("print keys and values in key order; to save sequences too, use export")
     .option("--prefix <prefix>", "keys with this prefix")
     .option("--start <key>", "from here (inclusive)")
     .option("--end <key>", "up to here (exclusive)")
@@ -150,21 +158,15 @@ function addDataCommands(program: Command, run: Runner): void {
     .command("seq <key>")
     .description("take numbers from a sequence")
     .option("--step <n>", "how many, default 1; prints START END (exclusive) if more than one")
-    .option("--latest", "only show the next number")
-    .option("--reset", "reset the sequence to 0")
+    .addOption(new Option("--latest", "only show the next number").conflicts("step"))
+    .addOption(new Option("--reset", "reset the sequence to 0").conflicts(["step", "latest"]))
     .action(run(seq));
   program
     .command("execute <name@version> <keys...>")
     .description("run a procedure of the stores on keys of one region, and print what it returns")
     .option("--args <text>", "its arguments")
     .action(run(execute));
-  program
-    .command("import [file]")
-    .description('write JSON lines {"key": ..., "value": ...} from a file or standard input')
-    .option("--if-absent", "only keys that have no value")
-    .option("--concurrency <n>", "concurrent writes, default 256")
-    .option("--base64", "keys and values are given in base64")
-    .action(run(importLines));
+  addImportExportCommands(program, run);
   program
     .command("lock <name> <command...>")
     .description("run a command under a lock (lock NAME -- COMMAND); it is killed if the lease is lost")
@@ -202,7 +204,11 @@ function addClusterCommands(program: Command, run: Runner): void {
   program
     .command("cluster")
     .description("show the cluster's id, PD members and configuration")
-    .option("--set <key=value>", "change the configuration, repeatable", collect)
+    .option(
+      "--set <key=value>",
+      "change the configuration, repeatable; sizes and times may have units, such as 96Mi or 30m",
+      collect,
+    )
     .action(run(cluster));
   program
     .command("stores")
@@ -213,9 +219,10 @@ function addClusterCommands(program: Command, run: Runner): void {
   program
     .command("regions")
     .description("list the regions in key order, with their health")
+    .option("--prefix <prefix>", "regions that hold keys with this prefix")
     .option("--start <key>", "from the region that holds this key")
     .option("--end <key>", "up to here (exclusive)")
-    .option("--limit <n>", "maximum number of regions")
+    .option("--limit <n>", "maximum number of regions, default 10000")
     .option("--stats", "show their reports: size, traffic, replicas that are down or behind")
     .action(run(regions));
   program
@@ -317,7 +324,7 @@ function addKeptCommands(program: Command, run: Runner): void {
   kept.command("list [store]").description("list what is kept, until when and why").action(run(keptList));
   kept
     .command("export <store> <id>")
-    .description("print the data as JSON lines, which import reads")
+    .description("print the data as JSON lines, which import reads; fails for an etcd keyspace")
     .action(run(keptExport));
   kept
     .command("keep <store> <id>")
@@ -346,7 +353,7 @@ function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): vo
         .default("uniform"),
     )
     .option("--keys <n>", "number of keys", "10000")
-    .option("--value-size <bytes>", "size of a value", "100")
+    .option("--value-size <bytes>", "size of a value, such as 100 or 4Ki", "100")
     .option("--scan-length <n>", "entries per scan", "100")
     .option("--concurrency <n>", "calls at a time", "32")
     .addOption(new Option("--rate <n>", "start this many calls a second, however many wait").conflicts("concurrency"))

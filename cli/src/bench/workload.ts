@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { numberWithin, wholeNumber } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
+import { sizeBytes } from "../commands/size.js";
 import { bytesText } from "../output.js";
 
 export const CALL_KINDS = ["put", "get", "scan"] as const;
@@ -64,7 +65,7 @@ function parseMix(text: string): Workload["mix"] {
 export function workloadOf(options: BenchOptions): Workload {
   const mix = parseMix(options.mix);
   const keys = numberWithin(options.keys, "--keys", 1, 10_000_000);
-  const valueBytes = numberWithin(options.valueSize, "--value-size", 0, 6 * 2 ** 20);
+  const valueBytes = sizeBytes(options.valueSize, "--value-size", { min: 0, max: 6 * 2 ** 20 });
   const scanLength = numberWithin(options.scanLength, "--scan-length", 1, 10_000);
   if (keys * valueBytes > MAX_DATA_BYTES) {
     const sizes = `${bytesText(keys * valueBytes)}, ${bytesText(MAX_DATA_BYTES)} are allowed`;

@@ -15,6 +15,9 @@ import {
 } from "@rhea/client";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
+import { rangeOf, type RangeOptions } from "./data.js";
+import { durationMs } from "./duration.js";
+import { sizeBytes } from "./size.js";
 import {
   REGION_STATS_HEADERS,
   STORE_STATS_HEADERS,
@@ -35,6 +38,8 @@ function parseSetting(text: string): ClusterConfigInit {
       `--set ${text}: unknown key, expected one of ${Object.keys(SETTINGS).join(", ")}`,
     );
   }
+  if (name.endsWith("Ms")) return { [name]: durationMs(value, `--set ${name}`, { bare: "ms", minMs: 0 }) };
+  if (name.includes("Bytes")) return { [name]: sizeBytes(value, `--set ${name}`) };
   if (kind === "integer") return { [name]: wholeNumber(value, `--set ${name}`, 0) };
   if (kind === "string") return { [name]: value };
   if (value === "true" || value === "false") return { [name]: value === "true" };
@@ -137,19 +142,18 @@ function drainText(info: StoreInfo): string {
   return info.drainBlocked === "" ? done : `${done}, blocked: ${info.drainBlocked}`;
 }
 
-export interface RegionsOptions {
-  readonly start?: string;
-  readonly end?: string;
+export interface RegionsOptions extends RangeOptions {
   readonly stats?: boolean;
   readonly limit?: string;
 }
 
 /** `regions`, in key order. */
 export async function regions(context: CommandContext, options: RegionsOptions): Promise<void> {
+  const { start, end } = rangeOf(options);
   const admin = await context.admin();
   const answer = await admin.regions({
-    startKey: options.start,
-    endKey: options.end,
+    startKey: start,
+    endKey: end,
     withHealth: true,
     ...(options.limit === undefined ? {} : { limit: wholeNumber(options.limit, "--limit") }),
   });

@@ -1,6 +1,6 @@
 /** What a command works with. */
 import { createInterface } from "node:readline";
-import { RheaError } from "@rhea/common";
+import { RheaError, invisibleHint } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { CliEnvironment } from "../environment.js";
 import { renderDocument, renderTable, write, type OutputFormat } from "../output.js";
@@ -83,7 +83,7 @@ export function wholeNumber(text: string, what: string, min = 1): number {
   if (Number.isSafeInteger(value) && value >= min && text.trim() !== "") return value;
   throw new RheaError(
     "INVALID_ARGUMENT",
-    `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}`,
+    `${what}: ${JSON.stringify(text)} given, expected a whole number of at least ${min}${invisibleHint(text)}`,
   );
 }
 
@@ -99,10 +99,14 @@ export function optionalNumber(text: string | undefined, what: string): number |
   return text === undefined ? undefined : wholeNumber(text, what);
 }
 
-/** Bytes of an argument: UTF-8, or decoded from base64 where asked for. Throws INVALID_ARGUMENT. */
-export function fromText(text: string, isBase64: boolean): Buffer {
-  if (!isBase64) return Buffer.from(text);
+/** Rewrites a whole number in another notation, such as `1e6`, as digits. Other text is returned as it is. */
+export function plainDigits(text: string): string {
+  return text.trim() !== "" && Number.isSafeInteger(Number(text)) ? String(Number(text)) : text;
+}
+
+/** Decodes base64 strictly; padding is optional. Throws INVALID_ARGUMENT, which names `what`. */
+export function decodeBase64(text: string, what: string): Buffer {
   const bytes = Buffer.from(text, "base64");
   if (bytes.toString("base64").replace(/=+$/, "") === text.replace(/=+$/, "")) return bytes;
-  throw new RheaError("INVALID_ARGUMENT", `${JSON.stringify(text)}: it is not base64`);
+  throw new RheaError("INVALID_ARGUMENT", `${what} is not base64${invisibleHint(text)}`);
 }

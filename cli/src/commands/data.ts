@@ -1,9 +1,10 @@
 /** Commands on keys: put, append, get, ttl, execute, del, scan, seq. */
 import { readFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { RheaError } from "@rhea/common";
-import { jsonBytes, keyText, renderRecord, write } from "../output.js";
-import { fromText, optionalNumber, printText, type CommandContext } from "./context.js";
+import { RheaError, decodeText } from "@rhea/common";
+import type { Entry } from "@rhea/client";
+import { jsonBytes, keyText, renderRecord, write, writeLines } from "../output.js";
+import { decodeBase64, optionalNumber, printText, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
 /** Options of commands that show or take bytes. */
@@ -29,17 +30,24 @@ async function valueOf(
 ): Promise<Buffer> {
   if (options.file !== undefined) {
     if (value !== undefined) throw new RheaError("INVALID_ARGUMENT", `${name}: specify a value or --file, not both`);
-    if (options.file === "-") return buffer(context.cli.stdin);
-    try {
-      return readFileSync(options.file);
-    } catch (cause) {
-      const { message } = RheaError.from(cause);
-      throw new RheaError("INVALID_ARGUMENT", `${name}: --file ${options.file} cannot be read: ${message}`, { cause });
-    }
+    const bytes = await readValueFile(context, name, options.file);
+    if (options.base64 !== true) return bytes;
+    // base64(1) wraps its output.
+    return decodeBase64(decodeText(bytes, options.file).replace(/\s/g, ""), `${name}: --file ${options.file}`);
   }
   if (value === undefined)
     throw new RheaError("INVALID_ARGUMENT", `${name}: no value given: rheactl ${name} KEY VALUE, or --file PATH`);
-  return fromText(value, options.base64 === true);
+  return options.base64 === true ? decodeBase64(value, `${name}: the value`) : Buffer.from(value);
+}
+
+async function readValueFile({ cli }: CommandContext, name: string, file: string): Promise<Buffer> {
+  if (file === "-") return buffer(cli.stdin);
+  try {
+    return readFileSync(file);
+  } catch (cause) {
+    const { message } = RheaError.from(cause);
+    throw new RheaError("INVALID_ARGUMENT", `${name}: --file ${file} cannot be read: ${message}`, { cause });
+  }
 }
 
 /** `put KEY VALUE`. Prints nothing in table form. */
@@ -186,22 +194,16 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
     returnValue: !isKeysOnly,
     bufSize: 1_000,
   });
-  let lines: string[] = [];
-  for await (const { key, value, ttlMs } of entries) {
-    if (context.output !== "table") {
-      const shown = jsonBytes("key", key, isBase64);
-      const record = isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64), ttlMs };
-      lines.push(renderRecord(context.output, record));
-    } else {
-      const shown = isBase64 ? key.toString("base64") : keyText(key);
-      lines.push(isKeysOnly ? shown : `${shown}\t${isBase64 ? value.toString("base64") : keyText(value)}`);
-    }
-    if (lines.length >= 1_000) {
-      await write(context.cli.stdout, lines.join("\n") + "\n");
-      lines = [];
-    }
-  }
-  if (lines.length > 0) await write(context.cli.stdout, lines.join("\n") + "\n");
+  const show = (bytes: Buffer): string => (isBase64 ? bytes.toString("base64") : keyText(bytes));
+  const render = ({ key, value, ttlMs }: Entry): string => {
+    if (context.output === "table") return isKeysOnly ? show(key) : `${show(key)}\t${show(value)}`;
+    const shown = jsonBytes("key", key, isBase64);
+    return renderRecord(
+      context.output,
+      isKeysOnly ? shown : { ...shown, ...jsonBytes("value", value, isBase64), ttlMs },
+    );
+  };
+  await writeLines(entries, render, (text) => write(context.cli.stdout, text));
 }
 
 /** `seq KEY`: takes numbers, or shows or resets the sequence. */

@@ -21,19 +21,22 @@ describe("flags that take a time", () => {
   it("take a unit, and a bare number as before", async () => {
     assert.deepEqual(await timesOf("--timeout 2m --lease 30s --wait 1h"), [120_000, 30_000, 3_600_000]);
     assert.deepEqual(await timesOf("--timeout 70 --lease 500 --wait 0"), [70, 500, 0]);
+    assert.deepEqual(await timesOf("--timeout 1e4 --lease 1.5s --wait 1h30m"), [10_000, 1_500, 5_400_000]);
   });
 
   for (const [line, expected] of [
-    ["check --duration 8d", "at most 7d"],
-    ["check --duration 604801", "at most 7d"],
-    ["bench --duration 999ms", "at least 1s"],
-    ["top --interval 61m", "at most 1h"],
-    ["lock a --lease 1.5s -- true", "a whole number with a unit"],
-    ["put a 1 --ttl 60", "a whole number with a unit"],
+    ["check --duration 8d", "expected at most 7d"],
+    ["check --duration 604801", "expected at most 7d"],
+    ["bench --duration 999ms", "expected at least 1s"],
+    ["top --interval 61m", "expected at most 1h"],
+    ["lock a --lease 1.5ms -- true", "it is not a whole number of milliseconds"],
+    ["put a 1 --ttl 60", "60 has no unit"],
+    ["put a 1 --ttl 5min", '"min" is not a unit'],
+    ["put a 1 --ttl 5\u00a0s", "it contains a no-break space"],
   ] as const) {
     it(`refuse ${line}`, async () => {
       const { code, err } = await rheactl(line);
-      assert.deepEqual([code, err.includes(`given, expected ${expected}`)], [2, true], err);
+      assert.deepEqual([code, err.includes(`given, ${expected}`)], [2, true], err);
     });
   }
 });

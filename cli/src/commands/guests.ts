@@ -1,7 +1,7 @@
 /** `pd clusters`: the clusters that share this cluster's PD. */
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, decodeText } from "@rhea/common";
 import { ask, print, wholeNumber, type CommandContext } from "./context.js";
 
 export async function listGuests(context: CommandContext): Promise<void> {
@@ -53,9 +53,10 @@ export async function removeGuest(
 
 async function readCaFile(path: string): Promise<string> {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--guest-ca-file ${path}: ${why}`);
-  const text = await readFile(path, "utf8").catch((cause: unknown) => {
+  const bytes = await readFile(path).catch((cause: unknown) => {
     throw refuse(RheaError.from(cause).message);
   });
+  const text = decodeText(bytes, path);
   if (text.includes("PRIVATE KEY")) throw refuse("it holds a private key: give the CA's certificate alone");
   return text;
 }

@@ -1,7 +1,7 @@
 /** `kept`: what stores keep of replicas that ended on them, and the way back. */
-import { RheaError } from "@rhea/common";
+import { RheaError, toLatin1 } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
-import { exportRows } from "../export-rows.js";
+import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
 import { warn } from "../notes.js";
 import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
 import { print, printText, wholeNumber, type CommandContext } from "./context.js";
@@ -93,5 +93,10 @@ export async function keptDrop(context: CommandContext, store: string, id: strin
 
 /** `kept export STORE ID`: JSON lines that `import` reads. Rejects with CORRUPTION, after all that is good, where rows are damaged. */
 export async function keptExport(context: CommandContext, store: string, id: string): Promise<void> {
-  await withStore(context, store, (kept) => exportRows(context, kept.rows(wholeNumber(id, "ID"))));
+  const keptId = wholeNumber(id, "ID");
+  await withStore(context, store, async (kept) => {
+    const region = (await kept.list()).find((each) => each.id === keptId)?.region;
+    await exportRows(context, kept.rows(keptId));
+    if (region) refuseKeyspace(`kept ${keptId}`, toLatin1(region.startKey), toLatin1(region.endKey));
+  });
 }

@@ -2,11 +2,11 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { RheaError } from "@rhea/common";
+import { RheaError, decodeText } from "@rhea/common";
 import { readPlainCertificate } from "@rhea/common/env-node";
 import { KEYSPACE_SETTINGS, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
 import { durationMs } from "../commands/duration.js";
-import { bytesText } from "../output.js";
+import { sizeBytes } from "../commands/size.js";
 
 export interface SettingsOptions {
   readonly quota?: string;
@@ -15,36 +15,25 @@ export interface SettingsOptions {
   readonly clientCa?: string;
 }
 
-const UNIT_BYTES: Readonly<Record<string, number>> = { Ki: 2 ** 10, Mi: 2 ** 20, Gi: 2 ** 30, k: 1e3, M: 1e6, G: 1e9 };
-
 /** Those that are not given are undefined. Throws INVALID_ARGUMENT, also for the name. */
 export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
   const flaw = flawOfKeyspaceName(name);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
   const { quota, history, progressInterval, clientCa } = options;
   const time = (text: string | undefined, flag: string, { min, max }: { min: number; max: number }) =>
-    text === undefined ? undefined : durationMs(text === "0" ? "0s" : text, flag, { minMs: min, maxMs: max });
+    text === undefined ? undefined : durationMs(text, flag, { minMs: min, maxMs: max });
   return {
-    quotaBytes: quota === undefined ? undefined : quotaBytes(quota),
+    quotaBytes: quota === undefined ? undefined : sizeBytes(quota, "--quota", KEYSPACE_SETTINGS.quotaBytes),
     historyMs: time(history, "--history", KEYSPACE_SETTINGS.historyMs),
     progressMs: time(progressInterval, "--progress-interval", KEYSPACE_SETTINGS.progressMs),
     clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa, name) },
   };
 }
 
-function quotaBytes(text: string): number {
-  const { min, max } = KEYSPACE_SETTINGS.quotaBytes;
-  const [, count, unit] = /^(\d+(?:\.\d+)?)(?:([KMG]i|[kMG])B?)?$/.exec(text) ?? [];
-  const bytes = Math.floor(Number(count) * (UNIT_BYTES[unit ?? ""] ?? 1));
-  if (bytes >= min && bytes <= max) return bytes;
-  const expected = `a size such as 512Mi or 2Gi, from ${bytesText(min)} to ${bytesText(max)}`;
-  throw new RheaError("INVALID_ARGUMENT", `--quota: ${JSON.stringify(text)} given, expected ${expected}`);
-}
-
-/** Throws INVALID_ARGUMENT. */
+/** Reads a text file, such as PEM, as UTF-8. Throws INVALID_ARGUMENT. */
 export function fileOfFlag(cwd: string, flag: string, path: string): Buffer {
   try {
-    return readFileSync(resolve(cwd, path));
+    return Buffer.from(decodeText(readFileSync(resolve(cwd, path)), path));
   } catch (cause) {
     throw new RheaError("INVALID_ARGUMENT", `${flag} ${path}: ${RheaError.from(cause).message}`, { cause });
   }

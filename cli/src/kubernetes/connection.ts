@@ -43,22 +43,27 @@ export async function connectCluster(context: PluginContext, name: string): Prom
     dial: (address) => tunnel.dial(address),
     timeoutMs: context.timeoutMs,
   };
-  const kept = keepConnections(cli, target);
-  // Only so that no other cluster is looked for: the connections are those above.
-  const flags = ["--pd", [...pd, ...stores].join(","), "--timeout", String(context.timeoutMs)];
-  if (target.clusterId !== undefined) flags.push("--cluster-id", String(target.clusterId));
-  flags.push("-o", context.output);
-  const tunnelled = {
+  // A client's timeout is fixed, so a command with its own --timeout needs its own connections.
+  const byTimeout = new Map<number, ReturnType<typeof keepConnections>>();
+  const keptFor = (wanted: Target) => {
+    const kept = byTimeout.get(wanted.timeoutMs) ?? keepConnections(cli, wanted);
+    byTimeout.set(wanted.timeoutMs, kept);
+    return kept;
+  };
+  const flags = ["--timeout", String(context.timeoutMs), "-o", context.output];
+  const tunnelled: CliEnvironment = {
     ...cli,
+    target,
     dial: target.dial,
-    connect: () => kept.client(),
-    connectAnother: () => cli.connect(target),
-    connectAdmin: () => (pd.length > 0 ? kept.admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd))),
+    connect: (wanted) => keptFor(wanted).client(),
+    connectAnother: (wanted) => cli.connect(wanted),
+    connectAdmin: (wanted) =>
+      pd.length > 0 ? keptFor(wanted).admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
   };
   return {
     run: (args) => runCli([...flags, ...args], tunnelled),
     async close() {
-      await kept.close();
+      for (const kept of byTimeout.values()) await kept.close();
       tunnel.close();
       tls?.remove();
     },

@@ -245,6 +245,12 @@ describe("kubectl rhea", () => {
     assert.equal((await plugin(["get", "demo", "absent"])).code, 1);
   });
 
+  it("uses a --timeout after the name, and refuses flags that name another cluster", async () => {
+    await plugin(["put", "demo", "a", "1", "--timeout", "1m"]);
+    assert.equal(targets[0]?.timeoutMs, 60_000);
+    assert.match((await plugin(["export", "demo", "--pd", "127.0.0.1:1"])).err, /--pd cannot be used here/);
+  });
+
   it("passes watch on, which refuses a key together with a range", async () => {
     const { code, err } = await plugin(["watch", "demo", "a", "--prefix", "a"]);
     assert.match(err, /watch: specify a key or a range/);

@@ -3,7 +3,7 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog } from "@rhea/raft/offline";
 import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
-import { exportRows } from "../export-rows.js";
+import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
 import { warn, type Reporting } from "../notes.js";
 import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
 
@@ -36,7 +36,7 @@ export async function dataList(context: Reporting, directory: string): Promise<v
 
 /**
  * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads.
- * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION.
+ * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION; OPERATION_REFUSED for a keyspace's region.
  */
 export async function dataExport(context: Reporting, directory: string, kind: string, id: number): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
@@ -51,6 +51,7 @@ export async function dataExport(context: Reporting, directory: string, kind: st
     const lack = replica.kind === "region" ? await whatLacks(directory, replica) : undefined;
     if (lack !== undefined) warn(context, `region ${id}: ${lack}`);
     await exportRows(context, wireRows(replica));
+    refuseKeyspace(`${kind} ${id}`, replica.descriptor.start, replica.descriptor.end);
   });
 }
 

@@ -1,14 +1,33 @@
 /** The rows of a replica as JSON lines that `import` reads, whether a running store keeps them or a stopped one. */
 import { RheaError } from "@rhea/common";
-import type { KeptRow } from "@rhea/client";
-import { startProgress, type Reporting } from "./notes.js";
-import { bytesText, jsonBytes, keyText, renderRecord, write } from "./output.js";
+import { keyspaceAt, type KeptRow } from "@rhea/client";
+import { startProgress, type Progress, type Reporting } from "../notes.js";
+import { bytesText, jsonBytes, keyText, renderRecord, write } from "../output.js";
+
+/** Shows no progress while rows are printed on a terminal, where they would run into the progress line. */
+export function startExportProgress(context: Reporting, isStdout: boolean): Progress {
+  return startProgress(isStdout && context.cli.openScreen !== undefined ? { ...context, progress: false } : context);
+}
+
+/**
+ * Throws OPERATION_REFUSED for the range (Latin-1) of an etcd keyspace, whose rows JSON lines cannot hold. Call it after {@link exportRows}, so
+ * that ordinary keys in that range can still be recovered.
+ */
+export function refuseKeyspace(replica: string, start: string, end: string): void {
+  const name = keyspaceAt(start, end);
+  if (name === undefined) return;
+  const advice =
+    "keep the store's directory, and save the keyspace from the running cluster with etcdctl snapshot save";
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `${replica} holds the etcd keyspace ${name}, which cannot be exported as JSON lines: ${advice}`,
+  );
+}
 
 /** Writes rows as JSON lines (or YAML, where asked for), and then says what was damaged. */
 export async function exportRows(context: Reporting, slices: AsyncIterable<readonly KeptRow[]>): Promise<void> {
   const damaged: string[] = [];
-  // On a terminal the rows would run into the progress line.
-  const progress = startProgress(context.cli.openScreen === undefined ? context : { ...context, progress: false });
+  const progress = startExportProgress(context, true);
   let [count, bytes] = [0, 0];
   try {
     for await (const rows of slices) {

@@ -1,0 +1,84 @@
+/** `export`: streams the keys and sequences of a running cluster as JSON lines that `import` reads. */
+import { resolve } from "node:path";
+import { RheaError } from "@rhea/common";
+import type { RheaClient, SequenceEntry, SequencesOptions } from "@rhea/client";
+import { interruptible, printText, type CommandContext } from "../commands/context.js";
+import { rangeOf, type BytesOptions, type RangeOptions } from "../commands/data.js";
+import { warn } from "../notes.js";
+import { jsonBytes, write, writeLines } from "../output.js";
+import { withOutputFile } from "./output-file.js";
+import { startExportProgress } from "./replica-rows.js";
+
+interface ExportOptions extends RangeOptions, BytesOptions {
+  readonly sequences: boolean;
+}
+
+interface Counts {
+  keys: number;
+  sequences: number;
+}
+
+/** Exports to `file`, or to standard output with the summary on standard error. */
+export async function exportLines(
+  context: CommandContext,
+  file: string | undefined,
+  options: ExportOptions,
+): Promise<void> {
+  const { cli } = context;
+  const isStdout = file === undefined || file === "-";
+  if (isStdout && context.output === "yaml")
+    throw new RheaError("INVALID_ARGUMENT", "export writes JSON lines only: for YAML use scan -o yaml");
+  const range = rangeOf(options);
+  const client = await context.client();
+  // Stores that cannot list sequences fail the export now, not after all keys are written.
+  if (options.sequences) await listSequences(client, range).next();
+
+  const counts: Counts = { keys: 0, sequences: 0 };
+  const progress = startExportProgress(context, isStdout);
+  const exportTo = (append: (text: string) => Promise<void>, signal?: AbortSignal): Promise<void> =>
+    writeLines(readRecords(client, { ...range, signal }, options, counts), JSON.stringify, (text) => {
+      progress.show(describe(counts));
+      return append(text);
+    }).finally(() => progress.clear());
+  if (isStdout) await exportTo((text) => write(cli.stdout, text));
+  else
+    await interruptible(cli, ({ signal }) =>
+      withOutputFile(resolve(cli.cwd, file), (append) => exportTo(append, signal)),
+    );
+
+  const notIncluded = [...(options.sequences ? [] : ["sequences"]), "etcd keyspaces", "locks", "cluster settings"];
+  const summary = `${describe(counts)}; not included: ${notIncluded.join(", ")}`;
+  if (isStdout) warn(context, summary, { ...counts });
+  else await printText(context, { file, ...counts, notIncluded }, `${summary}\n`);
+}
+
+const describe = ({ keys, sequences }: Counts): string => `exported ${keys} keys and ${sequences} sequences`;
+
+/** Sequences come last, so that each is beyond every number that an exported key took from it. */
+async function* readRecords(
+  client: RheaClient,
+  range: SequencesOptions,
+  options: ExportOptions,
+  counts: Counts,
+): AsyncGenerator<object> {
+  const isBase64 = options.base64 === true;
+  for await (const { key, value, ttlMs } of client.iterator({ ...range, bufSize: 1_000 })) {
+    counts.keys++;
+    yield { ...jsonBytes("key", key, isBase64), ...jsonBytes("value", value, isBase64), ttlMs };
+  }
+  if (!options.sequences) return;
+  for await (const { key, next } of listSequences(client, range)) {
+    counts.sequences++;
+    yield { ...jsonBytes("sequence", key, isBase64), next };
+  }
+}
+
+async function* listSequences(client: RheaClient, range: SequencesOptions): AsyncGenerator<SequenceEntry> {
+  try {
+    yield* client.sequences(range);
+  } catch (cause) {
+    if (RheaError.from(cause).code !== "VERSION_UNSUPPORTED") throw cause;
+    const advice = "upgrade the cluster, or pass --no-sequences to export the keys alone";
+    throw new RheaError("VERSION_UNSUPPORTED", `export: a store is too old to list sequences: ${advice}`, { cause });
+  }
+}

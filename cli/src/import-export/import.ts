@@ -1,0 +1,131 @@
+/** `import`: writes the keys and sequences of JSON lines from a file or standard input. */
+import { open, stat } from "node:fs/promises";
+import { resolve } from "node:path";
+import type { Readable } from "node:stream";
+import { RheaError, invisibleHint } from "@rhea/common";
+import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
+import type { BytesOptions } from "../commands/data.js";
+import { startProgress, type Progress } from "../notes.js";
+import { readLines, type Line } from "./lines.js";
+import { parseRecord, quoteName } from "./record.js";
+import { WriteQueue } from "./write-queue.js";
+
+/** How many failed lines, and how many unknown field names, are shown one by one. */
+const MAX_SHOWN = 20;
+
+interface ImportOptions extends BytesOptions {
+  /** Writes in flight; default 256. */
+  readonly concurrency?: string;
+  /** Leaves keys alone that have a value. */
+  readonly ifAbsent?: boolean;
+}
+
+/** Counts the outcomes of lines and reports problems on standard error. */
+class ImportReport {
+  imported = 0;
+  failed = 0;
+  readonly progress: Progress;
+  readonly #ignoredNames = new Set<string>();
+  #firstError: RheaError | undefined;
+  #maybeApplied = false;
+
+  constructor(context: CommandContext) {
+    this.progress = startProgress(context);
+  }
+
+  fail(line: number, error: RheaError, lineCount = 1): void {
+    const { code, message, details } = error;
+    if (this.failed < MAX_SHOWN) this.progress.warn(`line ${line}: ${code}: ${message}`, { line, code });
+    this.failed += lineCount;
+    this.#firstError ??= error;
+    this.#maybeApplied ||= details.maybeApplied === true;
+  }
+
+  ignoreField(line: number, field: string): void {
+    if (this.#ignoredNames.has(field) || this.#ignoredNames.size >= MAX_SHOWN) return;
+    this.#ignoredNames.add(field);
+    const message = `unknown field ${quoteName(field)} is not imported, here or on later lines: see rheactl import --help`;
+    this.progress.warn(`line ${line}: ${message}`, { line, field });
+  }
+
+  throwIfFailed(): void {
+    if (this.#firstError === undefined) return;
+    const { code, message } = this.#firstError;
+    const summary = `import: ${this.failed} of ${this.imported + this.failed} records failed, the first with: ${message}`;
+    if (!this.#maybeApplied) throw new RheaError(code, summary);
+    const advice = "unanswered writes may still take effect, even after later lines: run the import again";
+    throw new RheaError(code, `${summary}; ${advice}`, { details: { maybeApplied: true } });
+  }
+}
+
+/** Imports. Lines with errors are named and skipped; the command then ends with the first error's code. */
+export async function importLines(
+  context: CommandContext,
+  file: string | undefined,
+  options: ImportOptions,
+): Promise<void> {
+  const concurrency = optionalNumber(options.concurrency, "--concurrency") ?? 256;
+  const { cli } = context;
+  const path = file === "-" ? undefined : file;
+  const stream = path === undefined ? undefined : await openFile(cli.cwd, path);
+  const startMs = cli.now();
+  const report = new ImportReport(context);
+  try {
+    const queue = new WriteQueue(await context.client(), {
+      concurrency,
+      isIfAbsent: options.ifAbsent === true,
+      onResult({ lineNumber, lineCount }, error) {
+        if (error === undefined) report.imported += lineCount;
+        else report.fail(lineNumber, error, lineCount);
+      },
+    });
+    const chunks = readLines(stream ?? cli.stdin, path ?? "standard input");
+    await queueLines(chunks, queue, report, options.base64 === true).finally(() => queue.drain());
+  } finally {
+    report.progress.clear();
+    stream?.destroy();
+  }
+  const seconds = Math.round((cli.now() - startMs) / 10) / 100;
+  const { imported, failed } = report;
+  await printText(
+    context,
+    { imported, failed, seconds },
+    `imported ${imported} records, ${failed} failed, ${seconds} s\n`,
+  );
+  report.throwIfFailed();
+}
+
+async function queueLines(
+  chunks: AsyncIterable<readonly Line[]>,
+  queue: WriteQueue,
+  report: ImportReport,
+  isBase64: boolean,
+): Promise<void> {
+  let lineNumber = 0;
+  for await (const lines of chunks) {
+    for (const line of lines) {
+      lineNumber++;
+      try {
+        if (typeof line !== "string") throw line;
+        if (line.trim() === "") continue;
+        const { record, ignored } = parseRecord(line, isBase64);
+        for (const field of ignored) report.ignoreField(lineNumber, field);
+        await queue.add(record, lineNumber);
+      } catch (thrown) {
+        report.fail(lineNumber, RheaError.from(thrown));
+      }
+      report.progress.show(`${report.imported} imported, ${report.failed} failed`);
+    }
+  }
+}
+
+async function openFile(cwd: string, file: string): Promise<Readable> {
+  const path = resolve(cwd, file);
+  try {
+    if ((await stat(path)).isDirectory()) throw new RheaError("INVALID_ARGUMENT", "it is a directory");
+    return (await open(path)).createReadStream();
+  } catch (cause) {
+    const reason = RheaError.from(cause).message + invisibleHint(file);
+    throw new RheaError("INVALID_ARGUMENT", `import: ${file} cannot be read: ${reason}`, { cause });
+  }
+}

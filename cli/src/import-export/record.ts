@@ -1,0 +1,121 @@
+/** Parses and checks one line of an import. */
+import { RheaError, invisibleHint } from "@rhea/common";
+import { LIMITS } from "@rhea/proto";
+import { decodeBase64 } from "../commands/context.js";
+import { fieldNames } from "./field-names.js";
+
+export type ImportRecord =
+  | { readonly kind: "key"; readonly key: Buffer; readonly value: Buffer; readonly ttlMs: number | undefined }
+  | { readonly kind: "sequence"; readonly key: Buffer; readonly next: number };
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const KNOWN_FIELDS: Readonly<Record<ImportRecord["kind"], readonly string[]>> = {
+  key: ["key", "keyBase64", "value", "valueBase64", "ttlMs"],
+  sequence: ["sequence", "sequenceBase64", "next"],
+};
+/** Matches the letters of names such as `ttl`, `ttl_ms` and `expiresAt`. Ignoring such a field would store the key forever. */
+const EXPIRY_NAME = /^(p?ttl|tll|p?expir|timetolive|(ex|px|exp)$)/;
+
+const invalid = (message: string): RheaError => new RheaError("INVALID_ARGUMENT", message);
+
+/** Quotes a field name for a message. */
+export const quoteName = (name: string): string => JSON.stringify(name.slice(0, 60));
+
+/**
+ * Returns the record and the names of the fields that it ignores.
+ * @param isBase64 whether `key`, `value` and `sequence` hold base64
+ * @throws RheaError INVALID_ARGUMENT, VALUE_TOO_LARGE
+ */
+export function parseRecord(line: string, isBase64: boolean): { record: ImportRecord; ignored: readonly string[] } {
+  const fields = parseObject(line);
+  const has = (name: string): boolean => isGiven(fields[name]) || isGiven(fields[`${name}Base64`]);
+  const isSequence = has("key") ? has("sequence") && has("next") : has("sequence") || has("next");
+  if (isSequence && (has("key") || has("value")))
+    throw invalid('it mixes "key" or "value" with "sequence" or "next": use one line for each');
+  const known = KNOWN_FIELDS[isSequence ? "sequence" : "key"];
+  const names = fieldNames(line);
+  const repeated = known.find((name) => names.indexOf(name) !== names.lastIndexOf(name));
+  if (repeated !== undefined) throw invalid(`"${repeated}" appears twice`);
+  const ignored = names.filter((name) => !known.includes(name));
+  return { record: isSequence ? sequenceRecord(fields, isBase64) : keyRecord(fields, ignored, isBase64), ignored };
+}
+
+/** Tools that convert tables write null for an empty cell. */
+function isGiven(value: unknown): boolean {
+  return value !== undefined && value !== null;
+}
+
+function parseObject(line: string): Fields {
+  const advice = "expected one object on each line (jq -c . converts indented JSON, jq -c '.[]' an array)";
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(line);
+  } catch (cause) {
+    const hint = /^\s*(\[|\{\s*$)/.test(line) ? `: ${advice}` : invisibleHint(line);
+    throw new RheaError("INVALID_ARGUMENT", `it is not JSON${hint}`, { cause });
+  }
+  if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed)) return parsed as Fields;
+  throw invalid(`it is ${typeName(parsed)}: ${advice}`);
+}
+
+function sequenceRecord(fields: Fields, isBase64: boolean): ImportRecord {
+  const key = bytesField(fields, "sequence", isBase64);
+  return { kind: "sequence", key, next: integerField(fields, "next", 0, Number.MAX_SAFE_INTEGER) };
+}
+
+/** Checks the limits before the client does, so that an invalid line never replaces a valid one in the write queue. */
+function keyRecord(fields: Fields, ignored: readonly string[], isBase64: boolean): ImportRecord {
+  const key = bytesField(fields, "key", isBase64);
+  const value = bytesField(fields, "value", isBase64);
+  if (value.length > LIMITS.valueBytes)
+    throw new RheaError(
+      "VALUE_TOO_LARGE",
+      `"value" has ${value.length} bytes, ${LIMITS.valueBytes} are allowed: split it over several keys`,
+    );
+  if (isGiven(fields["ttlMs"]))
+    return { kind: "key", key, value, ttlMs: integerField(fields, "ttlMs", 1, LIMITS.ttlMs) };
+  const expiry = ignored.find(
+    (name) => Boolean(fields[name]) && EXPIRY_NAME.test(name.toLowerCase().replace(/[^a-z]/g, "")),
+  );
+  if (expiry === undefined) return { kind: "key", key, value, ttlMs: undefined };
+  throw invalid(`unknown field ${quoteName(expiry)}: did you mean "ttlMs", the time to live in milliseconds?`);
+}
+
+function integerField(fields: Fields, name: string, min: number, max: number): number {
+  const value = fields[name];
+  if (typeof value !== "number") throw wrongType(fields, name, "a number");
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  // A large number has lost digits in parsing, so it is not repeated.
+  throw invalid(`"${name}" is ${value > max ? "too large" : value}, expected a whole number from ${min} to ${max}`);
+}
+
+/** Reads `name` or `nameBase64`. `--base64 -o json` prints both, with the same text. */
+function bytesField(fields: Fields, name: string, isBase64: boolean): Buffer {
+  const base64Name = `${name}Base64`;
+  if (!isGiven(fields[base64Name])) return decodeField(fields, name, isBase64);
+  const bytes = decodeField(fields, base64Name, true);
+  const isRedundant = !isGiven(fields[name]) || fields[name] === fields[base64Name];
+  if (isRedundant || decodeField(fields, name, isBase64).equals(bytes)) return bytes;
+  throw invalid(`"${name}" and "${base64Name}" disagree: remove one of them`);
+}
+
+function decodeField(fields: Fields, name: string, isBase64: boolean): Buffer {
+  const text = fields[name];
+  if (typeof text !== "string") throw wrongType(fields, name, "a string");
+  if (isBase64) return decodeBase64(text, `"${name}"`);
+  if (text.isWellFormed()) return Buffer.from(text);
+  throw invalid(`"${name}" has half of a surrogate pair: use "${name}Base64"`);
+}
+
+function wrongType(fields: Fields, name: string, expected: string): RheaError {
+  if (fields[name] !== undefined) return invalid(`"${name}" is ${typeName(fields[name])}, expected ${expected}`);
+  const present = Object.keys(fields).slice(0, 10).map(quoteName).join(", ") || "no fields";
+  return invalid(`"${name}" is missing: the line has ${present}${invisibleHint(present)}`);
+}
+
+function typeName(value: unknown): string {
+  if (value === null) return "null";
+  if (Array.isArray(value)) return "an array";
+  return typeof value === "object" ? "an object" : `a ${typeof value}`;
+}

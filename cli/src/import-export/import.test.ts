@@ -114,6 +114,8 @@ describe("rheactl import", () => {
     ['{"sequence":"s","next":9007199254740993}', '"next" is too large'],
     ['{"sequence":"s","nxt":1}', '"next" is missing: the line has "sequence", "nxt"'],
     ['[{"key":"a","value":"1"}]', "it is an array: expected one object on each line"],
+    ['{"key":"a","value":"1"},', "it is not JSON: remove the trailing comma"],
+    ["# users", "it is not JSON: comments are not allowed"],
     ["{", "it is not JSON: expected one object on each line"],
     ['{"key":\u00a0"a","value":"1"}', "it is not JSON; it contains a no-break space"],
   ] as const) {

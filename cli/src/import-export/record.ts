@@ -17,6 +17,8 @@ const KNOWN_FIELDS: Readonly<Record<ImportRecord["kind"], readonly string[]>> = 
 /** Matches the letters of names such as `ttl`, `ttl_ms` and `expiresAt`. Ignoring such a field would store the key forever. */
 const EXPIRY_NAME = /^(p?ttl|tll|p?expir|timetolive|(ex|px|exp)$)/;
 
+const ONE_PER_LINE = "expected one object on each line (jq -c . converts indented JSON, jq -c '.[]' an array)";
+
 const invalid = (message: string): RheaError => new RheaError("INVALID_ARGUMENT", message);
 
 /** Quotes a field name for a message. */
@@ -47,16 +49,23 @@ function isGiven(value: unknown): boolean {
 }
 
 function parseObject(line: string): Fields {
-  const advice = "expected one object on each line (jq -c . converts indented JSON, jq -c '.[]' an array)";
   let parsed: unknown;
   try {
     parsed = JSON.parse(line);
   } catch (cause) {
-    const hint = /^\s*(\[|\{\s*$)/.test(line) ? `: ${advice}` : invisibleHint(line);
-    throw new RheaError("INVALID_ARGUMENT", `it is not JSON${hint}`, { cause });
+    throw new RheaError("INVALID_ARGUMENT", `it is not JSON${syntaxHint(line)}`, { cause });
   }
   if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed)) return parsed as Fields;
-  throw invalid(`it is ${typeName(parsed)}: ${advice}`);
+  throw invalid(`it is ${typeName(parsed)}: ${ONE_PER_LINE}`);
+}
+
+/** Names the usual mistakes. The parser's own message is not shown, because it quotes data. */
+function syntaxHint(line: string): string {
+  const text = line.trim();
+  if (text === "{" || text.startsWith("[")) return `: ${ONE_PER_LINE}`;
+  if (/^(#|\/\/)/.test(text)) return ": comments are not allowed";
+  if (/(\},|,\s*\})$/.test(text)) return ": remove the trailing comma";
+  return invisibleHint(line);
 }
 
 function sequenceRecord(fields: Fields, isBase64: boolean): ImportRecord {

@@ -113,6 +113,7 @@ export const DATA_CALLS = {
   scan: asyncCall({ options: options.SCAN }),
   reverseScan: asyncCall({ options: options.REVERSE_SCAN }),
   iterator: generatorCall({ options: options.ITERATOR }),
+  sequences: generatorCall({ options: options.SEQUENCES }),
   // The operations may come from a generator, which can be read only once, so `batch` checks them itself.
   batch: asyncCall({ operations: iterable, options: options.BATCH }),
   execute: asyncCall({ call: PROCEDURE_CALL, options: options.EXECUTE }),

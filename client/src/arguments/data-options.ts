@@ -140,6 +140,11 @@ export const SCAN = shape(SCAN_FIELDS, [
   { names: ORDER_NAMES, advice: "use reverseScan", when: isDescending },
 ]);
 export const REVERSE_SCAN = shape(SCAN_FIELDS, SCANS);
+export const SEQUENCES = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
+  OTHER_RANGE,
+  { names: `limit ${LIMIT_ALIASES}`, advice: "leave the loop when you have enough" },
+  { names: ORDER_NAMES, advice: "sequences are listed in ascending order", when: isDescending },
+]);
 export const ITERATOR = shape(
   { ...SCAN_FIELDS, reverse: boolean, bufSize: [unchecked, "bufferSize batchSize pageSize"] },
   [

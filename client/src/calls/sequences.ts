@@ -1,7 +1,7 @@
 /** Lists sequences. They have a namespace of their own, so scans do not return them. */
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
-import { detach, encodeRange, keyAfter, type Key } from "../keys.js";
+import { detach, encodeRange, keyAfter, type KeyRange } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
@@ -14,11 +14,7 @@ export interface SequenceEntry {
 }
 
 /** Which sequences to list: those with a prefix, or those in [start, end). Default: all. `timeoutMs` is the time for one page. */
-export interface SequencesOptions extends CallOptions {
-  readonly prefix?: Key | undefined;
-  readonly start?: Key | undefined;
-  readonly end?: Key | undefined;
-}
+export interface SequencesOptions extends KeyRange, CallOptions {}
 
 /** The call that lists sequences, as RheaClient documents it. */
 export interface SequenceCalls {
@@ -88,5 +84,5 @@ async function* iterate(
 }
 
 export function createSequenceCalls(kit: Kit): SequenceCalls {
-  return { sequences: (options) => iterate(kit, encodeRange(options?.start, options?.end), options) };
+  return { sequences: (options) => iterate(kit, encodeRange(options ?? {}), options) };
 }

@@ -148,11 +148,15 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 253
+                userIds:
+                  description: Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed.
+                  type: string
+                  enum: [Fixed, Platform]
                 pd:
                   description: PdSpec configures the placement driver (PD).
                   type: object
                   x-kubernetes-validations:
-                    - rule: "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))"
+                    - rule: "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations) || has(self.podTemplate) || has(self.service))"
                       message: "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names"
                       fieldPath: .cluster
                   properties:
@@ -180,6 +184,23 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
+                        metadata: &metadata
+                          description: MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.
+                          type: object
+                          properties: &metadata-properties
+                            labels:
+                              description: Labels to add. The operator's own cannot be changed.
+                              type: object
+                              maxProperties: 64
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                            annotations:
+                              description: Annotations to add. The prefix rheakv.io/ is reserved.
+                              type: object
+                              maxProperties: 64
+                              additionalProperties:
+                                type: string
                     resources:
                       description: ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 128Mi memory, with no limits.
                       type: object
@@ -283,6 +304,25 @@ spec:
                             type: integer
                             format: int64
                             minimum: 0
+                    podTemplate: &pod-template
+                      description: PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties:
+                        metadata:
+                          description: PodMetadata adds labels and annotations to the pods.
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          properties: *metadata-properties
+                        spec:
+                          description: Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                    service: &headless-service
+                      description: HeadlessServiceSpec configures the headless Service that gives the pods their DNS names.
+                      type: object
+                      properties:
+                        metadata: *metadata
                 stores:
                   description: StoresSpec configures the stores.
                   type: object
@@ -334,6 +374,7 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
+                        metadata: *metadata
                     logStorage:
                       description: LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume.
                       type: object
@@ -348,6 +389,7 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
+                        metadata: *metadata
                     resources:
                       description: ResourcesSpec sets the compute resources of each pod. Defaults to requests of 100m CPU and 256Mi memory, with no limits.
                       type: object
@@ -373,6 +415,8 @@ spec:
                       x-kubernetes-list-type: atomic
                       maxItems: 20
                       items: *toleration
+                    podTemplate: *pod-template
+                    service: *headless-service
                     maxParallelScaleOut:
                       description: Maximum number of stores to add in parallel. Defaults to 1.
                       type: integer
@@ -672,6 +716,24 @@ spec:
                     enabled:
                       description: Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false.
                       type: boolean
+                    allowedNamespaces:
+                      description: Other namespaces whose RheaKeyspaces may use this cluster. The cluster's own namespace is always allowed.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 1000
+                      items:
+                        type: string
+                        maxLength: 63
+                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                    service:
+                      description: EtcdServiceSpec configures the Service NAME-etcd.
+                      type: object
+                      properties:
+                        type:
+                          description: Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP.
+                          type: string
+                          enum: [ClusterIP, NodePort, LoadBalancer]
+                        metadata: *metadata
                     dnsNames:
                       description: More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.
                       type: array

@@ -10,11 +10,15 @@ spec:
   imagePullPolicy: IfNotPresent
   imagePullSecrets:
     - name: registry
+  userIds: Fixed # Platform on OpenShift
   pd:
     replicas: 3
     storage:
       size: 1Gi
       className: standard
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
     resources:
       requests: { cpu: 100m, memory: 128Mi, ephemeral-storage: 64Mi }
       limits: { cpu: "1", memory: 512Mi, ephemeral-storage: 256Mi }
@@ -27,15 +31,31 @@ spec:
         value: rhea
         effect: NoExecute
         tolerationSeconds: 3600
+    podTemplate:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      spec:
+        priorityClassName: databases
+    service:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
   stores:
     replicas: 3
     engine: leveldb
     storage:
       size: 10Gi
       className: standard
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
     logStorage:
       size: 10Gi
       className: standard
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
     resources:
       requests: { cpu: 100m, memory: 256Mi, ephemeral-storage: 64Mi }
       limits: { cpu: "2", memory: 1Gi, ephemeral-storage: 256Mi }
@@ -48,6 +68,18 @@ spec:
         value: rhea
         effect: NoExecute
         tolerationSeconds: 3600
+    podTemplate:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      spec:
+        containers:
+          - name: store
+            env: [{ name: TZ, value: UTC }]
+    service:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
     maxParallelScaleOut: 1
     autoscale:
       minReplicas: 3
@@ -101,6 +133,12 @@ spec:
         - { prefix: prices/, access: read }
   etcd:
     enabled: true # defaults to false
+    allowedNamespaces: [team-a]
+    service:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      type: ClusterIP
     dnsNames: [etcd.example.com]
     clientNamespaceSelector:
       matchLabels:

@@ -22,8 +22,10 @@ export { STORE_KIND } from "./gen/rhea-store.js";
 export type {
   BlockedStatus,
   Condition,
+  MetadataSpec,
   PdMemberStatus,
   PlannedAction,
+  PodTemplate,
   RheaCluster,
   RheaClusterSpec,
   RheaClusterStatus,

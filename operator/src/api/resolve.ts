@@ -1,9 +1,13 @@
+import { defined } from "../defined.js";
 import type {
   AutoscaleSpec,
+  EtcdServiceSpec,
   MergeSpec,
+  MetadataSpec,
   PauseSpec,
   PdSpec,
   PluginsSpec,
+  PodTemplate,
   ProceduresSpec,
   ResourceLimits,
   RheaCluster,
@@ -20,6 +24,8 @@ export interface StorageDemand {
   readonly size: string;
   /** Absent: the platform's default. */
   readonly className?: string;
+  /** The user's labels and annotations for the claims. */
+  readonly metadata?: MetadataSpec;
 }
 
 /** Where processes of one kind may run, and with what. */
@@ -32,6 +38,10 @@ export interface PodDemand {
   readonly topologyKeys: readonly string[];
   readonly nodeSelector: Readonly<Record<string, string>>;
   readonly tolerations: readonly Toleration[];
+  /** As the user wrote it. The CRD does not validate its `spec`. */
+  readonly template?: PodTemplate;
+  /** The user's labels and annotations for the headless Service. */
+  readonly serviceMetadata?: MetadataSpec;
 }
 
 /** Scaling by regions per store. */
@@ -55,6 +65,7 @@ export interface EtcdDemand {
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
   readonly clientNamespaceLabels: Readonly<Record<string, string>> | undefined;
+  readonly service?: EtcdServiceSpec;
 }
 
 /** A RheaCluster with every default filled in. What the plan reads; never written back. */
@@ -66,6 +77,8 @@ export interface DesiredCluster {
   readonly image?: string;
   readonly imagePullPolicy: "Always" | "IfNotPresent" | "Never";
   readonly imagePullSecrets: readonly string[];
+  /** Platform: pods name no user or group, and admission assigns them. */
+  readonly userIds: "Fixed" | "Platform";
   readonly pdReplicas: 1 | 3 | 5;
   readonly pdStorage: StorageDemand;
   readonly pdPod: PodDemand;
@@ -146,6 +159,7 @@ export function resolveCluster(
     ...(image === undefined ? {} : { image }),
     imagePullPolicy: cluster.spec.imagePullPolicy ?? "IfNotPresent",
     imagePullSecrets: (cluster.spec.imagePullSecrets ?? []).map(({ name }) => name),
+    userIds: cluster.spec.userIds ?? "Fixed",
     pdReplicas: pd.replicas ?? 3,
     pdStorage: storageOf(pd.storage, "1Gi"),
     pdPod: podOf(pd, PD_REQUESTS),
@@ -204,7 +218,7 @@ function imageOf(version: string | undefined, defaultImage: string | undefined):
 
 function storageOf(spec: StorageSpec | undefined, defaultSize: string): StorageDemand {
   const size = spec?.size ?? defaultSize;
-  return { size, ...(spec?.className === undefined ? {} : { className: spec.className }) };
+  return { size, ...defined({ className: spec?.className, metadata: spec?.metadata }) };
 }
 
 function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): PodDemand {
@@ -215,6 +229,7 @@ function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<strin
     topologyKeys: spec.topologyKeys ?? TOPOLOGY_KEYS,
     nodeSelector: spec.nodeSelector ?? {},
     tolerations: spec.tolerations ?? [],
+    ...defined({ template: spec.podTemplate, serviceMetadata: spec.service?.metadata }),
   };
 }
 
@@ -236,7 +251,11 @@ function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand 
 
 function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): EtcdDemand {
   const selector = etcd?.clientNamespaceSelector ?? networkPolicy?.clientNamespaceSelector;
-  return { dnsNames: etcd?.dnsNames ?? [], clientNamespaceLabels: selector?.matchLabels };
+  return {
+    dnsNames: etcd?.dnsNames ?? [],
+    clientNamespaceLabels: selector?.matchLabels,
+    ...defined({ service: etcd?.service }),
+  };
 }
 
 function pauseOf({ until, reason = "" }: PauseSpec): NonNullable<DesiredCluster["pause"]> {

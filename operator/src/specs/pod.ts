@@ -10,13 +10,13 @@ import {
   memberAddress,
   metadataOf,
   pdTrustSecretName,
-  selectorOf,
   serviceName,
   tlsSecretName,
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
 import type { Intent } from "./intent.js";
+import { placement } from "./placement.js";
 
 /** User and group of the image. */
 const USER = 65532;
@@ -206,29 +206,6 @@ function volumesOf(recipe: PodRecipe): NonNullable<PodSpec["volumes"]> {
     ...(plugins === undefined ? [] : [{ name: "plugins", configMap: { name: plugins } }]),
     { name: "tmp", emptyDir: { sizeLimit: "64Mi" } },
   ];
-}
-
-/** Spreading is a wish. A lost node does not evict: whether it comes back in time, and what then, is the plan's question. */
-function placement(cluster: ClusterIdentity, component: Component, demand: PodDemand): Partial<PodSpec> {
-  const endured = (key: string) => ({ key, operator: "Exists", effect: "NoExecute" });
-  return {
-    ...(Object.keys(demand.nodeSelector).length === 0 ? {} : { nodeSelector: { ...demand.nodeSelector } }),
-    tolerations: [
-      ...demand.tolerations,
-      endured("node.kubernetes.io/not-ready"),
-      endured("node.kubernetes.io/unreachable"),
-    ],
-    ...(demand.topologyKeys.length === 0
-      ? {}
-      : {
-          topologySpreadConstraints: demand.topologyKeys.map((topologyKey) => ({
-            maxSkew: 1,
-            topologyKey,
-            whenUnsatisfiable: "ScheduleAnyway",
-            labelSelector: { matchLabels: selectorOf(cluster, component) },
-          })),
-        }),
-  };
 }
 
 function probe(path: string, times: Pick<Probe, "periodSeconds" | "timeoutSeconds" | "failureThreshold">): Probe {

@@ -27,12 +27,22 @@ export interface SecretName {
   readonly name: string;
 }
 
+/** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+export interface MetadataSpec {
+  /** Labels to add. The operator's own cannot be changed. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Annotations to add. The prefix rheakv.io/ is reserved. */
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
 /** PdStorageSpec configures the volume of each PD member. */
 export interface PdStorageSpec {
   /** Volume size, as a quantity. Can only be increased. Defaults to 1Gi. */
   readonly size?: string;
   /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
 }
 
 /** ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default. */
@@ -77,6 +87,28 @@ export interface Toleration {
   readonly tolerationSeconds?: number;
 }
 
+/** PodMetadata adds labels and annotations to the pods. */
+export interface PodMetadata {
+  /** Labels to add. The operator's own cannot be changed. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Annotations to add. The prefix rheakv.io/ is reserved. */
+  readonly annotations?: Readonly<Record<string, string>>;
+}
+
+/** PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition. */
+export interface PodTemplate {
+  /** PodMetadata adds labels and annotations to the pods. */
+  readonly metadata?: PodMetadata;
+  /** Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd. */
+  readonly spec?: Readonly<Record<string, unknown>>;
+}
+
+/** HeadlessServiceSpec configures the headless Service that gives the pods their DNS names. */
+export interface HeadlessServiceSpec {
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
+}
+
 /** PdSpec configures the placement driver (PD). */
 export interface PdSpec {
   /** Name of another RheaCluster in this namespace whose PD this cluster uses. Immutable. If unset, the cluster has a PD of its own. */
@@ -93,6 +125,10 @@ export interface PdSpec {
   readonly nodeSelector?: Readonly<Record<string, string>>;
   /** Tolerations for PD pods, in addition to those Kubernetes adds. */
   readonly tolerations?: readonly Toleration[];
+  /** PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition. */
+  readonly podTemplate?: PodTemplate;
+  /** HeadlessServiceSpec configures the headless Service that gives the pods their DNS names. */
+  readonly service?: HeadlessServiceSpec;
 }
 
 /** StorageSpec configures each store's data volume, which also holds the log unless logStorage is set. If size is set, the Blocked condition reports stores that are over 90% full. */
@@ -101,6 +137,8 @@ export interface StorageSpec {
   readonly size?: string;
   /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
 }
 
 /** LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume. */
@@ -109,6 +147,8 @@ export interface LogStorageSpec {
   readonly size?: string;
   /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
 }
 
 /** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
@@ -147,6 +187,10 @@ export interface StoresSpec {
   readonly nodeSelector?: Readonly<Record<string, string>>;
   /** Tolerations for store pods, in addition to those Kubernetes adds. */
   readonly tolerations?: readonly Toleration[];
+  /** PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition. */
+  readonly podTemplate?: PodTemplate;
+  /** HeadlessServiceSpec configures the headless Service that gives the pods their DNS names. */
+  readonly service?: HeadlessServiceSpec;
   /** Maximum number of stores to add in parallel. Defaults to 1. */
   readonly maxParallelScaleOut?: number;
   /** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
@@ -263,6 +307,14 @@ export interface UserSpec {
   readonly grants: readonly GrantSpec[];
 }
 
+/** EtcdServiceSpec configures the Service NAME-etcd. */
+export interface EtcdServiceSpec {
+  /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP. */
+  readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
+  /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
+  readonly metadata?: MetadataSpec;
+}
+
 /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
 export interface NamespaceSelector {
   /** Labels a namespace must have. If unset, all namespaces match. */
@@ -273,6 +325,10 @@ export interface NamespaceSelector {
 export interface EtcdSpec {
   /** Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false. */
   readonly enabled?: boolean;
+  /** Other namespaces whose RheaKeyspaces may use this cluster. The cluster's own namespace is always allowed. */
+  readonly allowedNamespaces?: readonly string[];
+  /** EtcdServiceSpec configures the Service NAME-etcd. */
+  readonly service?: EtcdServiceSpec;
   /** More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart. */
   readonly dnsNames?: readonly string[];
   /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
@@ -313,6 +369,8 @@ export interface RheaClusterSpec {
   readonly imagePullPolicy?: "Always" | "IfNotPresent" | "Never";
   /** Secrets that hold registry credentials. */
   readonly imagePullSecrets?: readonly SecretName[];
+  /** Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed. */
+  readonly userIds?: "Fixed" | "Platform";
   /** PdSpec configures the placement driver (PD). */
   readonly pd?: PdSpec;
   /** StoresSpec configures the stores. */
@@ -622,7 +680,7 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec.pd",
-    "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+    "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations) || has(self.podTemplate) || has(self.service))",
     "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
     "fieldPath": ".cluster"
   },
@@ -860,12 +918,20 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             }
           }
         },
+        "userIds": {
+          "description": "Fixed runs pods as user and group 65532. Platform omits runAsUser, runAsGroup and fsGroup, so that OpenShift can assign them. A change restarts the pods one at a time. Defaults to Fixed.",
+          "type": "string",
+          "enum": [
+            "Fixed",
+            "Platform"
+          ]
+        },
         "pd": {
           "description": "PdSpec configures the placement driver (PD).",
           "type": "object",
           "x-kubernetes-validations": [
             {
-              "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations))",
+              "rule": "!has(self.cluster) || !(has(self.replicas) || has(self.storage) || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector) || has(self.tolerations) || has(self.podTemplate) || has(self.service))",
               "message": "pd.cluster excludes all other fields of pd: set them on the RheaCluster that it names",
               "fieldPath": ".cluster"
             }
@@ -902,6 +968,29 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
+                },
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
                 }
               }
             },
@@ -1085,6 +1174,71 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 }
               }
+            },
+            "podTemplate": {
+              "description": "PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition.",
+              "type": "object",
+              "x-kubernetes-preserve-unknown-fields": true,
+              "properties": {
+                "metadata": {
+                  "description": "PodMetadata adds labels and annotations to the pods.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true,
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                },
+                "spec": {
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true
+                }
+              }
+            },
+            "service": {
+              "description": "HeadlessServiceSpec configures the headless Service that gives the pods their DNS names.",
+              "type": "object",
+              "properties": {
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                }
+              }
             }
           }
         },
@@ -1162,6 +1316,29 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
+                },
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
                 }
               }
             },
@@ -1180,6 +1357,29 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
+                },
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
                 }
               }
             },
@@ -1360,6 +1560,71 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "type": "integer",
                     "format": "int64",
                     "minimum": 0
+                  }
+                }
+              }
+            },
+            "podTemplate": {
+              "description": "PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition.",
+              "type": "object",
+              "x-kubernetes-preserve-unknown-fields": true,
+              "properties": {
+                "metadata": {
+                  "description": "PodMetadata adds labels and annotations to the pods.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true,
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                },
+                "spec": {
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true
+                }
+              }
+            },
+            "service": {
+              "description": "HeadlessServiceSpec configures the headless Service that gives the pods their DNS names.",
+              "type": "object",
+              "properties": {
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
                   }
                 }
               }
@@ -1776,6 +2041,55 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "enabled": {
               "description": "Serves keyspaces on port 2379 of the Service NAME-etcd. Requires TLS. A change restarts the stores one at a time; turning it off keeps the data. Defaults to false.",
               "type": "boolean"
+            },
+            "allowedNamespaces": {
+              "description": "Other namespaces whose RheaKeyspaces may use this cluster. The cluster's own namespace is always allowed.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 1000,
+              "items": {
+                "type": "string",
+                "maxLength": 63,
+                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+              }
+            },
+            "service": {
+              "description": "EtcdServiceSpec configures the Service NAME-etcd.",
+              "type": "object",
+              "properties": {
+                "type": {
+                  "description": "Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP.",
+                  "type": "string",
+                  "enum": [
+                    "ClusterIP",
+                    "NodePort",
+                    "LoadBalancer"
+                  ]
+                },
+                "metadata": {
+                  "description": "MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart.",
+                  "type": "object",
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                }
+              }
             },
             "dnsNames": {
               "description": "More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.",

@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import { API_VERSION, type RheaCluster } from "../../api/index.js";
 import { refuseLostState, requireCluster, requirePlace } from "./data-dir.js";
 import { layoutOf } from "./layout.js";
-import type { LocalClusterOptions } from "./local-cluster.js";
+import type { LocalClusterOptions } from "./local-options.js";
 import { readState } from "./state-file.js";
 
 const HEADER = "# The cluster of this data directory. While rhea runs, changes apply on save: try stores.replicas 5.\n";

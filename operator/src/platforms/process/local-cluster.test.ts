@@ -5,7 +5,8 @@ import { InvariantError } from "@rhea/common";
 import { folderPerTest } from "@rhea/testkit";
 import { plan } from "../../plan/index.js";
 import { layoutOf } from "./layout.js";
-import { startLocalCluster, type LocalClusterOptions } from "./local-cluster.js";
+import { startLocalCluster } from "./local-cluster.js";
+import type { LocalClusterOptions } from "./local-options.js";
 
 const DEMO = { metadata: { name: "demo" }, spec: { stores: { replicas: 3 } } };
 

@@ -1,65 +1,31 @@
-import { InvariantError, RheaError, drawClusterId, writeError } from "@rhea/common";
-import { nodeClock, nodeRng } from "@rhea/common/env-node";
+import { InvariantError, RheaError, writeError } from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
 import {
   fieldsWithoutLocalEffect,
   resolveLocalCluster,
+  type ClusterManifests,
   type DesiredCluster,
   type RheaCluster,
 } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
-import { namedClusterId } from "../../specs/index.js";
+import { isReady } from "../conditions.js";
 import { createAlarm } from "./alarm.js";
-import { createSourceReader, type ClusterSource, type SourceReader } from "./cluster-source.js";
-import { startCommand, type CommandNames } from "./command-names.js";
-import { refuseLostState, requireCluster, requirePlace } from "./data-dir.js";
-import { takeInFound } from "./found-directories.js";
+import { createSourceReader, type SourceReader } from "./cluster-source.js";
+import { requireCluster, requirePlace } from "./data-dir.js";
+import { firstReading, initialState, isSame, refusalOfName } from "./initial-state.js";
+import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
-import { describeCluster, type LocalStatus } from "./local-status.js";
+import type { LocalClusterOptions } from "./local-options.js";
+import { describeCluster, withKeyspacesPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
-import { countProcesses } from "./maintenance.js";
-import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
-import { settlePlace, type PlaceAnswer } from "./place.js";
+import { BUILT_PROGRAMS } from "./platform-options.js";
 import { Platform } from "./platform.js";
-import { PORT_BASE_RANGE, isPortBase, withPortBase } from "./port-base.js";
-import { newState, readState, writeState, type OperatorState } from "./state-file.js";
-import { refuseTwin } from "./twin.js";
+import { PORT_BASE_RANGE, isPortBase } from "./port-base.js";
+import type { OperatorState } from "./state-file.js";
 
 /** Time between two looks while the cluster is not settled, and when it is. */
 const BUSY_INTERVAL_MS = 250;
 const SETTLED_INTERVAL_MS = 1_000;
-
-export interface LocalClusterOptions {
-  /** Everything of the cluster lies below this directory. Made if absent. */
-  readonly dataDir: string;
-  /** A file, watched for changes, or a fixed cluster. */
-  readonly source: ClusterSource;
-  /** A file that a user has named, which the data directory remembers. */
-  readonly namedFile?: string | undefined;
-  /**
-   * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
-   * Default: such a directory is refused.
-   */
-  readonly place?: PlaceAnswer | undefined;
-  /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
-  readonly ports?: "default" | "free";
-  /**
-   * The first port, 1024 to 64000; overrides `ports`. The data directory remembers it. It moves the ports of a stopped cluster, and is
-   * refused for one that runs with another base.
-   */
-  readonly portBase?: number | undefined;
-  /** Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them. */
-  readonly killOnExit?: boolean;
-  /** The commands that messages suggest. Default: those of a checkout. */
-  readonly commands?: CommandNames;
-  /** Default: the built programs of this project. */
-  readonly programs?: Programs;
-  /** Hears in one line each what happens. */
-  readonly onEvent?: (line: string) => void;
-  /** Hears every new status. */
-  readonly onStatus?: (status: LocalStatus) => void;
-  /** What decides. Default: {@link plan}. */
-  readonly decide?: typeof plan;
-}
 
 /** A local cluster under the operator's care in this process. */
 export interface LocalCluster {
@@ -102,71 +68,13 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   const first = firstReading(reader, layout); // before the lock: a wrong file leaves no trace
   const lock = lockDataDir(layout);
   try {
-    const before = readState(layout);
-    if (before === undefined) refuseLostState(layout);
-    const state =
-      before === undefined
-        ? settlePlace(layout, newState(nameOf(first), first, idFor(first)), undefined, nodeRng)
-        : {
-            ...(await resume(layout, before, options.place)),
-            accepted: first,
-            refusedFile: undefined,
-            generation: before.generation + (isSame(before.accepted, first) ? 0 : 1),
-          };
-    const found = takeInFound(layout, { ...state, namedFile: options.namedFile ?? state.namedFile });
-    const initial = applyPortBase(layout, found.state, options.portBase);
-    await writeState(layout, initial);
-    if (found.names.length > 0)
-      options.onEvent?.(
-        `${layout.stateFile} is an older copy: adopting ${found.names.join(", ")} by their directories`,
-      );
-    return await new Operator(options, layout, lock, reader, initial).start();
+    const state = await initialState(layout, first.cluster, options);
+    return await new Operator(options, layout, lock, reader, state).start(first);
   } catch (error) {
     lock.release();
     throw error;
   }
 }
-
-function applyPortBase(layout: Layout, state: OperatorState, portBase: number | undefined): OperatorState {
-  if (portBase === undefined) return state;
-  if (countProcesses(layout, state) === 0) return withPortBase(state, portBase);
-  if (portBase === state.portBase) return state;
-  throw new RheaError(
-    "OPERATION_REFUSED",
-    `the cluster is running on other ports: run ${stopCommand(layout)} before --port-base ${portBase}`,
-  );
-}
-
-const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
-
-/** The state of a cluster that goes on here: it is the only one of its id, and its processes are of that id. */
-async function resume(layout: Layout, before: OperatorState, place: PlaceAnswer | undefined): Promise<OperatorState> {
-  const state = settlePlace(layout, before, place, nodeRng);
-  if (countProcesses(layout, before) === 0) await refuseTwin(layout, state);
-  else if (state.clusterId !== before.clusterId)
-    throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run ${stopCommand(layout)} before --copied`);
-  return state;
-}
-
-function firstReading(reader: SourceReader, layout: Layout): RheaCluster {
-  const before = readState(layout);
-  const reading = reader(before?.accepted);
-  if (reading.kind === "refused") throw new RheaError("INVALID_CONFIG", reading.message);
-  if (reading.kind === "unchanged")
-    throw new RheaError("INTERNAL", "the first reading of a cluster cannot be unchanged");
-  const refusal = refusalOfName(reading.cluster, before);
-  if (refusal !== undefined) throw new RheaError("INVALID_CONFIG", refusal);
-  return reading.cluster;
-}
-
-function refusalOfName(cluster: RheaCluster, before: OperatorState | undefined): string | undefined {
-  if (before === undefined || nameOf(cluster) === before.name) return undefined;
-  return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: restore the name, or choose another --data-dir`;
-}
-
-const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? drawClusterId(nodeRng);
-const nameOf = (cluster: RheaCluster) => cluster.metadata?.name ?? "";
-const isSame = (a: RheaCluster, b: RheaCluster) => JSON.stringify(a) === JSON.stringify(b);
 
 /** Looks at the cluster, decides and acts, over and over. */
 class Operator implements LocalCluster {
@@ -176,6 +84,7 @@ class Operator implements LocalCluster {
   readonly #lock: DataDirLock;
   readonly #reader: SourceReader;
   readonly #platform: Platform;
+  readonly #keyspaces: LocalKeyspaces;
   readonly #alarm = createAlarm();
   readonly #listeners = new Set<(status: LocalStatus, look: number) => void>();
   /** Actions that failed when they were tried last, by description. */
@@ -210,12 +119,14 @@ class Operator implements LocalCluster {
       onEvent: (line) => this.#tell(line),
       onEnd: () => this.#alarm.ring(),
     });
+    this.#keyspaces = new LocalKeyspaces(this.#platform, layout, (line) => this.#tell(line));
   }
 
   /** Resolves after the first look. */
-  async start(): Promise<this> {
+  async start(manifests: ClusterManifests): Promise<this> {
     this.#platform.adopt();
-    this.#tellOfOtherFields(this.#platform.state.accepted);
+    this.#tellOfOtherFields(manifests.cluster);
+    await this.#acceptOtherDocuments(manifests);
     await this.#reconcile();
     this.#looping = this.#loop();
     this.#looping.catch((error: unknown) => this.#tell(`the operator has stopped: ${RheaError.from(error).message}`));
@@ -316,6 +227,8 @@ class Operator implements LocalCluster {
       await this.#executeAll(decided);
       this.#publish(decided, look); // with the processes and ports that are there now
     }
+    if (decided.mode === "Reconcile" && isReady(decided.status) && (await this.#keyspaces.applyNext()))
+      this.#alarm.ring();
     return decided;
   }
 
@@ -329,12 +242,20 @@ class Operator implements LocalCluster {
     if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
     if (refusal !== undefined || reading.kind === "refused") {
       this.#tell(`the cluster file was rejected: ${refusal ?? ""}`);
-    } else if (!isSame(accepted, reading.cluster)) {
+      return;
+    }
+    if (!isSame(accepted, reading.cluster)) {
       await platform.update({ accepted: reading.cluster, generation: generation + 1 });
       this.#tell(`the cluster file has changed: generation ${generation + 1}`);
       this.#tellOfOtherFields(reading.cluster);
       this.#desired = resolveLocalCluster(reading.cluster, generation + 1);
     }
+    await this.#acceptOtherDocuments(reading);
+  }
+
+  async #acceptOtherDocuments({ keyspaces, unused }: ClusterManifests): Promise<void> {
+    if (unused.length > 0) this.#tell(`not used by a local cluster: ${unused.join(", ")}`);
+    await this.#keyspaces.accept(keyspaces);
   }
 
   async #executeAll({ actions }: Plan): Promise<void> {
@@ -356,7 +277,10 @@ class Operator implements LocalCluster {
   }
 
   #publish(decided: Plan, look: number): void {
-    const status = describeCluster(this.#platform, this.#layout, decided, this.#status, [...this.#failures.values()]);
+    const pending = this.#keyspaces.problems;
+    const shown = pending.length === 0 ? decided : withKeyspacesPending(decided);
+    const problems = [...this.#failures.values(), ...pending];
+    const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
     this.#status = status;
     this.#options.onStatus?.(status);
     for (const listener of [...this.#listeners]) listener(status, look);

@@ -34,6 +34,8 @@ export interface LocalStatus {
   /** As `status` of a RheaCluster. */
   readonly cluster: Omit<Plan["status"], "conditions"> & { readonly conditions: readonly Condition[] };
   readonly processes: readonly ProcessRow[];
+  /** The keyspaces that the cluster file declares. */
+  readonly keyspaces?: readonly string[];
   /** What is wrong or held back, one line each; a refused cluster file first. */
   readonly problems: readonly string[];
 }
@@ -78,12 +80,22 @@ export function describeCluster(
     isReady: isReady(status),
     cluster: { ...status, conditions },
     processes: [...pdRows, ...storeRows],
+    keyspaces: state.keyspaces ?? [],
     problems: [
       ...(state.refusedFile === undefined ? [] : [`the cluster file was rejected: ${state.refusedFile}`]),
       ...problems,
       ...blocked.map(describeBlocked),
     ],
   };
+}
+
+/** Withholds Ready from a healthy cluster whose keyspaces are not all applied. */
+export function withKeyspacesPending(decided: Plan): Plan {
+  if (decided.mode !== "Reconcile" || !isReady(decided.status)) return decided;
+  const conditions = decided.status.conditions.map((condition) =>
+    condition.type === "Ready" ? { ...condition, status: "False" as const, reason: "KeyspacesPending" } : condition,
+  );
+  return { ...decided, status: { ...decided.status, conditions } };
 }
 
 const STATE_WORDS: Readonly<Record<ProcessState["kind"], string>> = {

@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { sep } from "node:path";
+import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
@@ -52,6 +53,10 @@ export class Platform {
 
   get state(): OperatorState {
     return this.#state;
+  }
+
+  get admin(): Admin {
+    return this.#pd.admin(this.#state);
   }
 
   /** Takes over the processes that run on this very directory; returns how many. */
@@ -118,7 +123,7 @@ export class Platform {
   async execute(action: Action, desired: DesiredCluster): Promise<void> {
     if (asksPd(action)) {
       if (action.kind === "drainStore") await this.#updateEntry(action.name, { drainedByOperator: true });
-      await executeOnPd(this.#pd.admin(this.#state), action);
+      await executeOnPd(this.admin, action);
       if (action.kind === "cancelDrain") await this.#updateEntry(action.name, { drainedByOperator: false });
       return;
     }

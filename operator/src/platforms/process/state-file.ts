@@ -57,6 +57,8 @@ export interface OperatorState {
   readonly namedFile?: string | undefined;
   /** Why the cluster file as it is now is not taken over; absent if it is. For a look from another process. */
   readonly refusedFile?: string | undefined;
+  /** The names of the RheaKeyspaces in the cluster file that was accepted last. */
+  readonly keyspaces?: readonly string[];
   /** The port base that was given last; absent: the default ports. */
   readonly portBase?: number;
   /** Ordinals are never used again, so this only rises. */

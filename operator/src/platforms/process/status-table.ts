@@ -1,4 +1,5 @@
 import { relative } from "node:path";
+import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { CHECKOUT_COMMANDS, rheactlCommand, startCommand } from "./command-names.js";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
 
@@ -7,6 +8,8 @@ const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADE
 const FIRST_PATH = HEADINGS.indexOf("DATA");
 /** Any store serves every keyspace, and three fit in a line. */
 const ENDPOINTS_SHOWN = 3;
+/** Suggested for `rheactl keyspace proxy`. */
+const PROXY_ADDRESS = "127.0.0.1:23790";
 
 /**
  * Renders a cluster as lines: a heading, one row per process, what is planned, what is wrong. Pure.
@@ -49,10 +52,12 @@ export function renderHints(
   const endpoints = status.processes.flatMap(({ etcdAddress }) => etcdAddress ?? []).slice(0, ENDPOINTS_SHOWN);
   const etcd =
     endpoints.length === 0 ? [] : ["it speaks etcd too:", `  etcdctl --endpoints=${endpoints.join(",")} put a 1`];
-  if (file === undefined) return [found, alone, "", "to try:", first, ...etcd];
+  const keyspaces = keyspaceHints(status, rheactl);
+  if (file === undefined) return [found, alone, ...keyspaces, "", "to try:", first, ...etcd];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);
   return [
     found,
+    ...keyspaces,
     "",
     "three things to try:",
     first,
@@ -60,6 +65,18 @@ export function renderHints(
     `    then set stores.replicas to 5 in ${file} and save; later set it back to 3`,
     `  kill -9 ${victim?.pid ?? "PID"}   (${victim?.name ?? "a store"}: writes continue, and it is restarted)`,
     ...etcd,
+  ];
+}
+
+/** Without TLS, no client certificate names the keyspace, so etcd's clients reach it through a proxy. */
+function keyspaceHints({ keyspaces = [] }: LocalStatus, rheactl: string): readonly string[] {
+  const [first, ...others] = keyspaces.filter((name) => name !== DEFAULT_KEYSPACE);
+  if (first === undefined) return [];
+  return [
+    "",
+    `the ETCD ports serve keyspace ${DEFAULT_KEYSPACE}; to reach ${first}${others.length === 0 ? "" : ` (likewise ${others.join(", ")})`}:`,
+    `  ${rheactl} keyspace proxy ${first} --listen ${PROXY_ADDRESS} &`,
+    `  etcdctl --endpoints=${PROXY_ADDRESS} put a 1`,
   ];
 }
 

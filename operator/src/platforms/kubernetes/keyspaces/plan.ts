@@ -1,9 +1,8 @@
 /** Decides the next step for one RheaKeyspace. Pure. */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
-import { parseDuration } from "@rhea/common";
-import { quantityBytes, type RheaKeyspaceSpec } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
+import { keyspaceSettings } from "../../keyspace-settings.js";
 import {
   ownerText,
   verdict,
@@ -47,7 +46,7 @@ function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step
   if (answer.kind === "absent" || answer.info.state === KeyspaceState.KEYSPACE_DELETING) {
     if (known !== undefined) return missing(object, known);
     if (answer.kind === "found") return verdict("Preparing", "an earlier keyspace of this name is being deleted");
-    return obstacleOf(seen) ?? hold ?? { kind: "create", settings: settingsOf(object.spec) };
+    return obstacleOf(seen) ?? hold ?? { kind: "create", settings: keyspaceSettings(object.spec) };
   }
   const { info } = answer;
   if (known !== undefined && known !== String(info.id)) return replaced(object, known, info);
@@ -75,16 +74,8 @@ function replaced({ metadata }: RheaKeyspaceObject, known: string, { id, name }:
   );
 }
 
-/** What the spec leaves out stays as it is: a default would cut the quota or the history of a keyspace that is adopted. */
-function settingsOf({ quota, history }: RheaKeyspaceSpec): { quotaBytes?: number; historyMs?: number } {
-  return defined({
-    quotaBytes: quota === undefined ? undefined : quantityBytes(quota),
-    historyMs: history === undefined ? undefined : (parseDuration(history).value ?? Number.NaN),
-  });
-}
-
 function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefined {
-  const { quotaBytes, historyMs } = settingsOf(seen.object.spec);
+  const { quotaBytes, historyMs } = keyspaceSettings(seen.object.spec);
   const cas = wantedCas(seen);
   const text = (list: readonly Uint8Array[]) =>
     list

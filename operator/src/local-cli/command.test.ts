@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { parseOptions } from "./command.js";
+
+describe("the options of rhea", () => {
+  const parse = (...argv: string[]) => parseOptions(argv, {});
+
+  it("accept a port base only as a whole number within its range", () => {
+    for (const base of [1024, 64_000]) assert.equal(parse(`--port-base=${base}`)?.portBase, base);
+    for (const text of ["1023", "64001", "", "-7400", "7400.5", "7400x", "1e4", "0x2000"])
+      assert.throws(() => parse(`--port-base=${text}`), /from 1024 to 64000: see rhea --help/);
+  });
+
+  it("refuse a port base where nothing is started", () => {
+    for (const mode of ["--status", "--stop", "--reset"])
+      assert.throws(
+        () => parse(mode, "--port-base", "9000"),
+        new RegExp(`--port-base.* cannot be used with .*${mode}`),
+      );
+  });
+
+  it("expand ~ in paths", () => {
+    assert.deepEqual(parse("~/a.yaml", "--data-dir=~/d"), {
+      file: join(homedir(), "a.yaml"),
+      dataDir: join(homedir(), "d"),
+    });
+  });
+
+  it("do not take an empty data directory for the current one", () => {
+    assert.throws(() => parse("--data-dir", ""), /--data-dir is empty/);
+  });
+});

@@ -1,0 +1,98 @@
+import { KeyspaceState, type KeyspaceAdmin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import type { RheaKeyspace } from "../../api/index.js";
+import { keyspaceSettings } from "../keyspace-settings.js";
+import { rheactlCommand } from "./command-names.js";
+import type { Layout } from "./layout.js";
+import type { Platform } from "./platform.js";
+
+const KUBERNETES_FIELDS = ["secretName", "deletionPolicy"] as const;
+
+const nameOf = ({ metadata }: RheaKeyspace) => metadata?.name ?? "";
+
+/**
+ * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a file that is
+ * half saved, or another file named by mistake, must not cost data.
+ *
+ * Documents are applied once per start and edit, not continuously, so a user can delete a keyspace and restore it under its name.
+ */
+export class LocalKeyspaces {
+  readonly #platform: Platform;
+  readonly #layout: Layout;
+  readonly #onEvent: (line: string) => void;
+  /** Documents not applied yet, each with the error of its last attempt. */
+  #pending = new Map<RheaKeyspace, string | undefined>();
+
+  constructor(platform: Platform, layout: Layout, onEvent: (line: string) => void) {
+    this.#platform = platform;
+    this.#layout = layout;
+    this.#onEvent = onEvent;
+  }
+
+  /** One line for each document that is not applied yet. */
+  get problems(): readonly string[] {
+    return [...this.#pending].map(
+      ([document, error]) =>
+        `keyspace ${nameOf(document)}: ${error ?? "waiting for a healthy cluster in mode Reconcile"}`,
+    );
+  }
+
+  /** Takes the documents that the file has now, and reports those that it no longer has. */
+  async accept(documents: readonly RheaKeyspace[]): Promise<void> {
+    this.#pending = new Map(documents.map((document) => [document, undefined]));
+    for (const document of documents) {
+      const fields = KUBERNETES_FIELDS.filter((field) => document.spec[field] !== undefined);
+      if (fields.length > 0)
+        this.#onEvent(`keyspace ${nameOf(document)}: fields that apply only on Kubernetes: ${fields.join(", ")}`);
+    }
+    const { commands, root } = this.#layout;
+    const names = documents.map(nameOf);
+    const before = this.#platform.state.keyspaces ?? [];
+    for (const name of before.filter((each) => !names.includes(each))) {
+      const command = rheactlCommand(commands, "--data-dir", root, "keyspace", "delete", name);
+      this.#onEvent(`keyspace ${name} is no longer in the file, and its data is kept. To delete it:\n  ${command}`);
+    }
+    if (names.join() !== before.join()) await this.#platform.update({ keyspaces: names });
+  }
+
+  /**
+   * Applies one pending document, so that a long list does not delay the restart of a process. A document that fails goes to the end of
+   * the queue. Returns whether one was applied.
+   */
+  async applyNext(): Promise<boolean> {
+    const [next] = this.#pending;
+    if (next === undefined) return false;
+    const [document, lastError] = next;
+    this.#pending.delete(document);
+    try {
+      const change = await apply(this.#platform.admin.keyspaces, document);
+      if (change !== undefined) this.#onEvent(`keyspace ${nameOf(document)}: ${change}`);
+      return true;
+    } catch (error) {
+      const { code, message } = RheaError.from(error);
+      if (lastError?.startsWith(code) !== true)
+        this.#onEvent(`keyspace ${nameOf(document)}: ${code}: ${message}; retrying`);
+      this.#pending.set(document, `${code}: ${message}`);
+      return false;
+    }
+  }
+}
+
+/** Returns what it changed, if anything. */
+async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<string | undefined> {
+  const name = nameOf(document);
+  const settings = keyspaceSettings(document.spec);
+  const info = await admin.describe(name);
+  if (info === undefined) {
+    await admin.create(name, { settings });
+    return "created";
+  }
+  if (info.state === KeyspaceState.KEYSPACE_DELETING)
+    throw new RheaError("UNAVAILABLE", "an earlier keyspace of this name is being deleted");
+  if (info.state === KeyspaceState.KEYSPACE_LOADING)
+    throw new RheaError("UNAVAILABLE", "its import or restore has not ended");
+  const differs = (key: keyof typeof settings) => key in settings && settings[key] !== info.settings?.[key];
+  if (!differs("quotaBytes") && !differs("historyMs")) return undefined;
+  await admin.configure(info, settings);
+  return "settings updated";
+}

@@ -1,0 +1,39 @@
+import type { plan } from "../../plan/index.js";
+import type { ClusterSource } from "./cluster-source.js";
+import type { CommandNames } from "./command-names.js";
+import type { LocalStatus } from "./local-status.js";
+import type { PlaceAnswer } from "./place.js";
+import type { Programs } from "./platform-options.js";
+
+export interface LocalClusterOptions {
+  /** Everything of the cluster lies below this directory. Made if absent. */
+  readonly dataDir: string;
+  /** A file, watched for changes, or a fixed cluster. */
+  readonly source: ClusterSource;
+  /** A file that a user has named, which the data directory remembers. */
+  readonly namedFile?: string | undefined;
+  /**
+   * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
+   * Default: such a directory is refused.
+   */
+  readonly place?: PlaceAnswer | undefined;
+  /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
+  readonly ports?: "default" | "free";
+  /**
+   * The first port, 1024 to 64000; overrides `ports`. The data directory remembers it. It moves the ports of a stopped cluster, and is
+   * refused for one that runs with another base.
+   */
+  readonly portBase?: number | undefined;
+  /** Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them. */
+  readonly killOnExit?: boolean;
+  /** The commands that messages suggest. Default: those of a checkout. */
+  readonly commands?: CommandNames;
+  /** Default: the built programs of this project. */
+  readonly programs?: Programs;
+  /** Hears in one line each what happens. */
+  readonly onEvent?: (line: string) => void;
+  /** Hears every new status. */
+  readonly onStatus?: (status: LocalStatus) => void;
+  /** What decides. Default: {@link plan}. */
+  readonly decide?: typeof plan;
+}

@@ -19,10 +19,12 @@ const tools = others.filter((folder) => existsSync(join(ROOT, folder, "tsconfig.
 const CHECKS = [
   { name: "lint", commands: [["eslint", "--max-warnings=0", "."]] },
   {
-    name: "types",
+    name: "types and public surface",
     commands: [
       ["tsc", "-b", ".", ...tools],
       ["tsc", "-p", "scripts"],
+      // Reads the declarations that tsc has just written.
+      ["node", "--conditions=rhea-source", "--import=tsx", "scripts/surface.mjs"],
     ],
   },
   { name: "format", commands: [["prettier", "--check", "--log-level=warn", "."]] },

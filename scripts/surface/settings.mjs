@@ -45,6 +45,7 @@ export function settingsPage() {
     "1. A flag: `--raft.tick-ms 100`\n2. An environment variable: `RHEA_RAFT_TICK_MS=100`\n" +
       "3. A key in the YAML file named by `--config`: `raft: { tickMs: 100 }`",
     "In flags and variables, write a list as `a,b` and a map as `zone=a,rack=b`. Unknown flags and keys are refused.",
+    "A setting in bytes also accepts a size such as `1.5Gi`, and one in milliseconds a duration such as `1h30m`. Paths may begin with `~/`.",
     "## Stores and PD",
     settingsTable(MEMBER_CONFIG),
     "## rhea-store",

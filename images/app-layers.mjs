@@ -16,6 +16,8 @@ const PROGRAMS = [
 ];
 /** Below `dist` of our packages: what only tests and developers run. */
 const DEVELOPMENT = /(?:^|\/)(?:testing|conformance)\/|\.test\.js$|-suite\.js$/;
+/** Bundles of the programs that run on a user's machine, never in a pod. */
+const UNUSED_BUNDLES = ["bin/rhea.js", "bin/kubectl-rhea.js"];
 
 /** @typedef {Map<string, import("./tar.mjs").Entry>} Entries */
 
@@ -92,7 +94,7 @@ function builtFiles(root, folder) {
     const base = join(root, folder, output);
     if (!existsSync(base)) continue;
     for (const name of readdirSync(base, { recursive: true, encoding: "utf8" })) {
-      if (!name.endsWith(".js") || DEVELOPMENT.test(name)) continue;
+      if (!name.endsWith(".js") || DEVELOPMENT.test(name) || UNUSED_BUNDLES.includes(name)) continue;
       if (output === "dist" && !existsSync(join(root, folder, "src", name.replace(/\.js$/, ".ts")))) {
         if (!existsSync(join(root, folder, "src", name))) continue;
       }

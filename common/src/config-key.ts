@@ -51,7 +51,7 @@ function describe(key: ConfigKey): string {
   if (key.type === "strings") return `a list of ${words}${key.format === undefined ? "s" : " entries"}`;
   if (key.type === "boolean") return "a boolean (true or false)";
   if (key.type === "map") return "a map of strings";
-  if (key.type === "string" && key.format !== undefined) return words;
+  if (key.format !== undefined) return words;
   return `a ${key.type}`;
 }
 

@@ -64,4 +64,4 @@ export { invisibleHint } from "./input/invisible.js";
 export { fileError } from "./input/file-error.js";
 export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";
 export { decodeLeniently, decodeText, requireDecoded, toUtf8Stream } from "./input/text.js";
-export { parseDuration, parseSize, type DurationUnit } from "./input/units.js";
+export { parseDuration, parseSize } from "./input/units.js";

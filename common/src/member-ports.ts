@@ -26,6 +26,11 @@ export const MEMBER_CONFIG = {
     format: "address",
     doc: "host:port at which peers reach raft; default: the advertised host with raft's port",
   },
+  dualStack: {
+    type: "boolean",
+    default: false,
+    doc: "listen addresses on 0.0.0.0 also accept IPv6, if the kernel supports it",
+  },
   "tls.caFile": {
     type: "string",
     isPath: true,

@@ -1,6 +1,7 @@
 /** The configuration of a store or PD process, from its arguments, its environment and the file that `--config` names. */
 import { describeFlags, loadConfig, type ConfigOf, type ConfigSchema } from "../config.js";
 import { RheaError } from "../errors.js";
+import { withDualStack } from "./dual-stack.js";
 import type { MainContext } from "./run-main.js";
 import { expandHome, readUserFile } from "./user-files.js";
 
@@ -15,8 +16,10 @@ export async function readProcessConfig<S extends ConfigSchema>(
   }
   const argv = [...given];
   const at = argv.findIndex((argument) => argument === "--config" || argument.startsWith("--config="));
-  if (at === -1) return loadConfig(schema, { argv, env, expandPath: expandHome });
+  if (at === -1) return withDualStack(loadConfig(schema, { argv, env, expandPath: expandHome }));
   const [flag = "", name = flag.slice("--config=".length)] = argv.splice(at, argv[at] === "--config" ? 2 : 1);
   if (name === "") throw new RheaError("INVALID_CONFIG", "--config needs a file name");
-  return loadConfig(schema, { file: { name, text: readUserFile(name) }, argv, env, expandPath: expandHome });
+  return withDualStack(
+    loadConfig(schema, { file: { name, text: readUserFile(name) }, argv, env, expandPath: expandHome }),
+  );
 }

@@ -77,8 +77,6 @@ export interface DesiredCluster {
   readonly image?: string;
   readonly imagePullPolicy: "Always" | "IfNotPresent" | "Never";
   readonly imagePullSecrets: readonly string[];
-  /** Platform: pods name no user or group, and admission assigns them. */
-  readonly userIds: "Fixed" | "Platform";
   readonly pdReplicas: 1 | 3 | 5;
   readonly pdStorage: StorageDemand;
   readonly pdPod: PodDemand;
@@ -159,7 +157,6 @@ export function resolveCluster(
     ...(image === undefined ? {} : { image }),
     imagePullPolicy: cluster.spec.imagePullPolicy ?? "IfNotPresent",
     imagePullSecrets: (cluster.spec.imagePullSecrets ?? []).map(({ name }) => name),
-    userIds: cluster.spec.userIds ?? "Fixed",
     pdReplicas: pd.replicas ?? 3,
     pdStorage: storageOf(pd.storage, "1Gi"),
     pdPod: podOf(pd, PD_REQUESTS),

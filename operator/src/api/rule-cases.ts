@@ -47,7 +47,19 @@ const autoscale = (min: number | undefined, maxReplicas: number) => ({
   autoscale: { maxReplicas, ...(min === undefined ? {} : { minReplicas: min }) },
 });
 
+/** A spec with this metadata in every place that takes any. */
+function everywhere(metadata: object): object {
+  const shared = { storage: { metadata }, service: { metadata }, podTemplate: { metadata } };
+  return { pd: shared, stores: { ...shared, logStorage: { metadata } }, etcd: { service: { metadata } } };
+}
+
 const SPECS: Rows = [
+  ["added metadata", undefined, everywhere({ labels: { "a.b/c": "" }, annotations: { d: "e f" } }), ACCEPTED],
+  ["a reserved label", undefined, everywhere({ labels: { "app.kubernetes.io/name": "a" } }), "label keys must"],
+  ["a reserved annotation", undefined, everywhere({ annotations: { "rheakv.io/a": "" } }), "annotation keys must"],
+  ["a malformed label key", undefined, everywhere({ labels: { "a b": "c" } }), "label keys must"],
+  ["a malformed label value", undefined, everywhere({ labels: { a: "b c" } }), "schema"],
+  ["a template for a shared PD", undefined, { pd: { cluster: "host", podTemplate: {} } }, "pd.cluster excludes"],
   ["the smallest spec", undefined, {}, ACCEPTED],
   ["a spec without stores", undefined, { stores: { replicas: undefined } }, "schema"],
   ["as many stores as peers", undefined, { stores: { replicas: 5 }, regions: { replicas: 5 } }, ACCEPTED],

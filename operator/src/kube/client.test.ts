@@ -109,6 +109,15 @@ describe("kube client", () => {
     await applying;
   });
 
+  it("asks for a dry run with strict field validation", async () => {
+    const scope = nock(SERVER)
+      .post(PATH)
+      .query(({ dryRun, fieldValidation }) => dryRun === "All" && fieldValidation === "Strict")
+      .reply(201, configMap("a"));
+    await client.create(RESOURCES.configMaps, configMap("a"), { isDryRun: true, isStrict: true });
+    assert.ok(scope.isDone());
+  });
+
   it("does not repeat a creation that may have been done", async () => {
     onCreate().reply(500, status(500, "InternalError", "etcd"));
     const failed = await rejection(client.create(RESOURCES.configMaps, configMap("a")));

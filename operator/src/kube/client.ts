@@ -58,6 +58,13 @@ export interface WatchOptions extends Selection {
   readonly signal?: AbortSignal;
 }
 
+interface CreateOptions extends CallOptions {
+  /** Runs validation and admission, but stores nothing. */
+  readonly isDryRun?: boolean;
+  /** Unknown fields fail with KUBE_INVALID instead of being dropped. */
+  readonly isStrict?: boolean;
+}
+
 export interface DeleteOptions extends CallOptions {
   readonly propagationPolicy?: "Background" | "Foreground" | "Orphan";
   /** Delete only this very object, or this version of it; KUBE_CONFLICT otherwise. */
@@ -81,7 +88,7 @@ export interface KubeClient {
    */
   watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>>;
   /** Creates an object. Throws ALREADY_EXISTS. */
-  create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
+  create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CreateOptions): Promise<T>;
   /** Applies an object (server-side, by force): creates it or sets the fields given, and drops fields of this manager that are no longer given. */
   apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
   /** Applies the status of an object: pass name, namespace and status. Throws KUBE_NOT_FOUND. */
@@ -149,7 +156,14 @@ function writes(
     return objectCall(context, { ...callOf(verb, path, given), body, ...how });
   };
   return {
-    create: (resource, object, given) => write("create", resource, object, given, { query, retry: "unapplied" }),
+    create(resource, object, given) {
+      const dryRun = given?.isDryRun === true ? "All" : undefined;
+      const fieldValidation = given?.isStrict === true ? "Strict" : undefined;
+      return write("create", resource, object, given, {
+        query: { ...query, dryRun, fieldValidation },
+        retry: "unapplied",
+      });
+    },
     apply: (resource, object, given) => write("apply", resource, object, given, byForce),
     applyStatus: (resource, object, given) => write("apply", resource, object, given, byForce, "status"),
     replace: (resource, object, given) => write("update", resource, object, given, { query }),

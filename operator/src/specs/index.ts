@@ -40,7 +40,7 @@ export {
   userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
-export { describeDifference, intentOf, parseIntent } from "./intent.js";
+export { describeDifference, hasSameTemplate, intentOf, parseIntent, withTemplateOf } from "./intent.js";
 export type { Intent } from "./intent.js";
 export { buildDisruptionBudget } from "./disruption-budget.js";
 export {
@@ -59,4 +59,5 @@ export { buildRheaStore } from "./rhea-store.js";
 export { buildSecret, clientFiles, secretData, secretTexts } from "./secrets.js";
 export { buildEtcdService, buildService } from "./services.js";
 export { buildStorePod } from "./store-pod.js";
-export { buildVolumeClaim } from "./volume-claim.js";
+export { USER_KEYS_ANNOTATION, metadataPatch } from "./user-metadata.js";
+export { buildVolumeClaim, extraClaimMetadata } from "./volume-claim.js";

@@ -1,5 +1,5 @@
 /** What of a pod follows the user's wishes: the only ground on which a running process is restarted. */
-import { asTexts, restartSettings, type RheaCluster, type RheaClusterSpec } from "../api/index.js";
+import { asTexts, restartSettings, type PodTemplate, type RheaCluster, type RheaClusterSpec } from "../api/index.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
 /**
@@ -27,7 +27,28 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
     ...asTexts(component === "pd" ? ofPd : ofStores),
     ...(component === "store" && spec.etcd?.enabled === true ? { "etcd.enabled": "true" } : {}),
+    ...(textOf(demand.podTemplate) === "" ? {} : { podTemplate: textOf(demand.podTemplate) }),
+    ...(spec.userIds === "Platform" ? { userIds: spec.userIds } : {}),
   };
+}
+
+/** Returns the podTemplate of an intent, and whether the operator sets the user and group. */
+export function templateOf(intent: Intent): { readonly template: PodTemplate; readonly hasFixedIds: boolean } {
+  const { podTemplate = "", userIds } = intent;
+  return {
+    template: podTemplate === "" ? {} : (JSON.parse(podTemplate) as PodTemplate),
+    hasFixedIds: userIds !== "Platform",
+  };
+}
+
+/** Returns `intent` with the podTemplate and userIds of `source`. */
+export function withTemplateOf(intent: Intent, { podTemplate = "", userIds = "" }: Intent): Intent {
+  return { ...intent, podTemplate, userIds };
+}
+
+/** Compares podTemplate and userIds. */
+export function hasSameTemplate(one: Intent, other: Intent): boolean {
+  return ["podTemplate", "userIds"].every((key) => (one[key] ?? "") === (other[key] ?? ""));
 }
 
 /**
@@ -40,10 +61,10 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
  */
 export function describeDifference(made: Intent | undefined, image: string, wanted: Intent): string | undefined {
   const before: Intent = made === undefined ? { ...wanted, image } : { image, ...made };
-  // Only pods that serve keyspaces have this key, so its absence is a wish too.
-  const changes = Object.entries({ "etcd.enabled": "", ...wanted })
+  // These keys are recorded only when set, so their absence is a change too.
+  const changes = Object.entries({ "etcd.enabled": "", podTemplate: "", userIds: "", ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
-    .map(([key, value]) => `${key} ${shown(before[key])} -> ${shown(value)}`);
+    .map(([key, value]) => (key === "podTemplate" ? key : `${key} ${shown(before[key])} -> ${shown(value)}`));
   return changes.length === 0 ? undefined : changes.join(", ");
 }
 

@@ -33,6 +33,9 @@ export function buildNetworkPolicy(
   const podsOf = (name: string, component: Component) => ({
     podSelector: { matchLabels: selectorOf({ name }, component) },
   });
+  // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
+  const isEtcdOpen = (etcd?.service?.type ?? "ClusterIP") !== "ClusterIP" && etcd?.clientNamespaceLabels === undefined;
+  const etcdClients = isEtcdOpen ? [] : [namespaces(etcd?.clientNamespaceLabels)];
   const { pdCluster } = cluster;
   return {
     apiVersion: "networking.k8s.io/v1",
@@ -46,7 +49,7 @@ export function buildNetworkPolicy(
         { from: [namespaces(clientNamespaceLabels), operator], ports: clientPorts },
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
         ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
-        ...(etcd === undefined ? [] : [{ from: [namespaces(etcd.clientNamespaceLabels)], ports: [tcp(PORTS.etcd)] }]),
+        ...(etcd === undefined ? [] : [{ from: etcdClients, ports: [tcp(PORTS.etcd)] }]),
       ],
       egress: [
         { to: [ownPods], ports: ownPorts },

@@ -141,6 +141,7 @@ const STORE_POD = {
             value: "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=8388608",
           },
           { name: "NODE_OPTIONS", value: "--max-semi-space-size=8" },
+          { name: "RHEA_DUAL_STACK", value: "true" },
         ],
         ports: [
           { name: "grpc", containerPort: 7410, protocol: "TCP" },

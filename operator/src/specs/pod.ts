@@ -2,6 +2,7 @@
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import { asFlags, type DesiredCluster, type PodDemand, type ProcessSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
+import { heapFlags } from "./heap.js";
 import {
   INITIAL_STATE_ANNOTATION,
   INTENT_ANNOTATION,
@@ -15,8 +16,10 @@ import {
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
-import type { Intent } from "./intent.js";
+import { templateOf, type Intent } from "./intent.js";
 import { placement } from "./placement.js";
+import { checkMergedPod } from "./pod-template-rules.js";
+import { mergeTemplate, type BuiltPod, type Container, type PodSpec } from "./pod-template.js";
 
 /** User and group of the image. */
 const USER = 65532;
@@ -72,12 +75,44 @@ interface PodRecipe extends PodInput {
   readonly initialState?: "new" | "existing" | "lost";
 }
 
-type PodSpec = NonNullable<Pod["spec"]>;
-type Container = PodSpec["containers"][number];
 type Probe = NonNullable<Container["livenessProbe"]>;
 
-/** Builds a pod. The claims and the secret that it names are made by others. */
+/**
+ * Builds a pod, with the template and user IDs of its intent. The claims and the secret that it names are made by others.
+ *
+ * @throws {RheaError} INVALID_CONFIG if the template is malformed or would break Rhea
+ */
 export function buildPod(recipe: PodRecipe): Pod {
+  const { template, hasFixedIds } = templateOf(recipe.intent);
+  const path = `spec.${recipe.component === "pd" ? "pd" : "stores"}.podTemplate`;
+  const ours = defaultPod(recipe, hasFixedIds);
+  const { spec, ...pod } = mergeTemplate(ours, template, path);
+  checkMergedPod(ours.spec, spec, `${path}.spec`);
+  const containers = spec.containers.map((each) => (each.name === recipe.component ? withNodeOptions(each) : each));
+  return { ...pod, spec: { ...spec, containers, volumes: withReadableSecrets(spec) } };
+}
+
+/** The template's options come last, where they override the operator's. */
+function withNodeOptions(container: Container): Container {
+  const env = (container.env ?? []).map((variable) => {
+    if (variable.name !== "NODE_OPTIONS") return variable;
+    const options = new Set([MEMBER_ENVIRONMENT.NODE_OPTIONS, ...heapFlags(container.resources), variable.value]);
+    return { ...variable, value: [...options].join(" ") };
+  });
+  return { ...container, env };
+}
+
+/** Without an fsGroup, a Secret's files belong to root. Only containers that mount them can see them. */
+function withReadableSecrets({ securityContext, volumes = [] }: PodSpec): NonNullable<PodSpec["volumes"]> {
+  if (securityContext?.fsGroup !== undefined) return volumes;
+  return volumes.map((volume) =>
+    ["tls", "pd-trust"].includes(volume.name)
+      ? { ...volume, secret: { ...volume.secret, defaultMode: 0o444 } }
+      : volume,
+  );
+}
+
+function defaultPod(recipe: PodRecipe, hasFixedIds: boolean): BuiltPod {
   const { cluster, desired, component, name, image, intent, initialState } = recipe;
   const demand = component === "pd" ? desired.pdPod : desired.storePod;
   const metadata = metadataOf(cluster, name, component, name);
@@ -98,9 +133,7 @@ export function buildPod(recipe: PodRecipe): Pod {
       enableServiceLinks: false,
       securityContext: {
         runAsNonRoot: true,
-        runAsUser: USER,
-        runAsGroup: USER,
-        fsGroup: USER,
+        ...(hasFixedIds ? { runAsUser: USER, runAsGroup: USER, fsGroup: USER } : {}),
         fsGroupChangePolicy: "OnRootMismatch",
         seccompProfile: { type: "RuntimeDefault" },
       },
@@ -150,7 +183,8 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
         ? []
         : [fromField("RHEA_INITIAL_STATE", `metadata.annotations['${INITIAL_STATE_ANNOTATION}']`)]),
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
-      // Not as a flag: an earlier version would refuse that.
+      // Not as flags, which an earlier version would refuse. Given [::], it would fail on a kernel without IPv6.
+      { name: "RHEA_DUAL_STACK", value: "true" },
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
     ],
     ports: [

@@ -1,3 +1,4 @@
+import type { EtcdDemand, MetadataSpec } from "../api/index.js";
 import type { Service } from "../kube/index.js";
 import {
   NEXT_ORDINAL_ANNOTATION,
@@ -9,6 +10,7 @@ import {
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
+import { withUserMetadata } from "./user-metadata.js";
 
 /**
  * Builds the headless service that gives the pods of a component their names. Pods that are not ready have names too: PD members must find
@@ -16,17 +18,23 @@ import {
  *
  * @param nextOrdinal remembered as an annotation: ordinals are never given out twice
  */
-export function buildService(cluster: ClusterIdentity, component: Component, nextOrdinal: number): Service {
+export function buildService(
+  cluster: ClusterIdentity,
+  component: Component,
+  nextOrdinal: number,
+  user?: MetadataSpec,
+): Service {
   const metadata = metadataOf(cluster, serviceName(cluster, component), component);
   const port = (name: string, number: number) => ({ name, port: number, targetPort: number, protocol: "TCP" });
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: { ...metadata, annotations: { [NEXT_ORDINAL_ANNOTATION]: String(nextOrdinal) } },
+    metadata: withUserMetadata({ ...metadata, annotations: { [NEXT_ORDINAL_ANNOTATION]: String(nextOrdinal) } }, user),
     spec: {
       type: "ClusterIP",
       clusterIP: "None",
       publishNotReadyAddresses: true,
+      ipFamilyPolicy: "PreferDualStack",
       selector: selectorOf(cluster, component),
       ports: [port("grpc", PORTS[component]), port("status", PORTS[`${component}Status`])],
     },
@@ -34,13 +42,17 @@ export function buildService(cluster: ClusterIdentity, component: Component, nex
 }
 
 /** Builds the service of keyspaces, over the stores that are ready. The pods' port goes by name, which leaves out those that do not have it yet. */
-export function buildEtcdService(cluster: ClusterIdentity): Service {
+export function buildEtcdService(
+  cluster: ClusterIdentity,
+  { type = "ClusterIP", metadata }: EtcdDemand["service"] = {},
+): Service {
   return {
     apiVersion: "v1",
     kind: "Service",
-    metadata: metadataOf(cluster, etcdServiceName(cluster), "store"),
+    metadata: withUserMetadata(metadataOf(cluster, etcdServiceName(cluster), "store"), metadata),
     spec: {
-      type: "ClusterIP",
+      type,
+      ipFamilyPolicy: "PreferDualStack",
       selector: selectorOf(cluster, "store"),
       ports: [{ name: "etcd", port: PORTS.etcd, targetPort: "etcd", protocol: "TCP" }],
     },

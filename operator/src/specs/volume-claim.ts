@@ -1,5 +1,5 @@
-import type { StorageDemand } from "../api/index.js";
-import type { PersistentVolumeClaim } from "../kube/index.js";
+import type { MetadataSpec, StorageDemand } from "../api/index.js";
+import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {
   MADE_EMPTY_ANNOTATION,
   claimAnnotations,
@@ -9,6 +9,20 @@ import {
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
+import { withUserMetadata } from "./user-metadata.js";
+
+/** A retained claim has no owner, so a GitOps tool that tracks objects by label takes it for one that was removed from Git. */
+const PRUNE_PROTECTION = {
+  "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+  "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+  "kustomize.toolkit.fluxcd.io/prune": "disabled",
+};
+
+/** Returns the metadata of a claim that the operator does not depend on: the user's, over the protection from pruning. */
+export function extraClaimMetadata(user: MetadataSpec | undefined): ObjectMeta {
+  const metadata = withUserMetadata({}, user);
+  return { ...metadata, annotations: { ...PRUNE_PROTECTION, ...metadata.annotations } };
+}
 
 /**
  * Builds the claim of a member's volume.
@@ -20,17 +34,18 @@ export function buildVolumeClaim(
   component: Component,
   member: string,
   volume: "data" | "log",
-  { size, className }: StorageDemand,
+  { size, className, metadata }: StorageDemand,
   isOwned: boolean,
 ): PersistentVolumeClaim {
+  const extra = extraClaimMetadata(metadata);
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: {
       name: claimName(member, volume),
       namespace: cluster.namespace,
-      labels: labelsOf(cluster, component, member),
-      annotations: { ...claimAnnotations(cluster), [MADE_EMPTY_ANNOTATION]: cluster.uid },
+      labels: { ...extra.labels, ...labelsOf(cluster, component, member) },
+      annotations: { ...extra.annotations, ...claimAnnotations(cluster), [MADE_EMPTY_ANNOTATION]: cluster.uid },
       ...(isOwned ? { ownerReferences: ownedBy(cluster) } : {}),
     },
     spec: {

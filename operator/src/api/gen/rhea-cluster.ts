@@ -685,6 +685,16 @@ export const CEL_RULES: readonly CelRule[] = [
     "fieldPath": ".cluster"
   },
   {
+    "path": "spec.pd.storage.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.pd.storage.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
     "path": "spec.pd.resources",
     "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0",
     "message": "resources.requests.cpu must not exceed resources.limits.cpu",
@@ -695,6 +705,26 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0",
     "message": "resources.requests.memory must not exceed resources.limits.memory",
     "fieldPath": ".requests.memory"
+  },
+  {
+    "path": "spec.pd.podTemplate.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.pd.podTemplate.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.pd.service.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.pd.service.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   },
   {
     "path": "spec.stores",
@@ -739,6 +769,26 @@ export const CEL_RULES: readonly CelRule[] = [
     "fieldPath": ".logStorage.className"
   },
   {
+    "path": "spec.stores.storage.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.stores.storage.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.stores.logStorage.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.stores.logStorage.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
     "path": "spec.stores.resources",
     "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.cpu) || !has(self.limits.cpu) || quantity(string(self.requests.cpu)).compareTo(quantity(string(self.limits.cpu))) <= 0",
     "message": "resources.requests.cpu must not exceed resources.limits.cpu",
@@ -749,6 +799,26 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.requests) || !has(self.limits) || !has(self.requests.memory) || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory))) <= 0",
     "message": "resources.requests.memory must not exceed resources.limits.memory",
     "fieldPath": ".requests.memory"
+  },
+  {
+    "path": "spec.stores.podTemplate.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.stores.podTemplate.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.stores.service.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.stores.service.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   },
   {
     "path": "spec.regions",
@@ -773,6 +843,16 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "!has(self.dnsNames) || self.dnsNames.all(name, !name.matches('-(pd|stores)[.][^.]+[.]svc'))",
     "message": "etcd.dnsNames must not name stores or PD: every store gets these names, and could pass for another process",
     "fieldPath": ".dnsNames"
+  },
+  {
+    "path": "spec.etcd.service.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.etcd.service.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   }
 ];
 
@@ -976,15 +1056,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1188,15 +1281,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1222,15 +1328,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1324,15 +1443,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1365,15 +1497,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1577,15 +1722,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -1611,15 +1769,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"
@@ -2073,15 +2244,28 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     "labels": {
                       "description": "Labels to add. The operator's own cannot be changed.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string",
-                        "maxLength": 63
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
                       }
                     },
                     "annotations": {
                       "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
                       "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
                       "maxProperties": 64,
                       "additionalProperties": {
                         "type": "string"

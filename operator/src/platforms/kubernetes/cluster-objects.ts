@@ -23,6 +23,8 @@ export interface ClusterObjects {
   readonly desired: DesiredCluster;
   /** What the user asked for, by component: see specs/intent.ts. */
   readonly intents: Readonly<Record<Component, Intent>>;
+  /** Present while no pod may restart for changed settings. By component, the intent whose template new pods get meanwhile. */
+  readonly heldRollout?: Readonly<Partial<Record<Component, Intent | undefined>>>;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;

@@ -10,6 +10,7 @@ import {
   buildVolumeClaim,
   claimName,
   tlsSecretName,
+  withTemplateOf,
   type Component,
 } from "../../specs/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
@@ -82,7 +83,9 @@ async function start(context: ExecuteContext, component: Component, name: string
   if (!(await ensureClaims(context, component, name, record))) return;
   const { identity, desired, intents } = objects;
   const image = desired.image ?? context.deps.settings.defaultImage;
-  const common = { cluster: identity, desired, name, image, intent: intents[component] };
+  const fallback = objects.heldRollout?.[component];
+  const intent = fallback === undefined ? intents[component] : withTemplateOf(intents[component], fallback);
+  const common = { cluster: identity, desired, name, image, intent };
   const isInitialised = record?.initialised === true;
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);

@@ -21,6 +21,7 @@ import { holdForGuests, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
+import { checkTemplates, holdTemplates } from "./template-check.js";
 import { takeTime } from "./times.js";
 import { Writer, endsPass, isNamespaceEnding } from "./writer.js";
 
@@ -64,11 +65,13 @@ export async function reconcileCluster(
   const held = await holdForGuests(before, forUpkeep(writer, clock));
   if (held.isChanged) return { requeueAfterMs: BUSY_MS };
   const memory = memoryOf(deps, before);
+  const templates = await checkTemplates(deps, before);
   const view = await pollPd(deps, before, memory);
   const object = liveCluster(caches, key); // PD took its time: look again at what is free to read
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
+  if (object.metadata.generation !== seen.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
   const times = takeTime(clock);
-  const objects = gatherObjects(key, object, caches, deps.settings);
+  const objects = holdTemplates(gatherObjects(key, object, caches, deps.settings), templates);
   if (notePods(objects, memory)) return { requeueAfterMs: 0 };
   const observed = { ...observe(deps, objects, memory, view, times), ...observeSharing(deps, objects) };
   const decided = plan(observed, objects.desired, times.nowMs);
@@ -83,7 +86,8 @@ export async function reconcileCluster(
     if (isNamespaceEnding(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
     throw error;
   }
-  await writeStatus(pass, [...outcome.blocked, ...retained.refused, ...held.refused], outcome.certificates);
+  const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
+  await writeStatus(pass, [...outcome.blocked, ...refused], outcome.certificates);
   const isSettled =
     decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };

@@ -117,7 +117,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     clusterUid: objects.identity.uid,
     claims,
     storageClasses: [...caches.storageclasses.store.values()],
-    outdated: outdated(objects, component, pod),
+    outdated: objects.heldRollout === undefined ? outdated(objects, component, pod) : undefined,
     times,
     runs,
   });

@@ -31,7 +31,7 @@ export function isSubset(wanted: unknown, live: unknown): boolean {
 }
 
 /** Selectors are one value to the API server: one label more chooses other pods. */
-const EXACT: ReadonlySet<string> = new Set(["selector", "matchLabels"]);
+const EXACT: ReadonlySet<string> = new Set(["selector", "namespaceSelector", "matchLabels"]);
 
 /** Owner references and ports are lists to which others may add. */
 function keyOf(item: unknown): string | undefined {

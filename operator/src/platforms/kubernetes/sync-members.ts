@@ -9,7 +9,9 @@ import {
   buildRheaStore,
   claimAnnotations,
   claimName,
+  extraClaimMetadata,
   labelsOf,
+  metadataPatch,
   namedClusterId,
   ownedBy,
   type Component,
@@ -50,16 +52,34 @@ export async function syncMembers(
         const patch = (change: object) =>
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
         const metadata = claimMetadata(objects, component, name, claim, initialised);
+        const extra = metadataPatch(extraClaimMetadata(demand.metadata), claim.metadata);
         const growth = growthOf(claim, demand.size, caches.storageclasses.store);
         if (growth.kind === "impossible") others.push({ object: name, reason: growth.why });
         // One after the other: a quota may refuse the size.
         if (metadata !== undefined) unremembered.push(...(await patch({ metadata })));
-        else if (growth.kind === "grow")
-          others.push(...(await patch({ spec: { resources: { requests: { storage: demand.size } } } })));
+        else {
+          const size =
+            growth.kind === "grow" ? { spec: { resources: { requests: { storage: demand.size } } } } : undefined;
+          others.push(...(await patchFirstAccepted(patch, [size, extra && { metadata: extra }])));
+        }
       }
     }
   }
   return { unremembered, others };
+}
+
+/** A patch changes the resource version, so the remaining changes wait for the next pass. Returns the refusals. */
+async function patchFirstAccepted(
+  patch: (change: object) => Promise<readonly Blocked[]>,
+  changes: readonly (object | undefined)[],
+): Promise<readonly Blocked[]> {
+  const refused: Blocked[] = [];
+  for (const change of changes.filter((each) => each !== undefined)) {
+    const refusals = await patch(change);
+    if (refusals.length === 0) break;
+    refused.push(...refusals);
+  }
+  return refused;
 }
 
 async function syncPod(

@@ -1,7 +1,13 @@
 /** Keeps the objects that follow from the RheaCluster alone: services, budgets, network policy. Writes only what differs. */
 import { RESOURCES, objectKey, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
-import { buildDisruptionBudget, buildEtcdService, buildNetworkPolicy, buildService } from "../../specs/index.js";
+import {
+  USER_KEYS_ANNOTATION,
+  buildDisruptionBudget,
+  buildEtcdService,
+  buildNetworkPolicy,
+  buildService,
+} from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
 import { nameOf } from "./guests-of.js";
@@ -11,12 +17,15 @@ import { attempt, type Writer } from "./writer.js";
 /** Makes the live Services say what they should, the ordinals that were given out among it; returns what was refused. */
 export async function syncServices(
   { services }: Pick<Caches, "services">,
-  { identity }: ClusterObjects,
+  { identity, desired }: ClusterObjects,
   { nextPdOrdinal, nextOrdinal }: Observed,
   writer: Writer,
 ): Promise<readonly Blocked[]> {
-  const ofPd = identity.pdCluster === undefined ? [buildService(identity, "pd", nextPdOrdinal)] : [];
-  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal)];
+  const ofPd =
+    identity.pdCluster === undefined
+      ? [buildService(identity, "pd", nextPdOrdinal, desired.pdPod.serviceMetadata)]
+      : [];
+  const wanted = [...ofPd, buildService(identity, "store", nextOrdinal, desired.storePod.serviceMetadata)];
   return keepAll(services.store, RESOURCES.services, wanted, writer);
 }
 
@@ -42,7 +51,13 @@ export async function syncObjects(
   return [
     ...refused,
     ...(await keepIf(isEnabled, networkpolicies.store, RESOURCES.networkPolicies, policy, writer)),
-    ...(await keepIf(hasEtcd, services.store, RESOURCES.services, buildEtcdService(identity), writer)),
+    ...(await keepIf(
+      hasEtcd,
+      services.store,
+      RESOURCES.services,
+      buildEtcdService(identity, desired.etcd?.service),
+      writer,
+    )),
   ];
 }
 
@@ -85,5 +100,6 @@ export async function keep<T extends KubeObject>(
 
 function saysAll(wanted: KubeObject, live: KubeObject): boolean {
   const { apiVersion: _version, kind: _kind, ...rest } = wanted; // lists leave these out
-  return isSubset(rest, live);
+  const userKeys = ({ metadata }: KubeObject) => metadata?.annotations?.[USER_KEYS_ANNOTATION];
+  return isSubset(rest, live) && userKeys(wanted) === userKeys(live);
 }

@@ -238,6 +238,54 @@ describe("objects that follow from the spec", () => {
   });
 });
 
+describe("a changed podTemplate", () => {
+  /** `error` is the API server's answer to a pod with the template. */
+  async function change(spec: object, error?: RheaError) {
+    const fixture = await makeServing();
+    const podTemplate = { metadata: { labels: { changed: "yes" } }, spec };
+    fixture.edit(CLUSTERS, "demo", { spec: { stores: { podTemplate } } });
+    const create: KubeClient["create"] = (resource, object, options) =>
+      error !== undefined && options?.isStrict === true && object.metadata?.labels?.["changed"] === "yes"
+        ? Promise.reject(error)
+        : fixture.kube.create(resource, object, options);
+    const evicted: number[] = [];
+    const pd = answersOfPd((storeId) => evicted.push(storeId));
+    const reconcile = () => pass(fixture, { ...fixture.kube, create }, () => 100_000, pd);
+    const status = await reconcile();
+    const recreate = async () => {
+      await fixture.kube.delete(RESOURCES.pods, { namespace: "ns", name: "demo-store-1" });
+      await reconcile();
+      return fixture.get(RESOURCES.pods, "demo-store-1")?.metadata?.labels ?? assert.fail("no pod was created");
+    };
+    return { evicted, recreate, blocked: status?.conditions?.find(({ type }) => type === "Blocked")?.message ?? "" };
+  }
+
+  it("is rolled out to one store at a time, even if the quota is full", async () => {
+    const { evicted, recreate } = await change({});
+    assert.deepEqual(evicted, [1]);
+    assert.equal((await recreate())["changed"], "yes");
+    const full = new RheaError("KUBE_FORBIDDEN", "exceeded quota: q, requested: pods=1, used: pods=4, limited: pods=4");
+    assert.deepEqual((await change({}, full)).evicted, [1]);
+  });
+
+  it("restarts nothing if it is rejected, and a lost pod returns with the previous one", async () => {
+    for (const error of [
+      undefined,
+      new RheaError("KUBE_INVALID", "unknown field"),
+      new RheaError("KUBE_FORBIDDEN", "denied"),
+    ]) {
+      const { evicted, blocked, recreate } = await change({ hostNetwork: error === undefined }, error);
+      assert.deepEqual(evicted, []);
+      assert.ok(blocked.includes(error?.message ?? "podTemplate.spec.hostNetwork"), blocked);
+      assert.equal((await recreate())["changed"], undefined);
+    }
+  });
+
+  it("restarts nothing while it cannot be checked", async () => {
+    assert.deepEqual((await change({}, new RheaError("KUBE_API", "failed calling webhook"))).evicted, []);
+  });
+});
+
 describe("objects of members", () => {
   it("tell the pod of the first PD member that it has served: its next container must not begin a second PD", async () => {
     const fixture = await makeServing();

@@ -36,7 +36,9 @@ export class Writer {
   async create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
     this.#requireLeader();
     try {
-      this.#wrote(resource, await this.#deps.kube.create(resource, object, this.#options()));
+      // A pod holds the user's template, whose misspelt fields must not be dropped.
+      const options = { ...this.#options(), isStrict: resource.kind === "Pod" };
+      this.#wrote(resource, await this.#deps.kube.create(resource, object, options));
     } catch (error) {
       if (RheaError.from(error).code !== "ALREADY_EXISTS") throw error;
       await this.#recognise(resource, object);

@@ -159,7 +159,9 @@ function writesOf(
   const as = { manager: fieldManager };
   return {
     create: (resource, object, given) =>
-      call(write("create", resource, object.metadata), given, () => server.create(resource, object, as)),
+      call(write("create", resource, object.metadata), given, () =>
+        given?.isDryRun === true ? object : server.create(resource, object, as),
+      ),
     apply: (resource, object, given) =>
       call(write("apply", resource, object.metadata), given, () => server.apply(resource, object, as)),
     applyStatus: <T extends KubeObject>(resource: Resource<T>, object: KubeObject, given?: CallOptions) =>

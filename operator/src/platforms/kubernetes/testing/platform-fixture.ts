@@ -106,11 +106,11 @@ function makeApiServer() {
   const find = (resource: Resource<KubeObject>, key: ObjectKey) => storeOf(resource).get(objectKey({ metadata: key }));
   const client = {
     find: (resource: Resource<KubeObject>, key: ObjectKey) => Promise.resolve(find(resource, key)),
-    create: (resource: Resource<KubeObject>, object: KubeObject) => {
-      wrote("create", resource, object.metadata?.name);
+    create: (resource: Resource<KubeObject>, object: KubeObject, { isDryRun = false } = {}) => {
+      wrote(isDryRun ? "dry-run" : "create", resource, object.metadata?.name);
       if (storeOf(resource).has(objectKey(object)))
         return Promise.reject(new RheaError("ALREADY_EXISTS", `${objectKey(object)} exists`));
-      return Promise.resolve(put(resource, object));
+      return Promise.resolve(isDryRun ? object : put(resource, object));
     },
     apply: (resource: Resource<KubeObject>, object: KubeObject) => {
       wrote("apply", resource, object.metadata?.name);
@@ -139,5 +139,5 @@ function merge(target: unknown, patch: unknown): unknown {
   if (typeof patch !== "object" || patch === null || Array.isArray(patch)) return patch;
   const base = typeof target === "object" && target !== null ? (target as Readonly<Record<string, unknown>>) : {};
   const merged = Object.entries(patch).map(([key, value]) => [key, merge(base[key], value)] as const);
-  return { ...base, ...Object.fromEntries(merged) };
+  return Object.fromEntries([...new Map([...Object.entries(base), ...merged])].filter(([, value]) => value !== null));
 }

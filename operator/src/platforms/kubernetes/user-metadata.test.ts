@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { RESOURCES } from "../../kube/index.js";
+import { record } from "../../plan/testing/plan-fixture.js";
+import { buildVolumeClaim } from "../../specs/index.js";
+import { CLUSTERS } from "./deps.js";
+import { syncMembers } from "./sync-members.js";
+import { syncObjects, syncServices } from "./sync-objects.js";
+import { makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
+
+const CLAIMS = RESOURCES.persistentVolumeClaims;
+const CLAIM = "data-demo-store-0";
+const metadata = { labels: { team: "a" }, annotations: { note: "b" } };
+
+/** Changes the spec, and checks that the objects settle. */
+async function change(fixture: Fixture, spec: object): Promise<void> {
+  const { caches, writer, writes } = fixture;
+  const observed = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
+  fixture.edit(CLUSTERS, "demo", { spec });
+  for (let pass = 0; pass < 3; pass++) {
+    writes.splice(0);
+    await syncServices(caches, fixture.objects(), observed, writer);
+    await syncObjects(caches, fixture.objects(), { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } }, writer);
+    await syncMembers(caches, fixture.objects(), observed, writer);
+  }
+  assert.deepEqual(writes, []);
+}
+
+describe("metadata of claims", () => {
+  it("protects new and existing claims from Argo CD and Flux", async () => {
+    const fixture = makeFixture();
+    fixture.put(CLAIMS, { metadata: metadataOf(CLAIM) });
+    await change(fixture, {});
+    const built = buildVolumeClaim(fixture.objects().identity, "pd", "demo-pd-0", "data", { size: "1Gi" }, false);
+    for (const claim of [built, fixture.get(CLAIMS, CLAIM)]) {
+      const annotations = claim?.metadata?.annotations ?? {};
+      assert.equal(annotations["argocd.argoproj.io/sync-options"], "Prune=false,Delete=false");
+      assert.equal(annotations["argocd.argoproj.io/compare-options"], "IgnoreExtraneous");
+      assert.equal(annotations["kustomize.toolkit.fluxcd.io/prune"], "disabled");
+    }
+  });
+
+  it("follows the spec, and keeps what others have added", async () => {
+    const fixture = makeFixture();
+    const now = () => ({ ...fixture.get(CLAIMS, CLAIM)?.metadata, resourceVersion: "" });
+    fixture.put(CLAIMS, { metadata: metadataOf(CLAIM, { annotations: { foreign: "c" } }) });
+    await change(fixture, {});
+    const before = now();
+    const annotations = { "argocd.argoproj.io/sync-options": "Prune=confirm" };
+    await change(fixture, { stores: { storage: { metadata: { ...metadata, annotations } } } });
+    assert.equal(now().labels?.["team"], "a");
+    assert.equal(now().annotations?.["argocd.argoproj.io/sync-options"], "Prune=confirm");
+    await change(fixture, { stores: { storage: null } });
+    assert.deepEqual(now(), before);
+  });
+});
+
+describe("Services", () => {
+  it("use every IP family, and gain and lose the user's metadata", async () => {
+    const fixture = makeFixture({ etcd: { enabled: true } });
+    for (const [field, name] of Object.entries({ pd: "demo-pd", stores: "demo-stores", etcd: "demo-etcd" })) {
+      const added = () => {
+        const { labels, annotations } = fixture.get(RESOURCES.services, name)?.metadata ?? {};
+        return [labels?.["team"], annotations?.["note"]];
+      };
+      await change(fixture, { [field]: { service: { metadata } } });
+      assert.equal(fixture.get(RESOURCES.services, name)?.spec?.ipFamilyPolicy, "PreferDualStack");
+      assert.deepEqual(added(), ["a", "b"]);
+      await change(fixture, { [field]: { service: null } });
+      assert.deepEqual(added(), [undefined, undefined]);
+    }
+  });
+
+  it("admit outside clients to a load balancer unless a selector restricts clients", async () => {
+    const fixture = makeFixture({ etcd: { enabled: true } });
+    const sources = () => fixture.get(RESOURCES.networkPolicies, "demo")?.spec?.ingress?.at(-1)?.from;
+    await change(fixture, {});
+    await change(fixture, { etcd: { service: { type: "LoadBalancer" } } });
+    assert.equal(fixture.get(RESOURCES.services, "demo-etcd")?.spec?.type, "LoadBalancer");
+    assert.deepEqual(sources(), []);
+    const namespaceSelector = { matchLabels: { a: "b" } };
+    await change(fixture, { etcd: { clientNamespaceSelector: namespaceSelector } });
+    assert.deepEqual(sources(), [{ namespaceSelector }]);
+    await change(fixture, { etcd: { service: null, clientNamespaceSelector: null } });
+    assert.deepEqual(sources(), [{ namespaceSelector: {} }]);
+  });
+});

@@ -1,0 +1,34 @@
+/** The user's labels and annotations on claims and Services. */
+import type { MetadataSpec } from "../api/index.js";
+import type { ObjectMeta } from "../kube/index.js";
+
+/** Lists the keys that came from the RheaCluster, as `labels:KEY,annotations:KEY`, so that they can be removed again. */
+export const USER_KEYS_ANNOTATION = "rheakv.io/user-keys";
+
+const MAPS = ["labels", "annotations"] as const;
+
+/** Adds the user's metadata. The operator's own keys win. */
+export function withUserMetadata(own: ObjectMeta, user: MetadataSpec = {}): ObjectMeta {
+  const keys = MAPS.flatMap((map) => Object.keys(user[map] ?? {}).map((key) => `${map}:${key}`));
+  if (keys.length === 0) return own;
+  return {
+    ...own,
+    labels: { ...user.labels, ...own.labels },
+    annotations: { ...user.annotations, ...own.annotations, [USER_KEYS_ANNOTATION]: keys.sort().join(",") },
+  };
+}
+
+/** Returns the merge patch that sets the wanted keys and removes the user's former ones; undefined if nothing differs. */
+export function metadataPatch(wanted: ObjectMeta, live: ObjectMeta = {}): object | undefined {
+  const former = [
+    ...(live.annotations?.[USER_KEYS_ANNOTATION]?.split(",") ?? []),
+    `annotations:${USER_KEYS_ANNOTATION}`,
+  ];
+  const changes = MAPS.flatMap((map) => {
+    const [now = {}, next = {}] = [live[map], wanted[map]];
+    const keys = [...Object.keys(now).filter((key) => former.includes(`${map}:${key}`)), ...Object.keys(next)];
+    const changed = keys.filter((key) => now[key] !== next[key]).map((key) => [key, next[key] ?? null] as const);
+    return changed.length === 0 ? [] : [[map, Object.fromEntries(changed)] as const];
+  });
+  return changes.length === 0 ? undefined : Object.fromEntries(changes);
+}

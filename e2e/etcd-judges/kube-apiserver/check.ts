@@ -152,7 +152,10 @@ await check("so does the second watch", () => assertDelivered(eventsOfB, writes.
 await check("a compacted version is refused within 30 s", async () => {
   const path = `${CONFIG_MAPS}?resourceVersion=${firstVersion}&resourceVersionMatch=Exact`;
   let status = 200;
-  for (let i = 0; i < 60 && status === 200; i++, await sleep(500)) ({ status } = await a.send("GET", path));
+  for (let i = 0; i < 60 && status === 200; i++) {
+    await sleep(500);
+    ({ status } = await a.send("GET", path));
+  }
   assert.equal(status, 410);
 });
 finish();

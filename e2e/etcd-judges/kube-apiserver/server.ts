@@ -61,7 +61,8 @@ export class Apiserver {
     const child = spawn(program, args, { argv0: "kube-apiserver", stdio: ["ignore", log, log] });
     process.on("exit", () => child.kill("SIGKILL"));
     const serves = async (path: string) => (await this.send("GET", path).catch(() => undefined))?.status === 200;
-    for (const deadline = Date.now() + READY_TIMEOUT_MS; Date.now() < deadline; await sleep(200)) {
+    for (const deadline = Date.now() + READY_TIMEOUT_MS; Date.now() < deadline;) {
+      await sleep(200);
       if (child.exitCode !== null) throw new Error(`exit code ${child.exitCode}; see ${folder}/${name}.log`);
       if ((await serves("/readyz")) && (await serves("/api/v1/namespaces/default"))) return;
     }

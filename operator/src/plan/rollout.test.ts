@@ -54,6 +54,15 @@ describe("rollout over the stores", () => {
     });
   }
 
+  it("stops at a restarted store whose pod is not ready, unless the next pod is not ready either", () => {
+    const unready = (process: ProcessState) => ({ process: { ...process, isReady: false } });
+    const seen = observed(stores([unready(RUNNING)], [{ process: OLD }], [{ process: OLD }]));
+    assert.deepEqual(actionsOf(seen), []);
+    assert.match(blockedOf(seen).join(), /pod of demo-store-0 is not ready/);
+    const bothUnready = observed(stores([unready(RUNNING)], [unready(OLD)], [{}]));
+    assert.deepEqual(actionsOf(bothUnready), ["move leaders off demo-store-1"]);
+  });
+
   it("needs no lease where nobody else could lead", () => {
     const seen = observed({
       stores: [record(0, { process: OLD })],

@@ -1,6 +1,6 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { answers, isMember, isServing, type Context } from "./judge.js";
-import { outdatedOf } from "./member-facts.js";
+import { START_GRACE_MS, outdatedOf } from "./member-facts.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
@@ -70,6 +70,8 @@ function rollStores(context: Context): PlanPart {
   if (current === undefined) return NOTHING;
   const rest = outdated.filter((store) => store !== current).length;
   const obstacle = obstacleOf(context, view, current);
+  const unready = isOutdated(current) && obstacle === undefined ? unreadyPod(members, current, now) : undefined;
+  if (unready !== undefined) return unready;
   if (isOutdated(current)) return takeDown(context, view, current, obstacle, rest);
   if (obstacle === undefined && current.verdict.kind === "live" && !isShort(view, current)) {
     return act({
@@ -82,6 +84,17 @@ function rollStores(context: Context): PlanPart {
     });
   }
   return joinParts(renew(current), haltedBy(current, rest));
+}
+
+/** A store can serve in a pod whose sidecar fails. If that reached every pod, Services would have no endpoints. */
+function unreadyPod(members: readonly RegisteredStore[], next: RegisteredStore, now: number): PlanPart | undefined {
+  if (next.record.process.kind === "running" && next.record.process.isReady === false) return undefined;
+  for (const { name, process } of members.map(({ record }) => record)) {
+    if (process.kind !== "running" || process.isReady !== false || outdatedOf(process) !== undefined) continue;
+    const why = `the rollout waits: the pod of ${name} is not ready; if it stays so, check its sidecars`;
+    return blocked(next.record.name, why, { isWaiting: now - process.sinceMs < START_GRACE_MS });
+  }
+  return undefined;
 }
 
 /** Moves the leaders off a store and then restarts it. */

@@ -58,7 +58,7 @@ describe("rollout over the stores", () => {
     const unready = (process: ProcessState) => ({ process: { ...process, isReady: false } });
     const seen = observed(stores([unready(RUNNING)], [{ process: OLD }], [{ process: OLD }]));
     assert.deepEqual(actionsOf(seen), []);
-    assert.match(blockedOf(seen).join(), /pod of demo-store-0 is not ready/);
+    assert.match(blockedOf(seen), /pod of demo-store-0 is not ready/);
     const bothUnready = observed(stores([unready(RUNNING)], [unready(OLD)], [{}]));
     assert.deepEqual(actionsOf(bothUnready), ["move leaders off demo-store-1"]);
   });

@@ -827,7 +827,7 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy and Blocked.
+                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -1062,6 +1062,23 @@ spec:
                     rotation:
                       description: What the CA rotation is waiting for. Only set during a rotation.
                       type: string
+                spread:
+                  description: SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds.
+                  type: object
+                  required: [ordinal, attempts, startedAt]
+                  properties:
+                    ordinal:
+                      description: Ordinal of the store that was added.
+                      type: integer
+                      format: int32
+                    attempts:
+                      description: Number of consecutive attempts. The wait between them grows from 15 minutes to a day.
+                      type: integer
+                      format: int32
+                    startedAt:
+                      description: When the attempt began (RFC 3339).
+                      type: string
+                      format: date-time
                 autoscale:
                   description: AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale.
                   type: object

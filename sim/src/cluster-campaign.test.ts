@@ -36,7 +36,7 @@ describe("cluster worlds", function () {
     abort.abort();
   });
 
-  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns, and clusters whose claims are all deleted`, async () => {
+  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, and clusters whose claims are all deleted`, async () => {
     const reports: WorldReport[] = [];
     const findings: string[] = [];
     const run = (plot: Plot, from: number, count: number) =>
@@ -46,7 +46,15 @@ describe("cluster worlds", function () {
         return void reports.push(report);
       });
     const runOthers = async (): Promise<void> => {
-      for (const plot of ["idleHour", "claimsMarked", "claimsRemoved", "learners", "nodeReturns"] as const)
+      for (const plot of [
+        "idleHour",
+        "claimsMarked",
+        "claimsRemoved",
+        "learners",
+        "nodeReturns",
+        "storeDrained",
+        "nodeFull",
+      ] as const)
         await run(plot, 1, 1);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);

@@ -1,5 +1,13 @@
 import type { clusterSettings } from "../api/index.js";
-import type { PdConfig } from "./observed.js";
+import type { Host, PdConfig } from "./observed.js";
+
+/** Where a store should run, on a platform with several hosts. */
+export interface StorePlacement {
+  /** The stores that count when it is spread, including itself. */
+  readonly among: readonly string[];
+  /** The only hosts that it may run on. Absent: any. */
+  readonly hosts?: readonly Host[];
+}
 
 /** What an action does. Executors switch over it; every kind may be repeated without harm. */
 export type Step =
@@ -16,9 +24,9 @@ export type Step =
   | { readonly kind: "evictLeaders"; readonly name: string; readonly storeId: number; readonly ttlMs: number }
   | { readonly kind: "releaseLeaders"; readonly name: string; readonly storeId: number }
   /** Makes the record of a new store and starts it. */
-  | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number }
+  | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number; readonly placement?: StorePlacement }
   /** Starts the process of a store that exists, with its own directory and never with a new one. */
-  | { readonly kind: "startStore"; readonly name: string }
+  | { readonly kind: "startStore"; readonly name: string; readonly placement?: StorePlacement }
   | { readonly kind: "stopProcess"; readonly name: string }
   /** Stops in order and starts again. */
   | { readonly kind: "restartProcess"; readonly name: string }

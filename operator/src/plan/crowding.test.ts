@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import fc from "fast-check";
+import { resolveCluster } from "../api/index.js";
 import type { Host, Observed, ProcessState, StoreRecord } from "./observed.js";
 import { plan } from "./plan.js";
 import { DISK_LOST, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
@@ -8,6 +10,9 @@ const on = (ordinal: number, name: string, change: Partial<StoreRecord> = {}) =>
   record(ordinal, { host: host(name), createdMs: NOW - 900_000, ...change });
 const open = (name: string, readyForMs = 2_000_000) => ({ host: host(name), readySinceMs: NOW - readyForMs });
 const PENDING: ProcessState = { kind: "pending", sinceMs: NOW - 5_000, cause: "starting", why: "starting" };
+
+const UNSCHEDULABLE: ProcessState = { ...PENDING, cause: "unschedulable" };
+const tried = (agoMs: number, count = 1) => ({ ordinal: 4, startedMs: NOW - agoMs, count });
 
 /** Store 3 replaced store 2 beside store 0, and host c came back after that. `added` has registered unless it is pending. */
 function crowded(change: Partial<Observed> = {}, ...added: StoreRecord[]): Observed {
@@ -35,22 +40,62 @@ describe("two stores on one host", () => {
     assert.deepEqual(actionsOf(crowded({}, on(4, "c", { createdMs: NOW - 9_000 }))), ["drain demo-store-3"]);
   });
 
-  it("keep their data where the new store does not start or lands beside another, and it is not tried again", () => {
+  it("keep their data where the new store does not start or lands beside another, and it is not retried at once", () => {
     const stuck = on(4, "c", { createdMs: NOW - 601_000, initialised: false, process: PENDING });
     assert.deepEqual(actionsOf(crowded({}, stuck)), ["delete the data of demo-store-4"]);
     assert.deepEqual(actionsOf(crowded({}, on(4, "b", { createdMs: NOW - 9_000 }))), ["drain demo-store-4"]);
-    assert.deepEqual(actionsOf(crowded({ nextOrdinal: 5 })), []);
+    assert.deepEqual(actionsOf(crowded({ nextOrdinal: 5, spread: tried(610_000) })), []);
   });
 
   it("are tried once for each host that came back", () => {
-    const openHosts = [open("a"), open("b"), open("c", 700_000), open("d", 650_000)];
-    assert.deepEqual(actionsOf(crowded({ openHosts, nextOrdinal: 5 })), ["add demo-store-5"]);
-    assert.deepEqual(actionsOf(crowded({ openHosts, nextOrdinal: 6 })), []);
+    const again = { openHosts: [open("a"), open("b"), open("c", 700_000), open("d", 310_000)], nextOrdinal: 5 };
+    assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(400_000) })), ["add demo-store-5"]);
+    assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(200_000) })), []);
   });
 
-  it("stay where the empty host has only just come, or was there when they were placed", () => {
-    for (const readyForMs of [200_000, 950_000])
-      assert.deepEqual(actionsOf(crowded({ openHosts: [open("a"), open("b"), open("c", readyForMs)] })), []);
+  it("stay while the empty host is new, and are separated even if it was there when they were placed", () => {
+    const withHost = (readyForMs: number) => crowded({ openHosts: [open("a"), open("b"), open("c", readyForMs)] });
+    assert.deepEqual(actionsOf(withHost(200_000)), []);
+    assert.deepEqual(actionsOf(withHost(950_000)), ["add demo-store-4"]);
+  });
+
+  it("are retried with backoff, which ends with a success", () => {
+    const after = (agoMs: number, count: number) =>
+      plan(crowded({ openHosts: [open("c", 1e9)], nextOrdinal: 5, spread: tried(agoMs, count) }), wanted(), NOW);
+    for (const [count, minutes] of [
+      [1, 15],
+      [2, 60],
+      [9, 1440],
+    ] as const) {
+      assert.deepEqual(after(minutes * 60_000 - 1, count).actions, []);
+      assert.deepEqual(after(minutes * 60_000, count).spread, { ordinal: 5, startedMs: NOW, count: count + 1 });
+    }
+    assert.equal(
+      plan(crowded({ spread: tried(9_000) }, on(4, "c")), wanted({ storeReplicas: 4 }), NOW).spread,
+      undefined,
+    );
+    assert.equal(plan(crowded(), wanted({ mode: "Plan" }), NOW).spread, undefined);
+  });
+
+  it("lose the extra store if a quota or the scheduler refuses its pod, even if more stores are wanted by then", () => {
+    for (const process of [{ kind: "stopped" } as const, UNSCHEDULABLE]) {
+      const seen = crowded(
+        { spread: tried(121_000) },
+        record(4, { createdMs: NOW - 121_000, initialised: false, process }),
+      );
+      for (const storeReplicas of [3, 4])
+        assert.deepEqual(actionsOf(seen, wanted({ storeReplicas })), ["delete the data of demo-store-4"]);
+    }
+  });
+
+  it("are separated with autoscaling, which does not keep the extra store", () => {
+    const stores = { replicas: 3, autoscale: { maxReplicas: 6, targetRegionsPerStore: 10 } };
+    const desired = wanted({
+      autoscale: resolveCluster({ metadata: { name: "demo" }, spec: { stores } }, 1).autoscale!,
+    });
+    assert.deepEqual(actionsOf(crowded(), desired), ["add demo-store-4"]);
+    const autoscale = plan(crowded(), desired, NOW).autoscale!;
+    assert.deepEqual(actionsOf(crowded({ autoscale }, on(4, "c")), desired), ["drain demo-store-3"]);
   });
 
   it("get one more store also where the isolation level keeps a dead one from being replaced", () => {
@@ -71,5 +116,56 @@ describe("two stores on one host", () => {
     const short = { ...crowded().view!, regions: [region(5, [0, 1, 3], { isFullyReplicated: false })] };
     assert.deepEqual(actionsOf(crowded({ view: short })), []);
     assert.deepEqual(actionsOf(crowded(), wanted({ storePod: { ...wanted().storePod, topologyKeys: ["zone"] } })), []);
+  });
+});
+
+describe("store placement", () => {
+  it("does not count a leaving or dead store against its replacement", () => {
+    for (const change of [{ wantsDrain: true }, { process: DISK_LOST }]) {
+      const seen = observed({ stores: [on(0, "a"), on(1, "b", change), on(2, "c")], openHosts: [] });
+      const added = plan(seen, wanted(), NOW).actions.find((action) => action.kind === "addStore");
+      assert.deepEqual(added?.placement, { among: ["demo-store-0", "demo-store-2", "demo-store-3"] });
+    }
+  });
+
+  /** Follows the plan until it is empty. `choice` stands for the scheduler. */
+  function converge(hosts: readonly Host[], places: readonly number[], voters: number, count: number, choice: number) {
+    const desired = wanted({ storeReplicas: count, regionReplicas: voters });
+    const openHosts = hosts.map((each) => ({ host: each, readySinceMs: 0 }));
+    const config = { ...view().config, replicas: voters };
+    let stores = places.map((place, ordinal) => record(ordinal, { host: hosts[place % hosts.length]! }));
+    for (let nextOrdinal = 10; nextOrdinal < 40; nextOrdinal++) {
+      const known = view({ config, stores: stores.map(({ ordinal }) => pdStore(ordinal)) });
+      const [action] = plan(observed({ stores, openHosts, nextOrdinal, view: known }), desired, NOW).actions;
+      if (action === undefined) return stores;
+      if (action.kind === "drainStore") stores = stores.filter(({ name }) => name !== action.name);
+      if (action.kind !== "addStore") continue;
+      const allowed = action.placement!.hosts!;
+      stores.push(record(action.ordinal, { host: allowed[choice % allowed.length]! }));
+    }
+    return assert.fail("the moves do not end");
+  }
+
+  it("converges from any layout, also through a scale-in, to one where no host or zone needs a majority", () => {
+    const layout = fc.record({
+      zones: fc.array(fc.constantFrom("x", "y", "z"), { minLength: 1, maxLength: 6 }),
+      places: fc.array(fc.nat(5), { minLength: 9, maxLength: 9 }),
+      voters: fc.constantFrom(3, 5),
+      spare: fc.nat(2),
+      surplus: fc.nat(2),
+      choice: fc.nat(5),
+    });
+    const property = fc.property(layout, ({ zones, places, voters, spare, surplus, choice }) => {
+      const hosts = zones.map((zone, i) => ({ ...host(`n${i}`), labels: { zone, host: `n${i}` } }));
+      const stores = converge(hosts, places.slice(0, voters + spare + surplus), voters, voters + spare, choice);
+      assert.equal(stores.length, voters + spare);
+      for (const key of ["zone", "host"] as const) {
+        const domains = [...new Set(hosts.map(({ labels }) => labels[key]))];
+        const counts = domains.map((domain) => stores.filter((store) => store.host?.labels[key] === domain).length);
+        const capacity = counts.reduce((sum, count) => sum + Math.min(count, (voters - 1) / 2), 0);
+        assert.ok(domains.length < 3 || capacity >= voters, `stores per ${key}: ${counts.join()}`);
+      }
+    });
+    fc.assert(property, { numRuns: 300 });
   });
 });

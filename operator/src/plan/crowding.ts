@@ -1,81 +1,136 @@
+/**
+ * Moves a store out of a shared node or zone. An extra store is added, restricted to the hosts where it helps. Once it has registered, the
+ * ordinary scale-in drains a store of the fullest domain.
+ *
+ * Every move lowers {@link costOf}, so the moves end. An extra store that cannot start is deleted without moving any data, and retried with backoff.
+ */
 import { isMember, isServing, type Context, type JudgedStore } from "./judge.js";
 import { outdatedOf } from "./member-facts.js";
-import type { OpenHost } from "./observed.js";
-import { chooseVictim, isRegistered, type RegisteredStore } from "./victim.js";
+import type { Host, OpenHost, SpreadAttempt } from "./observed.js";
+import { chooseVictim, compareOrders, isRegistered, type RegisteredStore } from "./victim.js";
 
-/** A host counts as back when it has been ready for this long. */
-const BACK_MS = 300_000;
-/** The new store is given up if it has not registered after this long. */
-const PATIENCE_MS = 600_000;
+/** A host is a target once it has been ready for this long. */
+const STABLE_MS = 300_000;
+/** Time for the extra store to be admitted and scheduled, and for it to register. */
+const SCHEDULE_TIMEOUT_MS = 120_000;
+const REGISTER_TIMEOUT_MS = 600_000;
+/** The wait between attempts quadruples from the first of these to the second. */
+const RETRY_FIRST_MS = 15 * 60_000;
+const RETRY_MAX_MS = 24 * 3_600_000;
+/** Bounds the size of the pod's node affinity. */
+const MAX_TARGETS = 100;
 
-/**
- * Says why one store more than `wanted` is needed for now, or undefined: two stores share a host, and another host has come (back) and has none. The
- * new store is spread to there. Once it has registered it is one too many, and the scale-in drains a store of the fullest host.
- *
- * It cannot loop, wherever the new store lands, and needs no memory: each host that became ready after the stores were made is worth one new store,
- * and ordinals, which never go back, count those that were made.
- */
-export function crowding(context: Context, wanted: number): string | undefined {
-  const { observed, desired, now } = context;
-  // The autoscaler would take the extra store for one of its own.
-  if (context.view === undefined || desired.autoscale !== undefined) return undefined;
+export interface Crowding {
+  /** Present while an extra store is wanted. */
+  readonly extra?: { readonly ordinal: number; readonly reason: string; readonly hosts: readonly Host[] };
+  /** An extra store that timed out. Its restriction may keep it pending forever, so it cannot stand in for any other store. */
+  readonly abandoned?: JudgedStore;
+  /** To be handed back in `Observed.spread`. */
+  readonly attempt: SpreadAttempt | undefined;
+}
+
+/** Decides whether one store more than `wanted` is needed for now. */
+export function decideCrowding(context: Context, wanted: number): Crowding {
+  const { observed, desired, view, now } = context;
+  if (view === undefined || view.isPartial === true || desired.suspend) return { attempt: observed.spread };
   const members = context.stores.filter(isMember);
   const settled = members.filter(isRegistered);
-  if (settled.length !== wanted || members.length > wanted + 1) return undefined;
-  const crowded = settled.filter((store) => sharesHost(store, settled));
-  const [first] = crowded;
-  if (first === undefined) return undefined;
-  const back = (observed.openHosts ?? []).filter(({ readySinceMs }) => now - readySinceMs >= BACK_MS);
-  const rooms = back.filter(({ host }) => !standsOn(settled, host.name));
-  const [room] = rooms.toSorted((a, b) => b.readySinceMs - a.readySinceMs);
-  if (room === undefined || !rooms.every((one) => relieves(one, settled, first, context))) return undefined;
-  const left = triesLeft(room, back, settled, context);
-  const coming = members.find((store) => !isRegistered(store));
-  const isDue =
+  const joining = members.filter((store) => !isRegistered(store));
+  const attempt = openAttempt(observed.spread, settled, wanted);
+  const abandoned = joining.find((store) => store.record.ordinal === attempt?.ordinal && hasTimedOut(store, now));
+  if (abandoned !== undefined) return { attempt, abandoned };
+  if (settled.length !== wanted || joining.length > 1) return { attempt };
+  const targets = targetsOf(settled, context);
+  const [newest] = targets;
+  if (newest === undefined) return { attempt };
+  const [coming] = joining;
+  const isWanted =
     coming === undefined
-      ? left > 0 && (isCalm(context) || lacksDomain(context))
-      : left >= 0 && now - (coming.record.createdMs ?? -Infinity) < PATIENCE_MS;
-  const host = first.record.host?.name ?? "";
-  const names = crowded.filter(({ record }) => record.host?.name === host).map(({ record }) => record.name);
-  return isDue
-    ? `${names.join(" and ")} share host ${host}, and ${room.host.name} has none: one is replaced`
-    : undefined;
+      ? isDue(attempt, newest, context) && (isCalm(context) || lacksDomain(context))
+      : !hasTimedOut(coming, now);
+  if (!isWanted) return { attempt };
+  const ordinal = coming?.record.ordinal ?? observed.nextOrdinal;
+  const extra = { ordinal, reason: describe(settled, newest.host), hosts: targets.map(({ host }) => host) };
+  const isRecorded = attempt?.ordinal === ordinal && now - attempt.startedMs < REGISTER_TIMEOUT_MS;
+  if (isRecorded || desired.mode !== "Reconcile") return { extra, attempt };
+  return { extra, attempt: { ordinal, startedMs: now, count: (attempt?.count ?? 0) + 1 } };
 }
 
-function standsOn(stores: readonly JudgedStore[], hostName: string | undefined): boolean {
-  return hostName !== undefined && stores.some(({ record }) => record.host?.name === hostName);
+/** An attempt is forgotten once its store, or a later one, has joined and was not chosen for scale-in. */
+function openAttempt(
+  attempt: SpreadAttempt | undefined,
+  settled: readonly JudgedStore[],
+  wanted: number,
+): SpreadAttempt | undefined {
+  const hasJoined = attempt !== undefined && settled.some(({ record }) => record.ordinal >= attempt.ordinal);
+  return hasJoined && settled.length <= wanted ? undefined : attempt;
 }
 
-function sharesHost(store: JudgedStore, stores: readonly JudgedStore[]): boolean {
-  const others = stores.filter((other) => other !== store);
-  return standsOn(others, store.record.host?.name);
+function isDue(attempt: SpreadAttempt | undefined, newest: OpenHost, { observed, now }: Context): boolean {
+  if (attempt === undefined) return true;
+  const ageMs = now - attempt.startedMs;
+  if (attempt.ordinal >= observed.nextOrdinal && ageMs < SCHEDULE_TIMEOUT_MS) return true; // not created yet
+  const hasNewTarget = newest.readySinceMs > attempt.startedMs;
+  return hasNewTarget || ageMs >= Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 4 ** (attempt.count - 1));
 }
 
-/** Whether a new store on this host would make the scale-in choose one that shares its host: `topologyKeys` may say that zones matter more, or hosts not at all. */
-function relieves(
-  { host }: OpenHost,
-  stores: readonly RegisteredStore[],
-  like: RegisteredStore,
-  context: Context,
-): boolean {
-  const added = { ...like, record: { ...like.record, host }, pd: { ...like.pd, regionCount: 0 } };
-  const victim = chooseVictim([added, ...stores], context);
-  return victim !== undefined && victim !== added && sharesHost(victim, stores);
+function hasTimedOut({ record: { process, createdMs = -Infinity } }: JudgedStore, now: number): boolean {
+  const isStarting = process.kind === "running" || (process.kind === "pending" && process.cause === "starting");
+  return now - createdMs >= (isStarting ? REGISTER_TIMEOUT_MS : SCHEDULE_TIMEOUT_MS);
 }
 
-/** Empty hosts that came after the youngest store that is older than `room`, less the stores that were made since. */
-function triesLeft(
-  room: OpenHost,
-  back: readonly OpenHost[],
-  stores: readonly JudgedStore[],
-  { observed }: Context,
-): number {
-  const older = stores.filter(({ record }) => (record.createdMs ?? Infinity) < room.readySinceMs);
-  const [youngest] = older.map(({ record }) => record).sort((a, b) => b.ordinal - a.ordinal);
-  if (youngest?.createdMs === undefined) return -1;
-  const { createdMs, ordinal } = youngest;
-  const hosts = back.filter(({ host, readySinceMs }) => readySinceMs > createdMs && !standsOn(older, host.name));
-  return hosts.length - (observed.nextOrdinal - 1 - ordinal);
+/** The hosts where a new store, followed by a scale-in, would lower the cost. The most recently ready comes first. */
+function targetsOf(stores: readonly RegisteredStore[], context: Context): readonly OpenHost[] {
+  const { observed, desired, now } = context;
+  const [like] = stores;
+  const hosts = hostsOf(stores);
+  if (like === undefined || hosts.length < stores.length) return [];
+  const helps = (host: Host): boolean => {
+    const keys = desired.storePod.topologyKeys.filter((key) => [host, ...hosts].every(({ labels }) => key in labels));
+    const before = costOf(hosts, keys, desired.regionReplicas);
+    if (keys.length === 0 || before.every((pairs) => pairs === 0)) return false;
+    const added = { ...like, record: { ...like.record, host, removeFirst: false }, pd: { ...like.pd, regionCount: 0 } };
+    const victim = chooseVictim([added, ...stores], context);
+    const remaining = hostsOf([added, ...stores].filter((store) => store !== victim));
+    return compareOrders(costOf(remaining, keys, desired.regionReplicas), before) < 0;
+  };
+  return (observed.openHosts ?? [])
+    .filter(({ host, readySinceMs }) => now - readySinceMs >= STABLE_MS && helps(host))
+    .sort((a, b) => b.readySinceMs - a.readySinceMs)
+    .slice(0, MAX_TARGETS);
+}
+
+/** For each topology key, the pairs of a region's voters that must share a domain. Then the pairs of stores that share a host. */
+function costOf(hosts: readonly Host[], topologyKeys: readonly string[], voters: number): readonly number[] {
+  const names = hosts.map(({ name }) => name);
+  const domains = topologyKeys.map((key) => hosts.map(({ labels }) => labels[key]));
+  return [...domains.map((ofKey) => fewestPairs(ofKey, voters)), fewestPairs(names, names.length)];
+}
+
+/** The fewest pairs of equal values in any choice of `count` of them. */
+function fewestPairs(domains: readonly (string | undefined)[], count: number): number {
+  const seen = new Map<string | undefined, number>();
+  const ranks = domains.map((domain) => {
+    const rank = seen.get(domain) ?? 0;
+    seen.set(domain, rank + 1);
+    return rank;
+  });
+  return ranks
+    .sort((a, b) => a - b)
+    .slice(0, count)
+    .reduce((sum, rank) => sum + rank, 0);
+}
+
+function hostsOf(stores: readonly JudgedStore[]): readonly Host[] {
+  return stores.flatMap(({ record }) => record.host ?? []);
+}
+
+function describe(stores: readonly JudgedStore[], target: Host): string {
+  const namesOn = ({ name }: Host) => stores.flatMap(({ record }) => (record.host?.name === name ? record.name : []));
+  const shared = hostsOf(stores).find((host) => namesOn(host).length > 1);
+  return shared === undefined || namesOn(target).length > 0
+    ? `stores share a failure domain, and that of host ${target.name} has fewer: one is replaced`
+    : `${namesOn(shared).join(" and ")} share host ${shared.name}, and ${target.name} has none: one is replaced`;
 }
 
 /** Nothing else is wrong or under way. */

@@ -7,7 +7,7 @@
 export { plan } from "./plan.js";
 export type { Plan } from "./plan.js";
 export { describeStep } from "./action.js";
-export type { Action, Blocked } from "./action.js";
+export type { Action, Blocked, StorePlacement } from "./action.js";
 export type {
   AutoscaleMemory,
   Host,
@@ -20,6 +20,7 @@ export type {
   PdStore,
   PdView,
   ProcessState,
+  SpreadAttempt,
   StoreRecord,
 } from "./observed.js";
 export { EXIT_DISK_LOST } from "./member-facts.js";

@@ -217,6 +217,15 @@ export interface AutoscaleMemory {
   readonly wanted?: number;
 }
 
+/** The latest attempt to move a store out of a shared node or zone. */
+export interface SpreadAttempt {
+  /** Of the extra store. */
+  readonly ordinal: number;
+  readonly startedMs: number;
+  /** Consecutive attempts, including this one. */
+  readonly count: number;
+}
+
 /** Everything that {@link plan} looks at. */
 export interface Observed {
   readonly pds: readonly PdRecord[];
@@ -237,6 +246,8 @@ export interface Observed {
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
   /** What {@link Plan.autoscale} said at the last look. */
   readonly autoscale?: AutoscaleMemory;
+  /** The previous plan's `spread`. */
+  readonly spread?: SpreadAttempt;
   /** Unix time of this look in ms, for times that users wrote; everything else is on the clock of `now`. */
   readonly wallMs: number;
 }

@@ -1,13 +1,17 @@
 import type { DesiredCluster } from "../api/resolve.js";
+import { defined } from "../defined.js";
 import { NOTHING, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { decideScaling, type Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
+import { findColocation, type Colocation } from "./colocation.js";
 import { planCordons } from "./cordon.js";
+import { decideCrowding, type Crowding } from "./crowding.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
 import { watchIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./judge.js";
-import type { AutoscaleMemory, Observed } from "./observed.js";
+import type { AutoscaleMemory, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
+import { placeStores } from "./placement.js";
 import { planProcesses, planSuspend } from "./processes.js";
 import { planReplacement } from "./replacement.js";
 import { planRollout } from "./rollout.js";
@@ -28,6 +32,9 @@ export interface Plan {
   readonly disruptions: Disruptions;
   /** Present with autoscaling: to be handed back in {@link Observed.autoscale} at the next look. */
   readonly autoscale?: AutoscaleMemory & { readonly wanted: number };
+  /** To be handed back in {@link Observed.spread}. */
+  readonly spread?: SpreadAttempt;
+  readonly colocation?: Colocation;
 }
 
 /**
@@ -41,18 +48,20 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const mode = modeNow(desired, observed.wallMs);
   const context = makeContext(observed, { ...desired, mode }, now);
   const scaling = decideScaling(context);
-  const part = keepVolumes(context, decide(context, scaling));
+  const crowding = decideCrowding(context, scaling.wanted);
+  const colocation = findColocation(context);
+  const part = keepVolumes(context, placeStores(context, crowding, decide(context, scaling, crowding)));
   return {
     mode,
     actions: part.actions,
     blocked: part.blocked,
-    status: makeStatus(context, scaling, part),
+    status: makeStatus(context, scaling, part, colocation),
     disruptions: computeDisruptions(context),
-    ...(scaling.memory === undefined ? {} : { autoscale: scaling.memory }),
+    ...defined({ autoscale: scaling.memory, spread: crowding.attempt, colocation }),
   };
 }
 
-function decide(context: Context, { wanted }: Scaling): PlanPart {
+function decide(context: Context, { wanted }: Scaling, crowding: Crowding): PlanPart {
   const { desired, now, observed } = context;
   if (desired.mode === "Paused") {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
@@ -69,7 +78,7 @@ function decide(context: Context, { wanted }: Scaling): PlanPart {
       observed.host === undefined ? planPdMembers(context) : NOTHING,
       planProcesses(context),
       planClusterConfig(context),
-      context.view?.isPartial === true ? PARTIAL : changeStores(context, wanted),
+      context.view?.isPartial === true ? PARTIAL : changeStores(context, wanted, crowding),
       watchSpace(context),
       watchDisputes(context),
       watchIsolation(context),
@@ -85,8 +94,13 @@ const PARTIAL = blocked(
     "bring back the stores that are missing: some keys can be neither read nor written",
 );
 
-function changeStores(context: Context, wanted: number): PlanPart {
-  return joinParts(planReplacement(context), planScale(context, wanted), planRollout(context), planCordons(context));
+function changeStores(context: Context, wanted: number, crowding: Crowding): PlanPart {
+  return joinParts(
+    planReplacement(context),
+    planScale(context, wanted, crowding),
+    planRollout(context),
+    planCordons(context),
+  );
 }
 
 /** Leaves out what another part makes pointless: what is deleted is not started, and every process is touched once. */

@@ -1,7 +1,8 @@
 import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
 import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
-import { crowding } from "./crowding.js";
+import type { Crowding } from "./crowding.js";
 import { planDrains } from "./drains.js";
+import { hadEnded } from "./member-facts.js";
 import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
@@ -12,12 +13,13 @@ import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
  *
  * @param wanted `stores.replicas`, or what the autoscaler decided
  */
-export function planScale(context: Context, wanted: number): PlanPart {
+export function planScale(context: Context, wanted: number, { extra, abandoned }: Crowding): PlanPart {
   const { view, observed } = context;
-  const crowded = crowding(context, wanted);
+  if (abandoned !== undefined && isEmpty(abandoned, context))
+    return deleteUnregistered(abandoned, "it was added to spread the stores, and could not start");
   const members = context.stores.filter(isMember);
-  const missing = wanted + (crowded === undefined ? 0 : 1) - members.length;
-  const goal = crowded ?? `${wanted} stores desired, ${members.length} present`;
+  const missing = wanted + (extra === undefined ? 0 : 1) - members.length;
+  const goal = extra?.reason ?? `${wanted} stores desired, ${members.length} present`;
   if (view === undefined) {
     // Without PD's view stores are only made where there cannot be a view: before the cluster's first start. A guest's would be turned away.
     const isNew =
@@ -32,6 +34,12 @@ export function planScale(context: Context, wanted: number): PlanPart {
   if (missing - returning > 0) return joinParts(drains, scaleOut(context, members, missing - returning, goal));
   if (drains !== NOTHING) return drains;
   return missing < 0 ? scaleIn(context, members, -missing, goal) : NOTHING;
+}
+
+/** Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod. */
+function isEmpty({ record, pd }: JudgedStore, { view, now }: Context): boolean {
+  const isUnused = pd === undefined && !record.initialised && record.isMadeEmpty === true;
+  return isUnused && view?.isBootstrapped === true && hadEnded(record.process, view, now);
 }
 
 function scaleOut(context: Context, members: readonly JudgedStore[], missing: number, goal: string): PlanPart {

@@ -2,6 +2,7 @@ import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } fr
 import { NOTHING, describeStep, type PlanPart } from "./action.js";
 import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
+import { spreadCondition, type Colocation } from "./colocation.js";
 import { makeConditions, type Facts, type TimelessCondition } from "./conditions.js";
 import { isMember, type Context, type JudgedStore } from "./judge.js";
 import { pdQuorum, type JudgedPd } from "./judge-pd.js";
@@ -30,7 +31,12 @@ export interface PlannedStatus {
 }
 
 /** Describes the cluster and what is about to happen to it. Pure. */
-export function makeStatus(context: Context, scaling: Scaling, part: PlanPart): PlannedStatus {
+export function makeStatus(
+  context: Context,
+  scaling: Scaling,
+  part: PlanPart,
+  colocation: Colocation | undefined,
+): PlannedStatus {
   const { desired, view, stores, pds } = context;
   const regions = view && {
     total: view.regions.length,
@@ -43,7 +49,10 @@ export function makeStatus(context: Context, scaling: Scaling, part: PlanPart): 
   const message = view === undefined ? pdMessage(context) : undefined;
   return {
     observedGeneration: desired.generation,
-    conditions: makeConditions(factsOf(context, scaling, part, regions)),
+    conditions: [
+      ...makeConditions(factsOf(context, scaling, part, regions)),
+      ...(context.observed.openHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
+    ],
     replicas: stores.filter((store) => isMember(store) && store.verdict.kind === "live").length,
     pd: {
       ready: view !== undefined,

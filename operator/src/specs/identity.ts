@@ -40,7 +40,7 @@ export const MANAGER = "rhea-operator";
 /** Label with the cluster's name; with {@link MANAGED_BY} it finds all objects of a cluster. */
 export const CLUSTER_LABEL = "rheakv.io/cluster";
 /** Label with the name of the store or PD member that an object belongs to. */
-const MEMBER_LABEL = "rheakv.io/store";
+export const MEMBER_LABEL = "rheakv.io/store";
 /** Label of everything that the operator keeps. */
 export const MANAGED_BY = "app.kubernetes.io/managed-by";
 /** Label that tells stores and PD members apart. */

@@ -55,6 +55,7 @@ export {
 } from "./keyspace.js";
 export { buildNetworkPolicy } from "./network-policy.js";
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
+export { withPlacement } from "./placement.js";
 export { buildRheaStore } from "./rhea-store.js";
 export { buildSecret, clientFiles, secretData, secretTexts } from "./secrets.js";
 export { buildEtcdService, buildService } from "./services.js";

@@ -1,9 +1,15 @@
-/** The scheduling constraints of a pod, before the user's podTemplate is merged over them. */
+/** The scheduling constraints of a pod. */
+import { isDeepStrictEqual } from "node:util";
 import type { PodDemand } from "../api/index.js";
+import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
-import { selectorOf, type ClusterIdentity, type Component } from "./identity.js";
+import type { Host, StorePlacement } from "../plan/index.js";
+import { MEMBER_LABEL, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
 
 type PodSpec = NonNullable<Pod["spec"]>;
+type Affinity = NonNullable<PodSpec["affinity"]>;
+
+const HOSTNAME = "kubernetes.io/hostname";
 
 /** Spreading is a wish. A lost node does not evict: whether it comes back in time, and what then, is the plan's question. */
 export function placement(cluster: ClusterIdentity, component: Component, demand: PodDemand): Partial<PodSpec> {
@@ -15,6 +21,7 @@ export function placement(cluster: ClusterIdentity, component: Component, demand
       endured("node.kubernetes.io/not-ready"),
       endured("node.kubernetes.io/unreachable"),
     ],
+    ...(demand.topologyKeys.includes(HOSTNAME) ? { affinity: antiAffinity(cluster, component) } : {}),
     ...(demand.topologyKeys.length === 0
       ? {}
       : {
@@ -26,4 +33,53 @@ export function placement(cluster: ClusterIdentity, component: Component, demand
           })),
         }),
   };
+}
+
+/** The scheduler ignores all spread constraints on a node that lacks one of their keys, as nodes without a zone do. Anti-affinity still applies. */
+function antiAffinity(cluster: ClusterIdentity, component: Component): Affinity {
+  const podAffinityTerm = { topologyKey: HOSTNAME, labelSelector: { matchLabels: selectorOf(cluster, component) } };
+  return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };
+}
+
+/**
+ * Applies the plan's placement to a store's pod, after the podTemplate is merged. Selectors list the stores that stay, and not those that leave,
+ * because anti-affinity is symmetric: a leaving pod would otherwise repel its own replacement.
+ */
+export function withPlacement(pod: Pod, cluster: ClusterIdentity, wanted: StorePlacement | undefined): Pod {
+  if (wanted === undefined || pod.spec === undefined) return pod;
+  const matchLabels = selectorOf(cluster, "store");
+  const matchExpressions = [{ key: MEMBER_LABEL, operator: "In", values: [...wanted.among] }];
+  const narrow = <T extends { readonly labelSelector?: object }>(term: T): T =>
+    isDeepStrictEqual(term.labelSelector, { matchLabels })
+      ? { ...term, labelSelector: { matchLabels, matchExpressions } }
+      : term;
+  const { podAntiAffinity, nodeAffinity } = pod.spec.affinity ?? {};
+  const preferred = podAntiAffinity?.preferredDuringSchedulingIgnoredDuringExecution?.map((term) => ({
+    ...term,
+    podAffinityTerm: narrow(term.podAffinityTerm),
+  }));
+  const affinity = {
+    ...pod.spec.affinity,
+    ...defined({
+      podAntiAffinity: preferred && { ...podAntiAffinity, preferredDuringSchedulingIgnoredDuringExecution: preferred },
+      nodeAffinity: wanted.hosts && restrictTo(wanted.hosts, nodeAffinity),
+    }),
+  };
+  const topologySpreadConstraints = pod.spec.topologySpreadConstraints?.map(narrow);
+  return { ...pod, spec: { ...pod.spec, affinity, ...defined({ topologySpreadConstraints }) } };
+}
+
+/** Node selector terms are alternatives, so each gets the restriction. */
+function restrictTo(hosts: readonly Host[], affinity: Affinity["nodeAffinity"]): Affinity["nodeAffinity"] {
+  const restriction = {
+    key: HOSTNAME,
+    operator: "In",
+    values: hosts.map(({ name, labels }) => labels[HOSTNAME] ?? name),
+  };
+  const terms = affinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [{}];
+  const nodeSelectorTerms = terms.map((term) => ({
+    ...term,
+    matchExpressions: [...(term.matchExpressions ?? []), restriction],
+  }));
+  return { ...affinity, requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } };
 }

@@ -7,13 +7,14 @@ import { Clients } from "../world/clients.js";
 import { createUntil, type Until } from "../world/progress.js";
 import type { WorldReport } from "../world/sim-world.js";
 import { compareReplicas, isConverged } from "../world/world-checks.js";
-import { darkenNode, isCrowded, NODE_BACK_MS, onePerNode } from "./crowding.js";
+import { darkenNode, drainBesidePd, isCrowded, NODE_BACK_MS, onePerNode, threeStores } from "./crowding.js";
 import { FAULTS } from "./faults.js";
 import { Fleet } from "./fleet.js";
 import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { differences, picture } from "./settled.js";
+import { spreadViolation } from "./spread.js";
 import { drawSpec, endWaits, leastStores, split, userActs } from "./user.js";
 import { PD, World } from "./world.js";
 
@@ -26,7 +27,8 @@ const PERSON_COMES_MS = 5 * 60_000;
 /**
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
  * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too. `learners`: each region has one.
- * `nodeReturns`: a node comes back after its store was replaced beside another.
+ * `nodeReturns`: a node comes back after its store was replaced beside another. `storeDrained`: one of three stores on three nodes is
+ * replaced; `nodeFull`: its node also has no room for a while.
  */
 export const PLOTS = [
   "chaos",
@@ -37,6 +39,8 @@ export const PLOTS = [
   "claimsRemoved",
   "learners",
   "nodeReturns",
+  "storeDrained",
+  "nodeFull",
 ] as const;
 export type Plot = (typeof PLOTS)[number];
 
@@ -109,9 +113,14 @@ export async function runClusterWorld(
 async function live(stage: Stage, plot: Plot): Promise<void> {
   const { world, clients, until } = stage;
   const { machines, random, census } = world;
-  for (let i = random.between(3, 5); i > 0; i--) machines.add(`node-${i}`, `zone-${i % 3}`);
+  const isDrain = plot === "storeDrained" || plot === "nodeFull";
+  // These plots count the stores that are added.
+  if (isDrain || plot === "nodeReturns" || plot === "idleHour") world.misplacedRatio = 0;
+  const hasZones = random.chance(0.7);
+  for (let i = isDrain ? 3 : random.between(3, 5); i > 0; i--)
+    machines.add(`node-${i}`, hasZones ? `zone-${i % 3}` : undefined);
   const drawn = drawSpec(world, plot === "losses" ? 0.5 : 0.15, plot === "learners" ? 1 : 0);
-  const first = plot === "nodeReturns" ? onePerNode(world, drawn) : drawn;
+  const first = plot === "nodeReturns" ? onePerNode(world, drawn) : isDrain ? threeStores(world, drawn) : drawn;
   world.spec = plot === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
   const isBornInChaos = plot === "chaos" && random.chance(0.2);
@@ -125,17 +134,14 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   clients.start();
   if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
   else if (plot === "nodeReturns") await loseNodeForLong(stage);
+  else if (isDrain) await replaceStore(stage, plot === "nodeFull");
   else await disturb(stage, COMMON[plot] ?? []);
   await settle(stage, "after healing", SETTLE_MS, 12_000);
-  if (isCrowded(world)) {
-    const made = census.allStores.length;
-    await wait(stage, NODE_BACK_MS);
-    await settle(stage, "after stores were spread", SETTLE_MS, 12_000);
-    // Now and then the scheduler puts the new store beside another, too: that must be the end of it.
-    const tries = census.allStores.length - made;
-    if (plot === "nodeReturns" && tries !== 1) throw new Error(`${tries} stores were made for the node that came back`);
-    world.count(isCrowded(world) ? "stillCrowded" : "storesParted");
-  }
+  const made = census.allStores.length;
+  await awaitSpread(stage);
+  const added = census.allStores.length - made;
+  if (plot === "nodeReturns" && added !== 1) throw new Error(`${added} stores were made for the node that came back`);
+  if (added > 0) world.count("storesParted");
   if (before !== undefined && isSame(world.spec, first))
     await until(SETTLE_MS, "back at the first spec, objects differ", () => comparePictures(before, picture(world)));
   clients.stop();
@@ -184,6 +190,32 @@ async function disturb(stage: Stage, common: readonly string[]): Promise<void> {
   };
   world.spec = random.chance(0.5) ? first : other;
   world.tell(`-- healed; wanted: ${JSON.stringify(world.spec)}`);
+}
+
+/** Waits for the operator and PD to correct the placement, which may take a retry. */
+async function awaitSpread(stage: Stage): Promise<void> {
+  const { world, until } = stage;
+  if (isCrowded(world)) await wait(stage, NODE_BACK_MS);
+  await until(2 * SETTLE_MS, "replicas are not spread", () => spreadViolation(world));
+  await settle(stage, "after stores were spread", SETTLE_MS, 12_000);
+}
+
+async function replaceStore(stage: Stage, isNodeFull: boolean): Promise<void> {
+  const { world, until } = stage;
+  const added = new Set<string>();
+  world.server.onChange(({ plural, type, object }) => {
+    if (plural === "rheastores" && type === "ADDED") added.add(object.metadata.name);
+  });
+  const { name, node } = drainBesidePd(world);
+  if (isNodeFull) world.fullNodes.add(node);
+  await until(SETTLE_MS, "not replaced", () => (world.census.hasLeft(name) ? "" : name));
+  if (isNodeFull) await wait(stage, 2 * NODE_BACK_MS);
+  await settle(stage, "after the replacement", BIRTH_MS, 12_000);
+  const violation = spreadViolation(world);
+  if (violation !== "") throw new Error(`after the replacement, ${violation}`);
+  // The replacement, and one attempt to use the full node.
+  if (added.size !== (isNodeFull ? 2 : 1)) throw new Error(`added ${[...added].join(", ")} to replace ${name}`);
+  world.fullNodes.clear();
 }
 
 async function loseNodeForLong(stage: Stage): Promise<void> {

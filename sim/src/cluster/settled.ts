@@ -48,7 +48,7 @@ export function differences(world: World): string[] {
 
 /**
  * Pictures the objects of a settled cluster without what may differ between two equal ones: names of members, addresses, versions,
- * times, and how a member joined.
+ * times, and how a member joined and was placed.
  */
 export function picture(world: World): string[] {
   const kinds: readonly AnyResource[] = [
@@ -65,6 +65,7 @@ export function picture(world: World): string[] {
         (key, value: unknown): unknown => {
           if (["nodeName", "volumeName", "ordinal", "rheakv.io/next-ordinal", "clusterIP", "clusterIPs"].includes(key))
             return undefined;
+          if (key === "nodeAffinity" || key === "matchExpressions") return undefined;
           if (key === "args" && Array.isArray(value)) return value.filter((arg) => !String(arg).startsWith("--join"));
           return value;
         },

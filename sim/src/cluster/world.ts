@@ -45,6 +45,10 @@ export class World {
   readonly doomed = new Set<string>();
   /** Whether the scheduler finds room for another pod. */
   hasRoom = true;
+  /** Nodes that look free to the operator, but have no room for another pod. */
+  readonly fullNodes = new Set<string>();
+  /** Chance that the scheduler ignores a pod's soft constraints. */
+  misplacedRatio = 0.1;
   readonly #lasting = new Set<() => void>();
   readonly #trace: ((line: string) => void) | undefined;
 
@@ -65,7 +69,11 @@ export class World {
       badImages: new Set([IMAGES.missing]),
       onStart: (run) => this.#checkSharing(run),
     });
-    startControllers({ ...parts, podsPerNode: () => (this.hasRoom ? 12 : 0) });
+    startControllers({
+      ...parts,
+      podsPerNode: (node) => (this.hasRoom && !this.fullNodes.has(node) ? 12 : 0),
+      misplacedRatio: () => this.misplacedRatio,
+    });
     const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     const { net } = network.attach("admin", "outside", time);
     this.admin = createAdmin({ pd: PD, timeoutMs: 2_000 }, { ...time, net, rng: random });

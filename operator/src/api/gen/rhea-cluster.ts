@@ -533,6 +533,16 @@ export interface CertificatesStatus {
   readonly rotation?: string;
 }
 
+/** SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds. */
+export interface SpreadStatus {
+  /** Ordinal of the store that was added. */
+  readonly ordinal: number;
+  /** Number of consecutive attempts. The wait between them grows from 15 minutes to a day. */
+  readonly attempts: number;
+  /** When the attempt began (RFC 3339). */
+  readonly startedAt: string;
+}
+
 /** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
 export interface AutoscaleStatus {
   /** Desired number of stores. */
@@ -551,7 +561,7 @@ export interface AutoscaleStatus {
 export interface RheaClusterStatus {
   /** The metadata.generation that this status reflects; -1 until the operator has seen the cluster. */
   readonly observedGeneration?: number;
-  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy and Blocked. */
+  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread. */
   readonly conditions?: readonly Condition[];
   /** Number of serving stores, excluding those being removed. */
   readonly replicas?: number;
@@ -575,6 +585,8 @@ export interface RheaClusterStatus {
   readonly endpoints?: EndpointsStatus;
   /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
   readonly certificates?: CertificatesStatus;
+  /** SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds. */
+  readonly spread?: SpreadStatus;
   /** AutoscaleStatus is the state of the autoscaler. Only set with stores.autoscale. */
   readonly autoscale?: AutoscaleStatus;
 }
@@ -2391,7 +2403,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "format": "int64"
         },
         "conditions": {
-          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy and Blocked.",
+          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
@@ -2751,6 +2763,32 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "rotation": {
               "description": "What the CA rotation is waiting for. Only set during a rotation.",
               "type": "string"
+            }
+          }
+        },
+        "spread": {
+          "description": "SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds.",
+          "type": "object",
+          "required": [
+            "ordinal",
+            "attempts",
+            "startedAt"
+          ],
+          "properties": {
+            "ordinal": {
+              "description": "Ordinal of the store that was added.",
+              "type": "integer",
+              "format": "int32"
+            },
+            "attempts": {
+              "description": "Number of consecutive attempts. The wait between them grows from 15 minutes to a day.",
+              "type": "integer",
+              "format": "int32"
+            },
+            "startedAt": {
+              "description": "When the attempt began (RFC 3339).",
+              "type": "string",
+              "format": "date-time"
             }
           }
         },

@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
-import type { Action, MemberRecord, Observed } from "../../plan/index.js";
+import type { Action, MemberRecord, Observed, StorePlacement } from "../../plan/index.js";
 import {
   buildPdPod,
   buildRheaStore,
@@ -11,6 +11,7 @@ import {
   claimName,
   tlsSecretName,
   withTemplateOf,
+  withPlacement,
   type Component,
 } from "../../specs/index.js";
 import { asksPd, executeOnPd } from "../pd-actions.js";
@@ -39,9 +40,9 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
       return start(context, "pd", action.name, action.isFirst);
     case "addStore":
       await ensureRecord(context, action.name, action.ordinal);
-      return start(context, "store", action.name, false);
+      return start(context, "store", action.name, false, action.placement);
     case "startStore":
-      return start(context, "store", action.name, false);
+      return start(context, "store", action.name, false, action.placement);
     case "stopProcess":
     case "restartProcess": // once its pod is gone, the plan starts it
       return stop(context, action.name);
@@ -69,7 +70,13 @@ async function ensureRecord({ objects, writer }: ExecuteContext, name: string, o
 }
 
 /** Makes the pod be there. A pod that has ended for good, or that waits with outdated settings, goes first; the next pass makes the new one. */
-async function start(context: ExecuteContext, component: Component, name: string, isFirst: boolean): Promise<void> {
+async function start(
+  context: ExecuteContext,
+  component: Component,
+  name: string,
+  isFirst: boolean,
+  placement?: StorePlacement,
+): Promise<void> {
   const { objects, writer } = context;
   const pod = objects.pods[component].get(name);
   const record = recordOf(context, name);
@@ -93,7 +100,7 @@ async function start(context: ExecuteContext, component: Component, name: string
   await writer.create(
     RESOURCES.pods,
     component === "store"
-      ? buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) })
+      ? withPlacement(buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) }), identity, placement)
       : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others }),
   );
 }

@@ -2,10 +2,13 @@
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { Expiries } from "../../certificates/index.js";
+import type { Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
+
+const LEVELS = ["node", "zone"] as const;
 
 /** Shows what is known of each cluster. */
 export type PlatformMetrics = ReturnType<typeof createPlatformMetrics>;
@@ -25,6 +28,12 @@ export function createPlatformMetrics(registry: Registry) {
     ca: gauge("rhea_cluster_ca_expiry_seconds", "Seconds until the certificate authority expires"),
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
+  const colocated = new Gauge({
+    name: "rhea_operator_regions_with_colocated_majority",
+    help: "Regions with a majority of their voters on one node or in one zone",
+    labelNames: ["namespace", "name", "level"] as const,
+    registers: [registry],
+  });
   return {
     show(
       { namespace, name }: Cluster,
@@ -34,7 +43,7 @@ export function createPlatformMetrics(registry: Registry) {
       wallMs: number,
     ): void {
       const labels = { namespace, name };
-      gauges.wanted.set(labels, storesWanted);
+      gauges.wanted.set(labels, status.autoscale?.wantedStores ?? storesWanted);
       gauges.ready.set(labels, status.replicas ?? 0);
       gauges.isReady.set(labels, isReady(status) ? 1 : 0);
       gauges.isBlocked.set(labels, status.blocked?.length ?? 0);
@@ -47,9 +56,15 @@ export function createPlatformMetrics(registry: Registry) {
       if (caExpiresMs !== undefined) gauges.ca.set(labels, (caExpiresMs - wallMs) / 1000);
       if (nextExpiryMs !== undefined) gauges.expiry.set(labels, (nextExpiryMs - wallMs) / 1000);
     },
+    /** Keeps the last values while PD's view is missing. */
+    showColocation({ namespace, name }: Cluster, colocation: Plan["colocation"]): void {
+      if (colocation === undefined) return;
+      for (const level of LEVELS) colocated.set({ namespace, name, level }, colocation[level].length);
+    },
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
+      for (const level of LEVELS) colocated.remove({ namespace, name, level });
     },
   };
 }

@@ -1,5 +1,5 @@
 import { defined } from "../../defined.js";
-import type { AutoscaleMemory, Observed, PdView } from "../../plan/index.js";
+import type { AutoscaleMemory, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import type { ClusterMemory } from "./memory.js";
@@ -24,7 +24,11 @@ export function observe(
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
     view,
-    ...defined({ pdError: memory.pdError?.text, autoscale: autoscaleMemory(objects, times) }),
+    ...defined({
+      pdError: memory.pdError?.text,
+      autoscale: autoscaleMemory(objects, times),
+      spread: spreadAttempt(objects, times),
+    }),
     wallMs: times.wallMs,
   };
 }
@@ -32,7 +36,25 @@ export function observe(
 /** The status is the memory of autoscaling: it outlives this process. */
 function autoscaleMemory({ object }: ClusterObjects, times: Times): AutoscaleMemory | undefined {
   const told = object.status?.autoscale;
-  return told && defined({ lowSinceMs: times.since(told.lowSince), lastScaleMs: times.since(told.lastScaleAt) });
+  return (
+    told &&
+    defined({
+      wanted: told.wantedStores,
+      lowSinceMs: times.since(told.lowSince),
+      lastScaleMs: times.since(told.lastScaleAt),
+    })
+  );
+}
+
+function spreadAttempt({ object }: ClusterObjects, times: Times): SpreadAttempt | undefined {
+  const spread = object.status?.spread;
+  return (
+    spread && {
+      ordinal: spread.ordinal,
+      count: spread.attempts,
+      startedMs: times.since(spread.startedAt) ?? times.nowMs,
+    }
+  );
 }
 
 function forgetRuns({ pods }: ClusterObjects, { runs }: ClusterMemory): void {

@@ -24,4 +24,26 @@ describe("nodes that may get a store", () => {
       ["plain 1000", "tolerated 1000"],
     );
   });
+
+  it("follow the podTemplate, and survive a malformed one", () => {
+    const nodes = [
+      node("kv"),
+      node("web", {}, "True", "web"),
+      node("tainted", { taints: [{ key: "db", effect: "NoSchedule" }] }),
+    ];
+    const times = takeTime({ monotonicMs: () => 0, wallMs: () => 0 });
+    const found = (spec: Record<string, unknown>) =>
+      openHosts(nodes, { ...wanted().storePod, template: { spec } }, times)
+        .map(({ host }) => host.name)
+        .join();
+    const required = (...nodeSelectorTerms: unknown[]) =>
+      found({ affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } } });
+    const pool = (operator: string, ...values: string[]) => ({ matchExpressions: [{ key: "pool", operator, values }] });
+    assert.equal(found({ nodeSelector: { pool: "kv" }, tolerations: [{ key: "db" }] }), "kv,tainted");
+    assert.equal(required(pool("NotIn", "kv")), "web");
+    assert.equal(required(pool("DoesNotExist"), pool("In", "kv")), "kv");
+    assert.equal(required({ matchFields: [{ key: "metadata.name", operator: "In", values: ["web"] }] }), "web");
+    assert.equal(found({ tolerations: 3, affinity: null }), "kv,web");
+    assert.equal(required(null, { matchExpressions: "pool" }), "kv,web");
+  });
 });

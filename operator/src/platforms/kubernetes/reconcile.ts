@@ -254,6 +254,7 @@ async function writeStatus(
   tellBlocked(pass, blocked, times.nowMs);
   tellRepairs(pass, observed.view?.operations ?? []);
   deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
+  deps.metrics?.showColocation(objects.identity, decided.colocation);
   if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;
   await writer.applyStatus(CLUSTERS, { metadata: { name, namespace }, status });
   rememberWrite(memory, "cluster", status, times.nowMs);

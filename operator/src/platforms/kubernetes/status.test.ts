@@ -5,6 +5,8 @@ import { RESOURCES } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { ownedBy } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
+import { ClusterMemory } from "./memory.js";
+import { observe } from "./observe.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { clusterStatus } from "./status.js";
@@ -117,5 +119,23 @@ describe("status of a cluster", () => {
 
   it("has the selector of the stores, for the scale subresource", () => {
     assert.equal(statusAt(0, planOf(true)).selector, "rheakv.io/cluster=demo,app.kubernetes.io/component=store");
+  });
+});
+
+describe("the status as the plan's memory", () => {
+  it("returns the autoscaler's store count, which a replacement must not raise, and the attempt to spread", () => {
+    const spread = { ordinal: 4, startedMs: 0, count: 2 };
+    const base = planOf(true);
+    const status = statusAt(0, {
+      ...base,
+      spread,
+      status: { ...base.status, autoscale: { wantedStores: 4, message: "" } },
+    });
+    const fixture = makeFixture();
+    fixture.edit(CLUSTERS, "demo", { status });
+    const times = takeTime({ monotonicMs: () => 0, wallMs: () => Date.parse(status.spread!.startedAt) + 60_000 });
+    const seen = observe(fixture, fixture.objects(), new ClusterMemory("cluster-1"), undefined, times);
+    assert.deepEqual(seen.autoscale, { wanted: 4 });
+    assert.deepEqual(seen.spread, { ...spread, startedMs: -60_000 });
   });
 });

@@ -50,6 +50,11 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     ...defined({
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, times),
+      spread: plan.spread && {
+        ordinal: plan.spread.ordinal,
+        attempts: plan.spread.count,
+        startedAt: steady(live?.spread?.startedAt, plan.spread.startedMs, times),
+      },
     }),
   };
 }

@@ -5,6 +5,7 @@ import type { ApiServer } from "../api-server/api-server.js";
 import { keyOf, type AnyResource } from "../api-server/requests.js";
 import { timestampOf } from "../timestamp.js";
 import type { Machines } from "./machines.js";
+import { bestNodes, matchesNodeAffinity } from "./scheduling.js";
 import type { Volumes } from "./volumes.js";
 
 /** Pods that do not fit are tried again this often. */
@@ -33,7 +34,9 @@ export interface ControllerSetting {
   readonly machines: Machines;
   readonly volumes: Volumes;
   /** Pods of ours that fit on a node. */
-  readonly podsPerNode: () => number;
+  readonly podsPerNode: (node: string) => number;
+  /** Chance that a pod goes to any feasible node, as when other scores outweigh its soft constraints. */
+  readonly misplacedRatio: () => number;
 }
 
 /** Starts the controllers. They run for as long as the world does. */
@@ -91,7 +94,7 @@ function schedule(setting: ControllerSetting): boolean {
 }
 
 function chooseNode(
-  { server, machines, volumes, podsPerNode, random }: ControllerSetting,
+  { server, machines, volumes, podsPerNode, misplacedRatio, random }: ControllerSetting,
   pod: Pod,
 ):
   | { readonly node: string; readonly claims: PersistentVolumeClaim[] }
@@ -113,26 +116,18 @@ function chooseNode(
   }
   const load = (node: string): number =>
     server.list(RESOURCES.pods).filter(({ spec }) => spec?.nodeName === node).length;
-  const open = machines.names().filter((node) => {
-    const { spec } = server.find(RESOURCES.nodes, { name: node }) ?? {};
-    return spec?.unschedulable !== true && (spec?.taints ?? []).length === 0;
+  const nodes = server.list(RESOURCES.nodes);
+  const usable = nodes.filter((node) => {
+    const name = node.metadata?.name ?? "";
+    const isOpen = node.spec?.unschedulable !== true && (node.spec?.taints ?? []).length === 0;
+    return isOpen && (pinned ?? name) === name && load(name) < podsPerNode(name) && matchesNodeAffinity(pod, node);
   });
-  const usable = open.filter((node) => (pinned === undefined || node === pinned) && load(node) < podsPerNode());
   if (usable.length === 0) {
     const why = pinned === undefined ? "no node has room" : "node(s) had volume node affinity conflict";
     return { node: undefined, why: `0/${machines.names().length} nodes are available: ${why}` };
   }
-  const component = pod.metadata?.labels?.["app.kubernetes.io/component"];
-  const alike = (node: string): number =>
-    server
-      .list(RESOURCES.pods)
-      .filter(
-        ({ spec, metadata }) =>
-          spec?.nodeName === node && metadata?.labels?.["app.kubernetes.io/component"] === component,
-      ).length;
-  const best = usable.toSorted((a, b) => alike(a) - alike(b) || load(a) - load(b));
-  // Soft constraints: mostly the best node, now and then another one.
-  return { node: random.pick(random.chance(0.9) ? best.slice(0, 1) : best), claims };
+  const best = random.chance(misplacedRatio()) ? usable : bestNodes(pod, usable, nodes, server.list(RESOURCES.pods));
+  return { node: random.pick(best).metadata?.name ?? "", claims };
 }
 
 /** Lets claims go that are to be deleted and no pod uses. */

@@ -36,9 +36,12 @@ export class Machines {
   }
 
   /** Adds a ready node. */
-  add(name: string, zone: string): void {
+  add(name: string, zone: string | undefined): void {
     this.#machines.set(name, { name, state: "up", epoch: 0, lostAtMs: 0 });
-    const labels = { "kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone };
+    const labels = {
+      "kubernetes.io/hostname": name,
+      ...(zone === undefined ? {} : { "topology.kubernetes.io/zone": zone }),
+    };
     this.#server.create(RESOURCES.nodes, { metadata: { name, labels }, spec: {} }, { manager: "kubelet" });
     this.#mark(name, "True");
   }

@@ -1,0 +1,38 @@
+/** The placement invariant of a cluster at rest, judged from pods, nodes and the stores' own region descriptors. */
+import type { RheaClusterStatus } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { CLUSTER, keyOf } from "./names.js";
+import type { World } from "./world.js";
+
+const LEVELS = [
+  { key: "kubernetes.io/hostname", reason: "MajorityOnOneNode" },
+  { key: "topology.kubernetes.io/zone", reason: "MajorityInOneZone" },
+] as const;
+
+/**
+ * No node or zone holds a majority of a region's voters if there are three with room, and the ReplicasSpread condition is accurate.
+ * Returns the violation, or "" if there is none.
+ */
+export function spreadViolation({ server, census, machines, fullNodes }: World): string {
+  const groups = [...census.look().regions.values()].map((region) => census.groupOf(region));
+  let expected: string | undefined;
+  for (const { key, reason } of LEVELS) {
+    const domainOf = (name = "") => server.find(RESOURCES.nodes, { name })?.metadata?.labels?.[key] ?? [];
+    if (key.endsWith("zone") && new Set(machines.names().flatMap(domainOf)).size < 2) continue;
+    const withRoom = new Set(machines.names().flatMap((name) => (fullNodes.has(name) ? [] : domainOf(name))));
+    for (const {
+      title,
+      voters: [voters = []],
+    } of groups) {
+      const domains = voters.flatMap((name) => domainOf(server.find(RESOURCES.pods, keyOf(name))?.spec?.nodeName));
+      const holder = domains.find((domain) => domains.filter((other) => other === domain).length * 2 > voters.length);
+      if (holder === undefined) continue;
+      if (withRoom.size >= 3) return `${holder} holds a majority of ${title} (${voters.join(", ")})`;
+      expected ??= reason;
+    }
+  }
+  expected ??= "Spread";
+  const status = server.find(RESOURCES.rheaClusters, CLUSTER)?.status as RheaClusterStatus | undefined;
+  const shown = status?.conditions?.find(({ type }) => type === "ReplicasSpread")?.reason;
+  return shown === expected ? "" : `ReplicasSpread has the reason ${String(shown)} instead of ${expected}`;
+}

@@ -22,8 +22,7 @@ metadata:
 `;
 
 /** Lines that speak of helm, which has no part in what is applied. */
-const OF_HELM = /^ +(?:helm\.sh\/chart|app\.kubernetes\.io\/managed-by): .*\n/gm;
-const KEEP = /^ +annotations:\n +helm\.sh\/resource-policy: keep\n/gm;
+const OF_HELM = /^ +(?:helm\.sh\/(?:chart|resource-policy)|app\.kubernetes\.io\/managed-by): .*\n/gm;
 
 function render() {
   const helm = spawnSync(
@@ -35,7 +34,7 @@ function render() {
     console.error(`cannot render the chart: install helm 3 and run this again (${helm.error?.message ?? helm.stderr})`);
     process.exit(1);
   }
-  return HEAD + helm.stdout.replace(OF_HELM, "").replace(KEEP, "");
+  return HEAD + helm.stdout.replace(OF_HELM, "");
 }
 
 /** Appends a checksum of the text and of all that it is made from. */

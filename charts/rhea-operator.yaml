@@ -14,16 +14,16 @@ metadata:
   name: rhea-operator
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: rhea-operator
-      app.kubernetes.io/instance: rhea
+      app.kubernetes.io/instance: "rhea"
   policyTypes: [Ingress]
   ingress:
     - from:
@@ -39,16 +39,20 @@ metadata:
   name: rhea-operator
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
+automountServiceAccountToken: true
 ---
 # Source: rhea/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: operator
     app.kubernetes.io/instance: rhea
@@ -211,6 +215,16 @@ spec:
                 description: EtcdSpec configures etcd's API, by which the stores serve
                   RheaKeyspaces.
                 properties:
+                  allowedNamespaces:
+                    description: Other namespaces whose RheaKeyspaces may use this
+                      cluster. The cluster's own namespace is always allowed.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-type: atomic
                   clientNamespaceSelector:
                     description: NamespaceSelector selects the namespaces that may
                       connect to port 2379. If unset, networkPolicy.clientNamespaceSelector
@@ -241,6 +255,52 @@ spec:
                       Requires TLS. A change restarts the stores one at a time; turning
                       it off keeps the data. Defaults to false.
                     type: boolean
+                  service:
+                    description: EtcdServiceSpec configures the Service NAME-etcd.
+                    properties:
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                      type:
+                        description: Type of the Service. With NodePort or LoadBalancer,
+                          the NetworkPolicy opens port 2379 to all addresses unless
+                          a clientNamespaceSelector applies. Defaults to ClusterIP.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .dnsNames
@@ -362,6 +422,52 @@ spec:
                     maxProperties: 20
                     type: object
                     x-kubernetes-map-type: atomic
+                  podTemplate:
+                    description: PodTemplate is merged over the operator's pod. A
+                      change restarts the pods one at a time. An invalid template
+                      restarts nothing, and is reported in the Blocked condition.
+                    properties:
+                      metadata:
+                        description: PodMetadata adds labels and annotations to the
+                          pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Part of a Kubernetes PodSpec. Containers, env
+                          and volumes are merged by name. Rhea's container is named
+                          store or pd.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     description: Number of PD members. PD is available while a majority
                       is running. Members are added and removed one at a time. Defaults
@@ -454,6 +560,44 @@ spec:
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.memory)
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
+                  service:
+                    description: HeadlessServiceSpec configures the headless Service
+                      that gives the pods their DNS names.
+                    properties:
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                    type: object
                   storage:
                     description: PdStorageSpec configures the volume of each PD member.
                     properties:
@@ -463,6 +607,39 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
                       size:
                         description: Volume size, as a quantity. Can only be increased.
                           Defaults to 1Gi.
@@ -530,7 +707,7 @@ spec:
                     the RheaCluster that it names'
                   rule: '!has(self.cluster) || !(has(self.replicas) || has(self.storage)
                     || has(self.resources) || has(self.topologyKeys) || has(self.nodeSelector)
-                    || has(self.tolerations))'
+                    || has(self.tolerations) || has(self.podTemplate) || has(self.service))'
               plugins:
                 description: PluginsSpec names modules with your own handlers, checkers
                   and schedulers for the placement driver. Its members load them when
@@ -765,6 +942,39 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
                       size:
                         description: Volume size, as a quantity. Can only be increased.
                           Defaults to 10Gi.
@@ -787,6 +997,52 @@ spec:
                     maxProperties: 20
                     type: object
                     x-kubernetes-map-type: atomic
+                  podTemplate:
+                    description: PodTemplate is merged over the operator's pod. A
+                      change restarts the pods one at a time. An invalid template
+                      restarts nothing, and is reported in the Blocked condition.
+                    properties:
+                      metadata:
+                        description: PodMetadata adds labels and annotations to the
+                          pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Part of a Kubernetes PodSpec. Containers, env
+                          and volumes are merged by name. Rhea's container is named
+                          store or pd.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   replicas:
                     description: Number of stores. Increasing it adds stores; decreasing
                       it drains and removes them. With autoscale, this is only the
@@ -877,6 +1133,44 @@ spec:
                       rule: '!has(self.requests) || !has(self.limits) || !has(self.requests.memory)
                         || !has(self.limits.memory) || quantity(string(self.requests.memory)).compareTo(quantity(string(self.limits.memory)))
                         <= 0'
+                  service:
+                    description: HeadlessServiceSpec configures the headless Service
+                      that gives the pods their DNS names.
+                    properties:
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                    type: object
                   storage:
                     description: StorageSpec configures each store's data volume,
                       which also holds the log unless logStorage is set. If size is
@@ -889,6 +1183,39 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
+                      metadata:
+                        description: MetadataSpec adds labels and annotations to an
+                          object that the operator creates. Changes apply to existing
+                          objects, without a restart.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
                       size:
                         description: Volume size, as a quantity. Can only be increased.
                           Defaults to 10Gi. With npm start, the disk space a store
@@ -1027,6 +1354,14 @@ spec:
                 - fieldPath: .issuerSecret
                   message: 'tls.issuerSecret requires TLS: remove it, or enable TLS'
                   rule: '!has(self.issuerSecret) || !has(self.enabled) || self.enabled'
+              userIds:
+                description: Fixed runs pods as user and group 65532. Platform omits
+                  runAsUser, runAsGroup and fsGroup, so that OpenShift can assign
+                  them. A change restarts the pods one at a time. Defaults to Fixed.
+                enum:
+                - Fixed
+                - Platform
+                type: string
               users:
                 description: Applications with access to only some keys. Each gets
                   a Secret named NAME-user-USER. Changes apply within seconds, without
@@ -1230,7 +1565,7 @@ spec:
                 type: integer
               conditions:
                 description: Current conditions. Ready, Reconciling and Stalled follow
-                  kstatus; the others are Available, QuorumHealthy and Blocked.
+                  kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.
                 items:
                   description: Condition describes one aspect of the cluster's state
                     and when it last changed.
@@ -1419,6 +1754,28 @@ spec:
                 description: Label selector for the store pods, used by the scale
                   subresource.
                 type: string
+              spread:
+                description: SpreadStatus is the latest attempt to move a store out
+                  of a shared node or zone. It is removed when the attempt succeeds.
+                properties:
+                  attempts:
+                    description: Number of consecutive attempts. The wait between
+                      them grows from 15 minutes to a day.
+                    format: int32
+                    type: integer
+                  ordinal:
+                    description: Ordinal of the store that was added.
+                    format: int32
+                    type: integer
+                  startedAt:
+                    description: When the attempt began (RFC 3339).
+                    format: date-time
+                    type: string
+                required:
+                - ordinal
+                - attempts
+                - startedAt
+                type: object
               stores:
                 description: Status of each store.
                 items:
@@ -1512,6 +1869,9 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: operator
     app.kubernetes.io/instance: rhea
@@ -1743,6 +2103,9 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/component: operator
     app.kubernetes.io/instance: rhea
@@ -1906,11 +2269,11 @@ kind: ClusterRole
 metadata:
   name: rhea-system-rhea-operator
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -1946,11 +2309,11 @@ kind: ClusterRole
 metadata:
   name: rhea-system-rhea-operator-edit
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -1971,11 +2334,11 @@ kind: ClusterRole
 metadata:
   name: rhea-system-rhea-operator-view
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -1993,11 +2356,11 @@ kind: ClusterRoleBinding
 metadata:
   name: rhea-system-rhea-operator
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2015,11 +2378,11 @@ metadata:
   name: rhea-operator-leader
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -2035,11 +2398,11 @@ metadata:
   name: rhea-operator-leader
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2056,16 +2419,16 @@ metadata:
   name: rhea-operator
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 spec:
   type: ClusterIP
   selector:
     app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/instance: "rhea"
   ports:
     - name: http
       port: 8081
@@ -2079,36 +2442,37 @@ metadata:
   name: rhea-operator
   namespace: rhea-system
   labels:
-    app.kubernetes.io/name: rhea-operator
-    app.kubernetes.io/instance: rhea
-    app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
   selector:
     matchLabels:
       app.kubernetes.io/name: rhea-operator
-      app.kubernetes.io/instance: rhea
+      app.kubernetes.io/instance: "rhea"
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: rhea-operator
-        app.kubernetes.io/instance: rhea
-        app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: rhea
       annotations:
         kubectl.kubernetes.io/default-container: operator
+      labels:
+        app.kubernetes.io/component: operator
+        app.kubernetes.io/instance: rhea
+        app.kubernetes.io/name: rhea-operator
+        app.kubernetes.io/part-of: rhea
+        app.kubernetes.io/version: 0.1.0
     spec:
       serviceAccountName: rhea-operator
       automountServiceAccountToken: true
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 30
+      enableServiceLinks: false
       securityContext:
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -2137,13 +2501,13 @@ spec:
               protocol: TCP
           startupProbe:
             httpGet: { path: /livez, port: http }
-            periodSeconds: 2
             failureThreshold: 30
+            periodSeconds: 2
           livenessProbe:
             httpGet: { path: /livez, port: http }
+            failureThreshold: 6
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
@@ -2156,9 +2520,10 @@ spec:
               memory: 128Mi
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - name: tmp
@@ -2170,11 +2535,11 @@ spec:
             medium: Memory
             sizeLimit: 32Mi
       topologySpreadConstraints:
-        - maxSkew: 1
+        - labelSelector:
+            matchLabels:
+              app.kubernetes.io/instance: rhea
+              app.kubernetes.io/name: rhea-operator
+          maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: rhea-operator
-              app.kubernetes.io/instance: rhea
-# checksum: 6d01f79c1126c643c6896923e5da470fd5788926e0dece0ff5277665f4b16905
+# checksum: ab68cd9770af357c4544e89940ff39fee714d1a2538c5cff7943de1758fd6bd9

@@ -1,5 +1,10 @@
 # Chart values. values.schema.json rejects unknown keys.
 
+# If false, the chart renders nothing. A parent chart can use it as `condition: rhea.enabled`.
+# A parent's global.imageRegistry, global.priorityClassName and global.clusterDomain apply where the value here is empty.
+# Its global.imagePullSecrets and global.commonLabels are added to those here.
+enabled: true
+
 # Operator image. Also the default image for clusters.
 image:
   # Registry host and optional path, such as registry.example:5000/mirror. If empty, the nodes resolve the image name themselves.
@@ -13,6 +18,12 @@ image:
   pullPolicy: IfNotPresent
   # Names of Secrets in the release namespace. Each RheaCluster sets its own in spec.imagePullSecrets.
   pullSecrets: []
+
+# Added to image.pullSecrets. Each item is a name or {name: NAME}.
+imagePullSecrets: []
+
+# DNS domain of the Kubernetes cluster, for the names in certificates. Defaults to cluster.local.
+clusterDomain: ""
 
 # Full image reference for clusters that set neither version nor image. Defaults to the operator's image.
 defaultImage: ""
@@ -36,19 +47,63 @@ resources:
 
 # Name of the Deployment and related objects. Defaults to RELEASE-operator.
 fullnameOverride: ""
+# Replaces "operator" in that name. The label app.kubernetes.io/name stays, because clusters' NetworkPolicies select it.
+nameOverride: ""
+# Defaults to the release namespace.
+namespaceOverride: ""
+
+# For every object of the chart.
 commonLabels: {}
+commonAnnotations: {}
+deploymentLabels: {}
+deploymentAnnotations: {}
 podLabels: {}
 podAnnotations: {}
+
+# Both are merged over the restricted Pod Security profile. Set the IDs to null to let the platform assign them.
+# On OpenShift, the default IDs are omitted automatically.
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+containerSecurityContext: {}
+
+# Appended to the operator's container and pod.
+extraArgs: []
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []
+
+# Timings and thresholds, such as periodSeconds.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
+strategy: {}
+revisionHistoryLimit: 3
+# Defaults to preferring separate nodes. A constraint without a labelSelector selects the operator's pods.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []
 affinity: {}
 priorityClassName: ""
 terminationGracePeriodSeconds: 30
+runtimeClassName: ""
+schedulerName: ""
+dnsPolicy: ""
+dnsConfig: {}
+hostAliases: []
+# If false, mount a token through extraVolumes and extraVolumeMounts.
+automountServiceAccountToken: true
 
 serviceAccount:
   create: true
   # Defaults to the Deployment's name, or to "default" if create is false.
   name: ""
+  automountServiceAccountToken: true
+  labels: {}
   annotations: {}
 
 rbac:
@@ -60,8 +115,9 @@ rbac:
 crds:
   # Install and upgrade the CRDs with the chart.
   install: true
-  # Keep the CRDs, and therefore all RheaClusters, on uninstall.
+  # Keep the CRDs, and therefore all RheaClusters, on uninstall and when Argo CD or Flux prunes.
   keep: true
+  annotations: {}
 
 # Only applies with more than one replica.
 podDisruptionBudget:
@@ -77,21 +133,33 @@ metrics:
   # Service for the operator's metrics.
   service:
     enabled: true
+    labels: {}
     annotations: {}
+    ipFamilyPolicy: ""
+    ipFamilies: []
   # The options below require the monitoring.coreos.com CRDs.
   serviceMonitor:
     enabled: false
     labels: {}
+    annotations: {}
     interval: 30s
+    scrapeTimeout: ""
+    relabelings: []
+    metricRelabelings: []
   # Scrapes the pods of all clusters.
   podMonitor:
     enabled: false
     labels: {}
+    annotations: {}
     interval: 30s
+    scrapeTimeout: ""
+    relabelings: []
+    metricRelabelings: []
   # Alerting rules.
   prometheusRule:
     enabled: false
     labels: {}
+    annotations: {}
   # A ConfigMap with the Grafana dashboard, for Grafana's sidecar. It needs no CRDs.
   dashboard:
     enabled: false

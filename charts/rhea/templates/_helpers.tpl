@@ -1,7 +1,19 @@
+{{/* With --reuse-values, Helm uses the installed chart's defaults, so templates must work without any value added since. */}}
+
+{{- define "rhea.enabled" -}}
+{{- if ne (toString .Values.enabled) "false" }}true{{ end -}}
+{{- end -}}
+
+{{- define "rhea.namespace" -}}
+{{- .Values.namespaceOverride | default .Release.Namespace -}}
+{{- end -}}
+
 {{/* Name of the Deployment and related objects. */}}
 {{- define "rhea.fullname" -}}
 {{- if .Values.fullnameOverride -}}
 {{- .Values.fullnameOverride | trunc 63 | trimSuffix "-" -}}
+{{- else if .Values.nameOverride -}}
+{{- printf "%s-%s" .Release.Name .Values.nameOverride | trunc 63 | trimSuffix "-" -}}
 {{- else if hasSuffix "operator" .Release.Name -}}
 {{- .Release.Name | trunc 63 | trimSuffix "-" -}}
 {{- else -}}
@@ -11,13 +23,13 @@
 
 {{/* Name for cluster-scoped objects. Keeps same-named releases in different namespaces apart. */}}
 {{- define "rhea.clusterWideName" -}}
-{{- printf "%s-%s" .Release.Namespace (include "rhea.fullname" .) -}}
+{{- printf "%s-%s" (include "rhea.namespace" .) (include "rhea.fullname" .) -}}
 {{- end -}}
 
 {{/* Selector labels for the operator pods. The name is fixed because each cluster's NetworkPolicy matches on it. */}}
 {{- define "rhea.selectorLabels" -}}
 app.kubernetes.io/name: rhea-operator
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
 {{- define "rhea.labels" -}}
@@ -27,15 +39,35 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/component: operator
 app.kubernetes.io/part-of: rhea
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
+{{- end -}}
+
+{{/* An object's labels and annotations. Takes a list: the root context, then optionally a map with the object's own. */}}
+{{- define "rhea.metadata" -}}
+{{- $root := first . -}}
+{{- $own := rest . | first | default dict -}}
+{{- $labels := include "rhea.labels" $root | fromYaml -}}
+{{- range list ($root.Values.global).commonLabels $root.Values.commonLabels $own.labels -}}
+{{- $labels = mergeOverwrite $labels (. | default dict) -}}
+{{- end -}}
+labels:
+  {{- toYaml $labels | nindent 2 }}
+{{- with mergeOverwrite (dict) ($root.Values.commonAnnotations | default dict) ($own.annotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* The entries of a map that are not empty, each on a new line. Takes a list: the map and the indentation. */}}
+{{- define "rhea.optionalFields" -}}
+{{- range $key, $value := first . }}
+{{- if $value }}{{ dict $key $value | toYaml | nindent (last $) }}{{ end }}
 {{- end }}
 {{- end -}}
 
 {{- define "rhea.image" -}}
 {{- $name := .Values.image.repository -}}
-{{- if .Values.image.registry -}}
-{{- $name = printf "%s/%s" (.Values.image.registry | trimSuffix "/") $name -}}
+{{- with .Values.image.registry | default (.Values.global).imageRegistry -}}
+{{- $name = printf "%s/%s" (trimSuffix "/" .) $name -}}
 {{- end -}}
 {{- if .Values.image.digest -}}
 {{- printf "%s@%s" $name .Values.image.digest -}}
@@ -50,23 +82,6 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- else -}}
 {{- .Values.serviceAccount.name | default "default" -}}
 {{- end -}}
-{{- end -}}
-
-{{/* Restricted profile for a container. */}}
-{{- define "rhea.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: [ALL]
-{{- end -}}
-
-{{/* Restricted profile for a pod. */}}
-{{- define "rhea.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-seccompProfile:
-  type: RuntimeDefault
 {{- end -}}
 
 {{/* The operator's permissions in watched namespaces. */}}

@@ -1,46 +1,29 @@
+{{- if include "rhea.enabled" . }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ (dict "labels" .Values.deploymentLabels "annotations" .Values.deploymentAnnotations)) | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
-  revisionHistoryLimit: 3
+  revisionHistoryLimit: {{ hasKey .Values "revisionHistoryLimit" | ternary .Values.revisionHistoryLimit 3 }}
+  {{- include "rhea.optionalFields" (list (pick .Values "strategy") 2) }}
   selector:
     matchLabels:
       {{- include "rhea.selectorLabels" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "rhea.selectorLabels" . | nindent 8 }}
-        app.kubernetes.io/component: operator
-        app.kubernetes.io/part-of: rhea
-        {{- with merge (dict) .Values.podLabels .Values.commonLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      annotations:
-        kubectl.kubernetes.io/default-container: operator
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- include "rhea.podMetadata" . | nindent 6 }}
     spec:
       serviceAccountName: {{ include "rhea.serviceAccountName" . }}
-      automountServiceAccountToken: true
-      enableServiceLinks: false
+      automountServiceAccountToken: {{ ne (toString .Values.automountServiceAccountToken) "false" }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      {{- with .Values.priorityClassName | default (.Values.global).priorityClassName }}
+      priorityClassName: {{ quote . }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . }}
-        {{- end }}
-      {{- end }}
-      securityContext:
-        {{- include "rhea.podSecurity" . | nindent 8 }}
+      {{- include "rhea.sharedPodSpec" . | nindent 6 }}
+      {{- include "rhea.optionalFields" (list (pick .Values "affinity" "dnsPolicy" "dnsConfig" "hostAliases" "initContainers") 6) }}
       containers:
         - name: operator
           image: {{ include "rhea.image" . }}
@@ -55,6 +38,12 @@ spec:
             - --health-address=0.0.0.0:8081
             - --log-level={{ .Values.logLevel }}
             - --workers={{ .Values.workers }}
+            {{- with .Values.clusterDomain | default (.Values.global).clusterDomain }}
+            - {{ printf "--cluster-domain=%s" . | quote }}
+            {{- end }}
+            {{- with .Values.extraArgs }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -64,23 +53,23 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- include "rhea.optionalFields" (list (dict "envFrom" .Values.extraEnvFrom) 10) }}
           ports:
             - name: http
               containerPort: 8081
               protocol: TCP
           startupProbe:
             httpGet: { path: /livez, port: http }
-            periodSeconds: 2
-            failureThreshold: 30
+            {{- include "rhea.merged" (list (dict "periodSeconds" 2 "failureThreshold" 30) .Values.startupProbe) | nindent 12 }}
           livenessProbe:
             httpGet: { path: /livez, port: http }
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            {{- include "rhea.merged" (list (dict "periodSeconds" 10 "timeoutSeconds" 5 "failureThreshold" 6) .Values.livenessProbe) | nindent 12 }}
           readinessProbe:
             httpGet: { path: /readyz, port: http }
-            periodSeconds: 2
-            timeoutSeconds: 5
+            {{- include "rhea.merged" (list (dict "periodSeconds" 2 "timeoutSeconds" 5) .Values.readinessProbe) | nindent 12 }}
           {{- with .Values.resources }}
           resources:
             {{- toYaml . | nindent 12 }}
@@ -91,28 +80,25 @@ spec:
           volumeMounts:
             - name: tmp
               mountPath: /tmp
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
         # The operator's client certificate files. Kept in memory, never on the node's disk.
         - name: tmp
           emptyDir:
             medium: Memory
             sizeLimit: 32Mi
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
+        {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.affinity }}
-      affinity:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              {{- include "rhea.selectorLabels" . | nindent 14 }}
+        {{- $selector := dict "matchLabels" (include "rhea.selectorLabels" . | fromYaml) }}
+        {{- $acrossNodes := dict "maxSkew" 1 "topologyKey" "kubernetes.io/hostname" "whenUnsatisfiable" "ScheduleAnyway" }}
+        {{- range .Values.topologySpreadConstraints | default (list $acrossNodes) }}
+        {{- set (deepCopy .) "labelSelector" (.labelSelector | default $selector) | list | toYaml | nindent 8 }}
+        {{- end }}
+{{- end }}

@@ -1,3 +1,4 @@
+{{- if include "rhea.enabled" . }}
 {{- if .Values.metrics.serviceMonitor.enabled }}
 {{- if not .Values.metrics.service.enabled }}
 {{- fail "metrics.serviceMonitor.enabled needs metrics.service.enabled" }}
@@ -7,12 +8,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-    {{- with .Values.metrics.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ .Values.metrics.serviceMonitor) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -21,6 +18,7 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.metrics.serviceMonitor.interval }}
+      {{- include "rhea.optionalFields" (list (pick .Values.metrics.serviceMonitor "scrapeTimeout" "relabelings" "metricRelabelings") 6) }}
       honorLabels: true # namespace and name refer to the cluster
 {{- end }}
 {{- if .Values.metrics.podMonitor.enabled }}
@@ -29,12 +27,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "rhea.fullname" . }}-clusters
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-    {{- with .Values.metrics.podMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ .Values.metrics.podMonitor) | nindent 2 }}
 spec:
   namespaceSelector:
     {{- with .Values.watchNamespaces }}
@@ -52,4 +46,6 @@ spec:
     - port: status
       path: /metrics
       interval: {{ .Values.metrics.podMonitor.interval }}
+      {{- include "rhea.optionalFields" (list (pick .Values.metrics.podMonitor "scrapeTimeout" "relabelings" "metricRelabelings") 6) }}
+{{- end }}
 {{- end }}

@@ -1,11 +1,10 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if and (include "rhea.enabled" .) .Values.networkPolicy.enabled }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:

@@ -1,11 +1,10 @@
-{{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.replicas) 1) }}
+{{- if and (include "rhea.enabled" .) .Values.podDisruptionBudget.enabled (gt (int .Values.replicas) 1) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow

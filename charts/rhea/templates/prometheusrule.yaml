@@ -1,15 +1,11 @@
-{{- if .Values.metrics.prometheusRule.enabled }}
+{{- if and (include "rhea.enabled" .) .Values.metrics.prometheusRule.enabled }}
 {{- $job := printf "job=%q" (include "rhea.fullname" .) }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-    {{- with .Values.metrics.prometheusRule.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ .Values.metrics.prometheusRule) | nindent 2 }}
 spec:
   groups:
     - name: rhea-operator

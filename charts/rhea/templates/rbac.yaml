@@ -1,11 +1,10 @@
-{{- if .Values.rbac.create }}
+{{- if and (include "rhea.enabled" .) .Values.rbac.create }}
 {{- $root := . }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "rhea.clusterWideName" . }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 rules:
   {{- include "rhea.clusterWideRules" . | nindent 2 }}
   {{- if not .Values.watchNamespaces }}
@@ -16,8 +15,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ include "rhea.clusterWideName" . }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -25,7 +23,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "rhea.serviceAccountName" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ include "rhea.namespace" $ }}
 {{- range $namespace := .Values.watchNamespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -33,8 +31,7 @@ kind: Role
 metadata:
   name: {{ include "rhea.clusterWideName" $root }}
   namespace: {{ $namespace }}
-  labels:
-    {{- include "rhea.labels" $root | nindent 4 }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 rules:
   {{- include "rhea.namespacedRules" $root | nindent 2 }}
 ---
@@ -43,8 +40,7 @@ kind: RoleBinding
 metadata:
   name: {{ include "rhea.clusterWideName" $root }}
   namespace: {{ $namespace }}
-  labels:
-    {{- include "rhea.labels" $root | nindent 4 }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -52,7 +48,7 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "rhea.serviceAccountName" $root }}
-    namespace: {{ $root.Release.Namespace }}
+    namespace: {{ include "rhea.namespace" $ }}
 {{- end }}
 ---
 # Leader election and its Lease events.
@@ -60,9 +56,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "rhea.fullname" . }}-leader
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -75,9 +70,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "rhea.fullname" . }}-leader
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -85,17 +79,14 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: {{ include "rhea.serviceAccountName" . }}
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ include "rhea.namespace" $ }}
 {{- if .Values.rbac.aggregateToDefaultRoles }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "rhea.clusterWideName" . }}-edit
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+  {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
     resources: [rheaclusters, rheakeyspaces]
@@ -112,11 +103,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "rhea.clusterWideName" . }}-view
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
+  {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true" "rbac.authorization.k8s.io/aggregate-to-view" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
     resources: [rheaclusters, rheastores, rheakeyspaces]

@@ -1,17 +1,13 @@
-{{- if .Values.metrics.service.enabled }}
+{{- if and (include "rhea.enabled" .) .Values.metrics.service.enabled }}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "rhea.fullname" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-  {{- with .Values.metrics.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ .Values.metrics.service) | nindent 2 }}
 spec:
   type: ClusterIP
+  {{- include "rhea.optionalFields" (list (pick .Values.metrics.service "ipFamilyPolicy" "ipFamilies") 2) }}
   selector:
     {{- include "rhea.selectorLabels" . | nindent 4 }}
   ports:

@@ -1,13 +1,9 @@
-{{- if .Values.serviceAccount.create }}
+{{- if and (include "rhea.enabled" .) .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "rhea.serviceAccountName" . }}
-  namespace: {{ .Release.Namespace }}
-  labels:
-    {{- include "rhea.labels" . | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ include "rhea.namespace" $ }}
+  {{- include "rhea.metadata" (list $ .Values.serviceAccount) | nindent 2 }}
+automountServiceAccountToken: {{ ne (toString .Values.serviceAccount.automountServiceAccountToken) "false" }}
 {{- end }}

@@ -110,7 +110,7 @@ describe("the operator in one file", () => {
 
   it("calls the operator with flags that it has, and by the name that the policies of clusters let in", () => {
     const { metadata, spec } = (named("Deployment", "rhea-operator") as Deployment).spec.template;
-    const main = read("operator/src/bin/rhea-operator.ts");
+    const main = read("operator/src/bin/operator-command.ts");
     for (const argument of spec.containers[0]?.args ?? []) {
       const [flag = ""] = argument.split("=", 1);
       assert.ok(main.includes(`"${flag} <`), flag);

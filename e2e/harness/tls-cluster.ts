@@ -24,16 +24,19 @@ export class TlsCluster {
   readonly #clients: RheaClient[] = [];
   readonly #storeNodeFlags: readonly string[];
   readonly #storeFlags: readonly string[];
+  readonly #host: string;
   #addresses: readonly string[] = [];
 
-  constructor(storeNodeFlags: readonly string[] = [], storeFlags: readonly string[] = []) {
+  constructor(storeNodeFlags: readonly string[] = [], storeFlags: readonly string[] = [], host = "127.0.0.1") {
+    this.#host = host;
     this.#storeFlags = storeFlags;
     this.#storeNodeFlags = storeNodeFlags;
   }
 
   /** Starts all of it, and resolves with an administrator's client when the first region has three replicas. */
   async open(): Promise<RheaClient> {
-    this.#addresses = await freeAddresses(2 * (1 + STORES.length));
+    const free = await freeAddresses(2 * (1 + STORES.length));
+    this.#addresses = free.map((address) => address.replace("127.0.0.1", this.#host));
     await this.start([PD]);
     await this.start(STORES);
     const kv = await this.connect("admin", "root");
@@ -62,7 +65,7 @@ export class TlsCluster {
     const names = {
       commonName: name,
       dnsNames: [],
-      ipAddresses: ["127.0.0.1"],
+      ipAddresses: [this.#host.replace(/^\[|\]$/g, "")],
       uri: role === "" ? "https://example.com/" : callerUri({ clusterId, role, name }),
     };
     const { certPem, keyPem } = await issue({ ca, usages: "both", ...names, ...validity() });

@@ -1,8 +1,8 @@
 /** Reads from a running etcd: as much of a client as an import needs. */
 import { isIP } from "node:net";
-import { checkServerIdentity } from "node:tls";
 import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";
+import { checkServerIdentity } from "@rhea/common/env-node";
 import {
   AuthenticateRequest,
   AuthenticateResponse,

@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
+import { checkServerIdentity } from "./server-identity.js";
 import type { SilenceWatch } from "./silence-watch.js";
 import type { TlsSource } from "./tls-source.js";
 
@@ -157,7 +158,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
           ALPNProtocols: ["h2"],
           minVersion: "TLSv1.3",
           rejectUnauthorized: true,
-          checkServerIdentity: (_host, certificate) => tls.checkServerIdentity(this.#host, certificate),
+          checkServerIdentity: (_host, certificate) => checkServerIdentity(this.#host, certificate),
         },
         () => {
           resolve(secured);

@@ -2,7 +2,7 @@
 import type { Http2Session, ServerHttp2Stream } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkServerIdentity, type PeerCertificate, type TLSSocket } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { asBuffer } from "../bytes.js";
 import { callerOf, callerUri, refusalOf, type Caller } from "../caller.js";
@@ -18,6 +18,7 @@ import { ServerSecurity } from "./grpc-security.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
 import { GuestTrust, isVouchedFor } from "./guest-trust.js";
 import { readInTurns } from "./read-turns.js";
+import { checkServerIdentity } from "./server-identity.js";
 import type { SilenceWatch } from "./silence-watch.js";
 import { nodeClock } from "./time.js";
 import type { TlsSource } from "./tls-source.js";

@@ -16,6 +16,8 @@ export { runMain } from "./run-main.js";
 export type { MainContext } from "./run-main.js";
 export { SCREENED_TLS_1_2, isSignedBy } from "./certificate-screen.js";
 export { ConnectionLimit } from "./connection-limit.js";
+export { withDualStack } from "./dual-stack.js";
+export { checkServerIdentity } from "./server-identity.js";
 export { listenOn } from "./listen.js";
 export { checkPlainChain, readPlainCertificate } from "./plain-certificate.js";
 export { readInTurns } from "./read-turns.js";

@@ -18,7 +18,11 @@ export function operatorCommand(env: MainContext["env"]): Command {
     )
     .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
     .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
-    .option("--health-address <HOST:PORT>", "where /livez, /readyz and /metrics are served", "0.0.0.0:8081")
+    .option(
+      "--health-address <HOST:PORT>",
+      "where /livez, /readyz and /metrics are served; 0.0.0.0 includes IPv6",
+      "0.0.0.0:8081",
+    )
     .addOption(
       new Option("--log-level <LEVEL>", "minimum log level")
         .choices(["error", "warn", "info", "debug"])

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { networkInterfaces } from "node:os";
 import { startHealthServer } from "./health-server.js";
 import { createRuntimeMetrics } from "./metrics.js";
 
@@ -8,6 +9,18 @@ async function read(url: string): Promise<string> {
 }
 
 describe("health server", () => {
+  it("answers on every loopback address when given 0.0.0.0", async () => {
+    const { registry } = createRuntimeMetrics();
+    const server = await startHealthServer({ address: "0.0.0.0:0", readinessProblem: () => undefined, registry });
+    const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"));
+    try {
+      for (const host of hasIpv6 ? ["127.0.0.1", "[::1]"] : ["127.0.0.1"])
+        assert.equal(await read(`http://${host}${server.address.replace(/^.*:/, ":")}/livez`), "200 ok\n");
+    } finally {
+      await server.close();
+    }
+  });
+
   it("answers the probes with the reason and serves the metrics", async () => {
     const metrics = createRuntimeMetrics();
     metrics.leads("rhea-operator", true);

@@ -1,10 +1,10 @@
 /** The pages that the kubelet and Prometheus ask for. */
-import { startStatusServer, type StatusPage } from "@rhea/common/env-node";
+import { startStatusServer, withDualStack, type StatusPage } from "@rhea/common/env-node";
 import type { Registry } from "prom-client";
 
 /** What the pages show. */
 export interface HealthServerOptions {
-  /** `host:port`; port 0 takes a free one. */
+  /** `host:port`; port 0 takes a free one. As in Go, 0.0.0.0 includes IPv6. */
   readonly address: string;
   /** Returns why the process cannot do its work yet; undefined when it can. A candidate that does not lead is ready. */
   readonly readinessProblem: () => string | undefined;
@@ -12,13 +12,14 @@ export interface HealthServerOptions {
 }
 
 /** Serves `/livez`, `/readyz` and `/metrics` in plain HTTP. Throws UNAVAILABLE if the address is taken. */
-export function startHealthServer(
+export async function startHealthServer(
   options: HealthServerOptions,
 ): Promise<{ readonly address: string; close(): Promise<void> }> {
   const page = (problem: string | undefined): StatusPage =>
     problem === undefined ? { status: 200, body: "ok\n" } : { status: 503, body: `${problem}\n` };
+  const { address } = await withDualStack({ dualStack: true, address: options.address });
   return startStatusServer({
-    address: options.address,
+    address,
     routes: {
       "/livez": () => page(undefined),
       "/readyz": () => page(options.readinessProblem()),

@@ -24,6 +24,7 @@ export function rheactlCommand(names: CommandNames, ...args: readonly string[]):
   return [names.rheactl, ...args.map(quote)].join(" ");
 }
 
-function quote(word: string): string {
+/** Quotes a word for a POSIX shell, if necessary. */
+export function quote(word: string): string {
   return /^[\w./:,@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -2,7 +2,7 @@ import { readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Layout } from "./layout.js";
-import { HOST } from "./ports.js";
+import { localAddress } from "./ports.js";
 import { pdAddresses } from "./process-config.js";
 import type { OperatorState } from "./state-file.js";
 
@@ -47,5 +47,5 @@ export function writeClusterFile(layout: Layout, state: OperatorState): void {
 
 /** The address of a process for people. */
 export function addressOf(port: number): string {
-  return port === 0 ? "-" : `${HOST}:${port}`;
+  return port === 0 ? "-" : localAddress(port);
 }

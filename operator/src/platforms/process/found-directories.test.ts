@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
+import { asYaml } from "../../api/index.js";
 import { takeInFound } from "./found-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { newState, type OperatorState } from "./state-file.js";
@@ -25,6 +26,13 @@ describe("stores and PD members that an older copy of the operator's state does 
       stores: [{ ...known, drainedByOperator: false }],
     };
     put(join(layout.storeDir("demo-store-0"), "x"));
+  });
+
+  it("keep their ports on IPv6", () => {
+    put(join(layout.storeDir("demo-store-3"), "x"));
+    put(layout.configFile("demo-store-3"), asYaml({ address: "[::1]:7440", "etcd.address": "[::1]:2382" }));
+    const found = takeInFound(layout, state).state.stores.at(-1);
+    assert.deepEqual([found?.port, found?.etcdPort], [7440, 2382]);
   });
 
   it("are taken in, and their names are not given out again", () => {

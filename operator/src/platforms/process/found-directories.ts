@@ -52,6 +52,6 @@ function portsOf(layout: Layout, name: string): Pick<PdEntry, "port" | "statusPo
   } catch {
     // gone with the newer state
   }
-  const port = (key: string): number => Number(new RegExp(`^${key}: .*:(\\d+)$`, "m").exec(text)?.[1] ?? 0);
+  const port = (key: string): number => Number(new RegExp(`^${key}: .*:(\\d+)"?$`, "m").exec(text)?.[1] ?? 0);
   return { port: port("address"), statusPort: port("statusAddress"), etcdPort: port("etcd:\n +address") };
 }

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
+import { networkInterfaces } from "node:os";
 import { RAFT_PORT_OFFSET, RheaError } from "@rhea/common";
 
 /** Below the range from which Linux and macOS take the ports of outgoing connections: nobody takes one while its owner restarts. */
@@ -9,7 +10,21 @@ const MAX_PORT = 65_535;
 const ATTEMPTS = 200;
 
 /** The address every local process listens on. */
-export const HOST = "127.0.0.1";
+export const HOST = hasOnlyIpv6Loopback() ? "::1" : "127.0.0.1";
+
+function hasOnlyIpv6Loopback(): boolean {
+  try {
+    const addresses = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+    return addresses.includes("::1") && !addresses.includes("127.0.0.1");
+  } catch {
+    return false; // some sandboxes forbid listing interfaces
+  }
+}
+
+/** Joins {@link HOST} and a port. */
+export function localAddress(port: number): string {
+  return HOST === "::1" ? `[${HOST}]:${port}` : `${HOST}:${port}`;
+}
 
 /** Whether a port can be listened on now. */
 export function isFree(port: number): Promise<boolean> {

@@ -2,19 +2,19 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { asTexts, asYaml, pdSettings, restartSettings, storeSettings, type DesiredCluster } from "../../api/index.js";
 import type { Layout } from "./layout.js";
-import { HOST } from "./ports.js";
+import { localAddress } from "./ports.js";
 import type { OperatorState, PdEntry, ProcessEntry } from "./state-file.js";
 
 const PD_KEY = "pd";
 
 /** The addresses of PD's members as clients use them, of those that have ever been started. */
 export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly string[] {
-  return pds.filter(({ port }) => port !== 0).map(({ port }) => `${HOST}:${port}`);
+  return pds.filter(({ port }) => port !== 0).map(({ port }) => localAddress(port));
 }
 
 /** What every process is told. Ids are text in a list of settings. */
 function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name, port, statusPort }: ProcessEntry) {
-  const addresses = { address: `${HOST}:${port}`, statusAddress: `${HOST}:${statusPort}` };
+  const addresses = { address: localAddress(port), statusAddress: localAddress(statusPort) };
   return { clusterId, copyOf: copyOf?.map(String), name, ...addresses, clusterKeyFile: layout.keyFile };
 }
 
@@ -55,7 +55,7 @@ export function storeConfig(
   const { etcdPort = 0 } = entry;
   return asYaml({
     ...settingsOf(layout, state, entry),
-    "etcd.address": etcdPort === 0 ? undefined : `${HOST}:${etcdPort}`,
+    "etcd.address": etcdPort === 0 ? undefined : localAddress(etcdPort),
     clusterName: state.name,
     pd: pdAddresses(state),
     dataDir: layout.storeDir(entry.name),

@@ -1,7 +1,8 @@
 import { relative } from "node:path";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
-import { CHECKOUT_COMMANDS, rheactlCommand, startCommand } from "./command-names.js";
+import { CHECKOUT_COMMANDS, quote, rheactlCommand, startCommand } from "./command-names.js";
 import type { LocalStatus, ProcessRow } from "./local-status.js";
+import { localAddress } from "./ports.js";
 
 const HEADINGS = ["NAME", "STATE", "PID", "ADDRESS", "STATUS", "REGIONS", "LEADERS", "ETCD", "DATA", "LOG"] as const;
 /** The columns of paths: where lines are narrow they stand in a table of their own. */
@@ -9,7 +10,7 @@ const FIRST_PATH = HEADINGS.indexOf("DATA");
 /** Any store serves every keyspace, and three fit in a line. */
 const ENDPOINTS_SHOWN = 3;
 /** Suggested for `rheactl keyspace proxy`. */
-const PROXY_ADDRESS = "127.0.0.1:23790";
+const PROXY_ADDRESS = quote(localAddress(23_790));
 
 /**
  * Renders a cluster as lines: a heading, one row per process, what is planned, what is wrong. Pure.
@@ -51,7 +52,9 @@ export function renderHints(
   const alone = `it keeps running without an operator: ${start} attaches one, ${stop} stops it`;
   const endpoints = status.processes.flatMap(({ etcdAddress }) => etcdAddress ?? []).slice(0, ENDPOINTS_SHOWN);
   const etcd =
-    endpoints.length === 0 ? [] : ["it speaks etcd too:", `  etcdctl --endpoints=${endpoints.join(",")} put a 1`];
+    endpoints.length === 0
+      ? []
+      : ["it speaks etcd too:", `  etcdctl --endpoints=${quote(endpoints.join(","))} put a 1`];
   const keyspaces = keyspaceHints(status, rheactl);
   if (file === undefined) return [found, alone, ...keyspaces, "", "to try:", first, ...etcd];
   const victim = status.processes.find(({ role, pid }) => role === "store" && pid !== undefined);

@@ -3,7 +3,7 @@ import { connectAdmin } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
-import { HOST, isFree } from "./ports.js";
+import { isFree, localAddress } from "./ports.js";
 import { SHARED_CLUSTER_ID, type OperatorState } from "./state-file.js";
 
 const TIMEOUT_MS = 1_000;
@@ -18,7 +18,7 @@ export async function refuseTwin({ root, commands }: Layout, state: OperatorStat
   if (clusterId === SHARED_CLUSTER_ID) return; // many clusters have it: the answer would prove nothing
   for (const { port } of state.pds) {
     if (port === 0 || (await isFree(port))) continue;
-    const address = `${HOST}:${port}`;
+    const address = localAddress(port);
     const admin = connectAdmin({ pd: [address], clusterId, timeoutMs: TIMEOUT_MS });
     try {
       await admin.clusterInfo();

@@ -48,3 +48,14 @@ spec:
       inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
       failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
       current: "status.conditions.exists(c, c.type == 'Ready' && (c.status == 'True' || c.reason == 'Suspended'))"
+    - apiVersion: rheakv.io/v1alpha1
+      kind: RheaKeyspace
+      inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
+      failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
+      current: "status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')"
+    # The operator creates the stores, so Flux checks one only if it is in git, or under `healthChecks` with `wait` off.
+    - apiVersion: rheakv.io/v1alpha1
+      kind: RheaStore
+      inProgress: "!has(status.state)"
+      failed: "status.state in ['Down', 'Dead']"
+      current: "status.state == 'Up' && has(status.ready) && status.ready"

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { createRequire } from "node:module";
+import { Environment } from "@marcbachmann/cel-js";
 import { parse, parseAllDocuments } from "yaml";
 import { parseClusterFile } from "./cluster-file.js";
 import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
@@ -144,6 +145,68 @@ describe("health of a RheaStore in Argo CD", () => {
 
   it("a store that the operator has not looked at is Progressing", () => {
     assert.match(health("RheaStore", { spec: {} }), /^Progressing: /);
+  });
+});
+
+type FluxCheck = Readonly<Record<"kind" | "inProgress" | "failed" | "current", string>>;
+
+/** Evaluates the expressions in Flux's order, with the object's top-level fields as variables. */
+function fluxHealth(kind: string, object: unknown): string {
+  const { spec } = parseAllDocuments(read("flux/rhea.yaml")).at(-1)?.toJS() as {
+    spec: { healthCheckExprs: FluxCheck[] };
+  };
+  const check = spec.healthCheckExprs.find((each) => each.kind === kind);
+  assert.ok(check, kind);
+  const cel = new Environment({ unlistedVariablesAreDyn: true });
+  const results = ["inProgress", "failed", "current"] as const;
+  return (
+    results.find((result) => cel.evaluate(check[result], object as Record<string, unknown>) === true) ?? "inProgress"
+  );
+}
+
+describe("health in both Argo CD and Flux", () => {
+  const object = (ready: string, stalled: string, reason: string, observedGeneration = 2) => ({
+    metadata: { generation: 2 },
+    spec: { suspend: reason === "Suspended" },
+    status: {
+      observedGeneration,
+      conditions: [
+        { type: "Ready", status: ready, reason, message: reason },
+        { type: "Stalled", status: stalled, reason, message: reason },
+      ],
+    },
+  });
+  const store = (state: string, ready?: true) => ({ status: { state, ...(ready && { ready }) } });
+  const rows: readonly (readonly [kind: string, what: string, object: unknown, argo: string, flux: string])[] = [
+    ["RheaCluster", "ready on one node", cluster({}, { Ready: "True", ReplicasSpread: "False" }), "Healthy", "current"],
+    ["RheaCluster", "settling", object("False", "False", "NotSettled"), "Progressing", "inProgress"],
+    ["RheaCluster", "stalled", object("False", "True", "NotSettled"), "Degraded", "failed"],
+    ["RheaCluster", "suspended", object("False", "False", "Suspended"), "Suspended", "current"],
+    ["RheaKeyspace", "ready", object("True", "False", "Ready"), "Healthy: Ready", "current"],
+    ["RheaKeyspace", "changed", object("True", "False", "Ready", 1), "Progressing", "inProgress"],
+    ["RheaKeyspace", "loading", object("False", "False", "Loading"), "Progressing: Loading", "inProgress"],
+    ["RheaKeyspace", "unreachable", object("Unknown", "False", "NoAnswer"), "Progressing", "inProgress"],
+    ["RheaKeyspace", "paused", object("False", "False", "ClusterPaused"), "Suspended", "inProgress"],
+    ["RheaKeyspace", "full", object("False", "True", "OutOfSpace"), "Degraded: OutOfSpace", "failed"],
+    ["RheaStore", "ready", store("Up", true), "Healthy", "current"],
+    ["RheaStore", "up but not ready", store("Up"), "Progressing", "inProgress"],
+    ["RheaStore", "draining", store("Draining", true), "Progressing", "inProgress"],
+    ["RheaStore", "down", store("Down"), "Degraded", "failed"],
+    ["RheaStore", "dead", store("Dead"), "Degraded", "failed"],
+  ];
+  for (const [kind, what, value, argo, flux] of rows) {
+    it(`a ${kind} that is ${what} is ${argo} and ${flux}`, () => {
+      assert.ok(health(kind, value).startsWith(argo), health(kind, value));
+      assert.equal(fluxHealth(kind, value), flux);
+    });
+  }
+
+  it("a new object of every kind is in progress", () => {
+    for (const file of readdirSync(new URL("../../crds/", GITOPS)).filter((name) => name.endsWith(".yaml"))) {
+      const { kind } = (parse(read(`../../crds/${file}`)) as { spec: { names: { kind: string } } }).spec.names;
+      assert.match(health(kind, cluster({}, undefined, -1)), /^Progressing/);
+      assert.equal(fluxHealth(kind, cluster({}, undefined, -1)), "inProgress");
+    }
   });
 });
 

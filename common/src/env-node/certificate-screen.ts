@@ -54,6 +54,8 @@ export const SCREENED_TLS = {
 export const SCREENED_TLS_1_2 = {
   ...SCREENED_TLS,
   minVersion: "TLSv1.2",
+  // In TLS 1.2, this list also limits the curves of certificates.
+  ecdhCurve: "X25519:P-256:P-384",
   ciphers: `${SCREENED_TLS.ciphers}:ECDHE+AESGCM`,
   secureOptions: SCREENED_TLS.secureOptions + constants.SSL_OP_NO_RENEGOTIATION,
 } as const;

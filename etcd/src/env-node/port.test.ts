@@ -264,7 +264,13 @@ describe("the etcd port", () => {
       };
       const [ca, server] = [issue("ca", "P-256"), issue("server", "P-256", "-addext", "subjectAltName=DNS:server")];
       const signed = ["-CA", "ca.crt", "-CAkey", "ca.key"];
-      const owners = [issue("ada", "P-256", ...signed), issue("ca", "P-256"), issue("odd", "secp256k1", ...signed), {}];
+      const owners = [
+        issue("ada", "P-256", ...signed),
+        issue("ada", "P-384", ...signed),
+        issue("ca", "P-256"),
+        issue("odd", "secp256k1", ...signed),
+        {},
+      ];
       const seen: string[] = [];
       const files = { caFile: path("server.crt"), certFile: path("server.crt"), keyFile: path("server.key") };
       const address = await open(files, async (certificate) => {
@@ -282,7 +288,7 @@ describe("the etcd port", () => {
           served.push(Buffer.isBuffer(await ask("Echo", Buffer.alloc(200_000))));
           client.close();
         }
-        assert.deepEqual(served, [true, false, false, false]);
+        assert.deepEqual(served, [true, true, false, false, false]);
       }
       const asAda = { ...owners[0], ca: server.cert, servername: "server", ALPNProtocols: ["http/1.1"] };
       const socket = connectTls(Number(address.split(":")[1]), "127.0.0.1", asAda);

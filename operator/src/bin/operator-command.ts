@@ -2,6 +2,12 @@
 import type { MainContext } from "@rhea/common/env-node";
 import { Command, InvalidArgumentError, Option } from "commander";
 
+function parseDomain(text: string): string {
+  const domain = text.toLowerCase().replace(/\.$/, "");
+  if (domain.split(".").every((label) => /^[a-z\d]([a-z\d-]{0,61}[a-z\d])?$/.test(label))) return domain;
+  throw new InvalidArgumentError("wanted a DNS name such as cluster.local");
+}
+
 export function operatorCommand(env: MainContext["env"]): Command {
   const list = (text: string) => text.split(",").flatMap((item) => (item.trim() === "" ? [] : [item.trim()]));
   const count = (text: string) => {
@@ -16,6 +22,7 @@ export function operatorCommand(env: MainContext["env"]): Command {
       "image for a RheaCluster that sets none; spec.version uses its repository [RHEA_DEFAULT_IMAGE]",
       env["RHEA_DEFAULT_IMAGE"],
     )
+    .option("--cluster-domain <DOMAIN>", "the cluster's DNS domain, for certificates", parseDomain, "cluster.local")
     .option("--watch-namespaces <LIST>", "namespaces to watch, comma-separated; empty: all", list, [])
     .option("--leader-election-namespace <NAMESPACE>", "namespace of the Lease (default: the operator's own)")
     .option(

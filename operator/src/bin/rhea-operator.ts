@@ -12,6 +12,7 @@ import { operatorCommand } from "./operator-command.js";
 
 interface Options {
   readonly defaultImage: string;
+  readonly clusterDomain: string;
   readonly watchNamespaces: readonly string[];
   readonly leaderElectionNamespace?: string;
   readonly healthAddress: string;
@@ -49,7 +50,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     client,
     logger,
     connectPd,
-    settings: { defaultImage: options.defaultImage },
+    settings: { defaultImage: options.defaultImage, clusterDomain: options.clusterDomain },
     namespaces: options.watchNamespaces,
     workers: options.workers,
     hasKeyspaces: true,

@@ -1,5 +1,5 @@
 /** Reads the authority's Secret, and a user's own one, into states. Damaged contents are a reason to stop, never to guess. */
-import { describe, isPair, splitPem, type CertificateFacts } from "./facts.js";
+import { describe, isPair, isSignedBy, splitPem, type CertificateFacts } from "./facts.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
 export interface SecretContent {
@@ -90,7 +90,7 @@ export function readAuthority(secret: SecretContent | undefined, given: Authorit
   return { kind: "present", active, next, old };
 }
 
-/** Reads a Secret of kubernetes.io/tls that is to issue: tls.crt, tls.key, and ca.crt unless tls.crt is its own root. A string says why it cannot. */
+/** Reads a Secret of kubernetes.io/tls that is to issue: tls.crt, tls.key, and ca.crt unless tls.crt includes the root. A string says why it cannot. */
 export function readGiven(secret: SecretContent | undefined, nowMs: number): Authority | string {
   if (secret === undefined) return "it does not exist: create it, or remove the reference";
   const certificates = readCertificates(secret.data["tls.crt"]);
@@ -107,7 +107,26 @@ export function readGiven(secret: SecretContent | undefined, nowMs: number): Aut
   if (facts.notAfterMs <= nowMs) return `tls.crt (${facts.subject}) expired at ${date(facts.notAfterMs)}: renew it`;
   if (facts.notBeforeMs > nowMs) return `tls.crt (${facts.subject}) is not valid before ${date(facts.notBeforeMs)}`;
   if (facts.isSelfSigned) return { certificates: [issuer], facts, keyPem };
-  const roots = readCertificates(secret.data["ca.crt"]);
-  if (typeof roots === "string") return `tls.crt is an intermediate CA, so its root is needed, but ca.crt ${roots}`;
-  return { certificates: bundle(certificates, roots), facts, keyPem };
+  const roots = secret.data["ca.crt"] ? readCertificates(secret.data["ca.crt"]) : [];
+  if (typeof roots === "string") return `ca.crt ${roots}`;
+  const all = bundle(certificates, roots);
+  const isCurrent = ({ notBeforeMs, notAfterMs }: CertificateFacts) => notBeforeMs <= nowMs && nowMs < notAfterMs;
+  const top = describe(chainOf(all.filter((each) => isCurrent(describe(each)))).at(-1) ?? issuer);
+  if (top.isSelfSigned) return { certificates: all, facts, keyPem };
+  return `tls.crt is an intermediate CA, so its root is needed, but the certificate of ${top.issuer} is missing or out of date: add it to ca.crt`;
+}
+
+/** Returns the first certificate and its issuers among the others, in order. Prefers a root to its cross-signed version. */
+function chainOf([first, ...others]: readonly string[]): string[] {
+  if (first === undefined) return [];
+  const issuers = describe(first).isSelfSigned ? [] : others.filter((each) => isSignedBy(first, each));
+  const issuer = issuers.find((each) => describe(each).isSelfSigned) ?? issuers[0];
+  return issuer === undefined ? [first] : [first, ...chainOf(bundle([issuer], others))];
+}
+
+/** Returns the intermediate CAs that follow a certificate of this authority in tls.crt. */
+export function intermediatesPem({ certificates }: Authority): string {
+  return chainOf(certificates)
+    .filter((each) => !describe(each).isSelfSigned)
+    .join("");
 }

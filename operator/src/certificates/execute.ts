@@ -1,9 +1,12 @@
 /** Turns a planned write into the Secret to write: makes the keys and signs. The caller writes it to the API server and plans again. */
-import type { Rng } from "@rhea/common";
-import type { CertificatePolicy } from "./input.js";
-import { createCa, issue } from "./issue.js";
-import { ANNOTATIONS } from "./leaf.js";
+import { RheaError, type Rng } from "@rhea/common";
+import { intermediatesPem, readGiven } from "./authority.js";
+import { describe } from "./facts.js";
+import type { CertificateInput, CertificatePolicy } from "./input.js";
+import { createCa, issue, type KeyPair } from "./issue.js";
+import { ANNOTATIONS, type LeafAction } from "./leaf.js";
 import type { CertificateAction } from "./plan-certificates.js";
+import { verificationError } from "./verify.js";
 
 /** A Secret's new contents. Data and annotations of others in it stay theirs. */
 export interface SecretWrite {
@@ -12,11 +15,14 @@ export interface SecretWrite {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-/** Makes what the action needs. Throws for a given authority whose key cannot sign. */
-export async function makeSecret(
-  action: CertificateAction,
-  env: { readonly nowMs: number; readonly policy: CertificatePolicy; readonly rng: Rng },
-): Promise<SecretWrite> {
+interface IssueEnvironment {
+  readonly nowMs: number;
+  readonly policy: CertificatePolicy;
+  readonly rng: Rng;
+}
+
+/** Makes what the action needs. Throws if the CA's key cannot sign, or the new certificate does not verify against the Secret's ca.crt. */
+export async function makeSecret(action: CertificateAction, env: IssueEnvironment): Promise<SecretWrite> {
   const { nowMs, policy, rng } = env;
   const { name, data, annotations } = action;
   if (action.kind === "write-ca") {
@@ -27,7 +33,44 @@ export async function makeSecret(
   }
   const dated = { ...annotations, [ANNOTATIONS.writtenAt]: new Date(nowMs).toISOString() };
   if (action.issue === undefined) return { name, data, annotations: dated };
-  const { ca, chainPem, request } = action.issue;
+  const { certPem, keyPem } = await issueVerified(action.issue, data["ca.crt"] ?? "", env);
+  return { name, data: { ...data, "tls.crt": certPem, "tls.key": keyPem }, annotations: dated };
+}
+
+async function issueVerified(
+  { ca, chainPem, request }: NonNullable<LeafAction["issue"]>,
+  trustPem: string,
+  { nowMs, policy, rng }: IssueEnvironment,
+): Promise<KeyPair> {
   const { certPem, keyPem } = await issue({ ...request, ca, validMs: policy.leafValidMs, nowMs, rng });
-  return { name, data: { ...data, "tls.crt": certPem + chainPem, "tls.key": keyPem }, annotations: dated };
+  const pair = { certPem: certPem + chainPem, keyPem };
+  const error = await verificationError(
+    pair,
+    trustPem,
+    request.usages === "both" ? ["server", "client"] : [request.usages],
+  );
+  if (error === undefined) return pair;
+  const names = [...request.dnsNames, ...(request.ipAddresses ?? []), request.uri].join(", ");
+  throw new RheaError(
+    "INVALID_CONFIG",
+    `a certificate from ${describe(ca.certPem).subject} for ${names} does not verify (${error}): correct the CA; existing certificates are kept`,
+  );
+}
+
+/** Issues and discards every wanted certificate, to test the user's CA before it replaces a working one. Returns the first error. */
+export async function trialGivenCa(
+  { given, wanted }: Pick<CertificateInput, "given" | "wanted">,
+  env: IssueEnvironment,
+): Promise<string | undefined> {
+  if (given === undefined) return undefined;
+  const authority = readGiven(given.content, env.nowMs);
+  if (typeof authority === "string") return authority;
+  const { certificates, keyPem = "" } = authority;
+  const signer = { ca: { certPem: certificates[0] ?? "", keyPem }, chainPem: intermediatesPem(authority) };
+  try {
+    for (const request of wanted) await issueVerified({ ...signer, request }, certificates.join(""), env);
+    return undefined;
+  } catch (error) {
+    return RheaError.from(error).message;
+  }
 }

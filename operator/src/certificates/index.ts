@@ -11,7 +11,7 @@ export { DEFAULT_CERTIFICATE_POLICY } from "./input.js";
 export type { CertificateInput, WantedLeaf } from "./input.js";
 export { planCertificates } from "./plan-certificates.js";
 export type { CertificatePlan, Expiries } from "./plan-certificates.js";
-export { makeSecret } from "./execute.js";
+export { makeSecret, trialGivenCa } from "./execute.js";
 export type { SecretWrite } from "./execute.js";
 export { issueForKeyspace, judgeKeyspaceLeaf, makeKeyspaceCa, readKeyspaceCa, trustBundle } from "./keyspace-ca.js";
 export type { KeyspaceCa } from "./keyspace-ca.js";

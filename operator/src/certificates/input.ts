@@ -43,6 +43,8 @@ export interface CertificateInput {
   readonly policy: CertificatePolicy;
   /** The Secret with the user's own authority, where one is named. */
   readonly given?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
+  /** Why the user's authority failed `trialGivenCa`. */
+  readonly givenError?: string | undefined;
   /** Others that check this cluster's certificates, with the CAs that they trust: a new CA is used only when all have it. */
   readonly elsewhere?: readonly { readonly who: string; readonly pem: string }[];
   /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */

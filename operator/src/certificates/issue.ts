@@ -116,6 +116,8 @@ export async function issue(
   const x509 = await load();
   const { pair, keyPem } = await newKey();
   const authority = new x509.X509Certificate(ca.certPem);
+  // Tools derive key IDs differently, and OpenSSL rejects a certificate that does not repeat its issuer's.
+  const keyId = authority.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   const caKey = createPrivateKey(ca.keyPem);
   const signingAlgorithm = algorithmOf(caKey);
   const der = caKey.export({ type: "pkcs8", format: "der" });
@@ -146,7 +148,7 @@ export async function issue(
         new x509.ExtendedKeyUsageExtension(purposes),
         ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
         await x509.SubjectKeyIdentifierExtension.create(pair.publicKey, false, webcrypto),
-        await x509.AuthorityKeyIdentifierExtension.create(authority, false, webcrypto),
+        ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
       ],
     },
     webcrypto,

@@ -1,6 +1,6 @@
 /** Judges one certificate's Secret: whether it may stay, and what it must be exchanged for. */
 import type { Authority, SecretContent } from "./authority.js";
-import { isSameBundle, readCertificates } from "./authority.js";
+import { intermediatesPem, isSameBundle, readCertificates } from "./authority.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateFacts } from "./facts.js";
 import type { CertificateInput, WantedLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
@@ -117,7 +117,7 @@ export function judgeLeaf(
       annotations: rotateCertificates === undefined ? {} : { [ANNOTATIONS.rotatedCertificates]: rotateCertificates },
       issue: {
         ca: { certPem: active.certificates[0] ?? "", keyPem: active.keyPem },
-        chainPem: active.certificates.filter((each) => !describe(each).isSelfSigned).join(""),
+        chainPem: intermediatesPem(active),
         request: { commonName, dnsNames, ipAddresses, uri, usages },
       },
     };

@@ -69,9 +69,9 @@ function spell(ms: number): string {
   return Math.abs(hours) >= 48 ? `${(hours / 24).toFixed(0)} days` : `${hours.toFixed(1)} hours`;
 }
 
-function judgeGiven({ given, nowMs }: CertificateInput): Given {
+function judgeGiven({ given, givenError, nowMs }: CertificateInput): Given {
   if (given === undefined) return { kind: "none" };
-  const authority = readGiven(given.content, nowMs);
+  const authority = givenError ?? readGiven(given.content, nowMs);
   if (typeof authority !== "string") return { kind: "usable", authority };
   return { kind: "refused", reason: `Secret ${given.name} cannot be the CA: ${authority}` };
 }
@@ -120,7 +120,8 @@ function decide(input: CertificateInput): CertificatePlan {
   if (phase === "distributing") {
     const isKnown = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
-    const isDue = isKnown && (isDead || readyMs <= nowMs);
+    // Activation discards the old key, so the next CA must be able to sign.
+    const isDue = next?.keyPem !== undefined && isKnown && (isDead || readyMs <= nowMs);
     const awaited = isDue && !isDead ? awaitedBy(input, next) : undefined;
     if (isDue && awaited === undefined) return { ...report, actions: [activate(input)], nextMs: nowMs };
     return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };

@@ -1,6 +1,6 @@
 /** Certificates of a cluster as Secrets: what the planner of ../../certificates decides, kept in the API server. */
 import { RheaError } from "@rhea/common";
-import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates } from "../../certificates/index.js";
+import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates, trialGivenCa } from "../../certificates/index.js";
 import type {
   CertificateInput,
   CertificatePlan,
@@ -72,8 +72,9 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
   }
   const given = await givenAuthority(pass);
   const ofUsers = userSecretsOf(pass);
-  const wanted = wantedLeaves(objects, pass.observed, pass.plan.actions, (name) => ofUsers.has(name)).map((leaf) =>
-    leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf,
+  const hasSecret = (name: string) => ofUsers.has(name);
+  const wanted = wantedLeaves(objects, pass.observed, pass.plan.actions, hasSecret, deps.settings.clusterDomain).map(
+    (leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf),
   );
   const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const caName = caSecretName(identity);
@@ -90,11 +91,14 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
 
   const policy = { ...DEFAULT_CERTIFICATE_POLICY, leafValidMs: desired.tls.leafValidMs };
   const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
-  const decide = () => {
+  const env = { nowMs: times.wallMs, policy, rng: deps.rng };
+  const decide = (givenError?: string) => {
     const leaves = new Map([...contents].filter(([name]) => name !== caName));
-    return planCertificates({ ...asked, nowMs: times.wallMs, policy, given, ca: contents.get(caName), leaves });
+    return planCertificates({ ...asked, ...env, given, givenError, ca: contents.get(caName), leaves });
   };
-  let plan = decide();
+  const isChangingCa = decide().actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
+  const trialError = isChangingCa ? await trialGivenCa({ given, wanted }, env) : undefined;
+  let plan = decide(trialError);
   if (!mayWrite) return outcome(plan, objects);
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
@@ -102,7 +106,7 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
       if (action.kind === "write-ca" && !live.has(action.name) && (await isHidden(pass, action.name)))
         return outcome(plan, objects);
       const write = async () => {
-        const made = await makeSecret(action, { nowMs: times.wallMs, policy, rng: deps.rng });
+        const made = await makeSecret(action, env);
         await writeSecret(pass, made, live.get(action.name));
         contents.set(made.name, made);
         const { key: cluster } = objects;
@@ -110,7 +114,7 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
       };
       refused.push(...(await attempt(action.name, write)));
     }
-    plan = decide();
+    plan = decide(trialError);
   }
   for (const { name } of wanted.filter(({ usages }) => usages === "client"))
     refused.push(...(await attempt(name, () => keepClientFiles(pass, name, live.get(name), contents.get(name)))));

@@ -54,6 +54,8 @@ export interface PdTarget {
 export interface OperatorSettings {
   /** Image of new pods where the RheaCluster names none; full reference. */
   readonly defaultImage: string;
+  /** DNS domain of the Kubernetes cluster, for the names in certificates. Default `cluster.local`. */
+  readonly clusterDomain?: string;
 }
 
 /** Everything that the passes over clusters use. */

@@ -14,7 +14,7 @@ import {
 import type { ClusterObjects } from "./cluster-objects.js";
 
 /** Whoever runs a tool inside the pod, or through a port-forward, comes by these. */
-const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
+const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1", "::1"] };
 
 /**
  * Lists the certificates that a cluster needs: of all members, those that are about to be made among them, and of clients. A member that
@@ -25,6 +25,7 @@ export function wantedLeaves(
   { pds, stores, view }: Observed,
   actions: readonly Action[],
   hasSecret: (name: string) => boolean,
+  domain = "cluster.local",
 ): readonly WantedLeaf[] {
   const gone = new Set([
     ...stores.map(({ name }) => name).filter((name) => hasLeft(view, name)),
@@ -38,10 +39,11 @@ export function wantedLeaves(
   const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
-  const ofEtcd = desired.etcd === undefined ? [] : [...withDomain([etcdHost(identity)]), ...desired.etcd.dnsNames];
+  const ofEtcd =
+    desired.etcd === undefined ? [] : [...withDomain([etcdHost(identity)], domain), ...desired.etcd.dnsNames];
   return [
-    ...namesOf(pds, "addPd").map((name) => memberLeaf(identity, "pd", name)),
-    ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, "store", name, ofEtcd)),
+    ...namesOf(pds, "addPd").map((name) => memberLeaf(identity, domain, "pd", name)),
+    ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, domain, "store", name, ofEtcd)),
     clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
     ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
   ];
@@ -56,14 +58,15 @@ function clientLeaf(
   return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
 }
 
-/** With and without the usual domain of clusters. */
-function withDomain(hosts: readonly string[]): string[] {
-  return [...hosts, ...hosts.map((host) => `${host}.cluster.local`)];
+/** With and without the cluster domain. */
+function withDomain(hosts: readonly string[], domain: string): string[] {
+  return [...hosts, ...hosts.map((host) => `${host}.${domain}`)];
 }
 
 /** Members serve under their own name, under that of the service, and under `more`. */
 function memberLeaf(
   cluster: ClusterIdentity,
+  domain: string,
   component: Component,
   name: string,
   more: readonly string[] = [],
@@ -72,7 +75,7 @@ function memberLeaf(
   return {
     name: tlsSecretName(name),
     commonName: name,
-    dnsNames: [...withDomain(hosts), ...LOCAL.dnsNames, ...more],
+    dnsNames: [...withDomain(hosts, domain), ...LOCAL.dnsNames, ...more],
     ipAddresses: LOCAL.ipAddresses,
     uri: callerUri({ clusterId: cluster.clusterId, role: component, name }),
     usages: "both",

@@ -14,7 +14,7 @@ import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
 import { differences, picture } from "./settled.js";
-import { spreadViolation } from "./spread.js";
+import { spreadViolation, watchMoves } from "./spread.js";
 import { drawSpec, endWaits, leastStores, split, userActs } from "./user.js";
 import { PD, World } from "./world.js";
 
@@ -46,7 +46,17 @@ export type Plot = (typeof PLOTS)[number];
 
 /** What is drawn more often than the rest. */
 const COMMON: Partial<Record<Plot, readonly string[]>> = {
-  chaos: ["scale", "upgrade", "revert", "kill", "nodeDark", "nodeCutOff", "volumeLost", "operatorDoomed"],
+  chaos: [
+    "scale",
+    "upgrade",
+    "revert",
+    "kill",
+    "nodeDark",
+    "nodeCutOff",
+    "nodeDrained",
+    "volumeLost",
+    "operatorDoomed",
+  ],
   learners: ["scale", "upgrade", "revert", "volumeLost", "nodeRemoved", "storeMarked"],
   rollouts: ["upgrade", "revert", "scale"],
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
@@ -266,10 +276,11 @@ async function settle({ world, until }: Stage, when: string, limitMs: number, st
 }
 
 /** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
-async function rest(stage: Stage, durationMs: number): Promise<void> {
+async function rest(stage: Stage, durationMs: number, lateMoves = 0): Promise<void> {
   const { fleet } = stage;
   const countSilent = (): number => fleet.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
   const silentWatches = countSilent();
+  const hasMoved = watchMoves(stage.world);
   await wait(stage, 15_000); // late counts may still be written
   const { length: operators } = fleet.running;
   const limits = {
@@ -282,7 +293,12 @@ async function rest(stage: Stage, durationMs: number): Promise<void> {
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: fleet.calls(kind) }));
   await wait(stage, durationMs);
   // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch up with.
-  if (countSilent() < silentWatches) return rest(stage, durationMs);
+  if (countSilent() < silentWatches) return rest(stage, durationMs, lateMoves);
+  // A move that the invariant does not need may be due only now: after a backoff, or five minutes after a node's return.
+  if (hasMoved() && lateMoves < 2) {
+    await settle(stage, "after a late move", SETTLE_MS, 12_000);
+    return rest(stage, durationMs, lateMoves + 1);
+  }
   for (const { kind, limit, before } of bounds) {
     const made = fleet.calls(kind) - before;
     if (made > limit)

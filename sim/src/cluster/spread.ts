@@ -36,3 +36,13 @@ export function spreadViolation({ server, census, machines, fullNodes }: World):
   const shown = status?.conditions?.find(({ type }) => type === "ReplicasSpread")?.reason;
   return shown === expected ? "" : `ReplicasSpread has the reason ${String(shown)} instead of ${expected}`;
 }
+
+/** Returns a function that tells whether the operator has since begun or finished moving a store to another node. */
+export function watchMoves({ server }: World): () => boolean {
+  const ordinalIn = (status: unknown) => (status as RheaClusterStatus | undefined)?.spread?.ordinal;
+  let hasMoved = false;
+  server.onChange(({ plural, object, previous }) => {
+    hasMoved ||= plural === "rheaclusters" && ordinalIn(object.status) !== ordinalIn(previous?.status);
+  });
+  return () => hasMoved;
+}

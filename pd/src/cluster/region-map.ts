@@ -2,7 +2,7 @@
 import { createOrderedMap, type OrderedMap } from "@rhea/common";
 import type { StoreStats } from "@rhea/proto";
 import { hasLoad, RegionHistory, type HistoryView } from "./region-history.js";
-import { isJoint, peerById, rangeCovers, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
+import { peerById, rangeCovers, rangesOverlap, type RegionDescriptor, type RegionView } from "./region.js";
 
 /** A region counts at least this much (bytes) when stores are compared by size. */
 const MIN_REGION_SCORE = 8 * 1024 * 1024;
@@ -13,7 +13,7 @@ type RegionRecord = Mutable<RegionView>;
 /** What a leader's report says beside the descriptor. */
 export type RegionReportFields = Omit<
   RegionView,
-  keyof RegionDescriptor | "jointSinceMs" | "quietSinceMs" | "steadySinceMs" | "splitVersion"
+  keyof RegionDescriptor | "quietSinceMs" | "steadySinceMs" | "splitVersion"
 >;
 
 /** What is known of a region before its first report. */
@@ -236,8 +236,6 @@ export class RegionMap implements RegionsView {
     } else {
       Object.assign(region, fields);
     }
-    if (!isJoint(region)) region.jointSinceMs = -1;
-    else if (region.jointSinceMs < 0) region.jointSinceMs = fields.reportedAtMs;
   }
 
   *#overlaps(range: RegionDescriptor): Generator<RegionRecord> {
@@ -312,6 +310,6 @@ export class RegionMap implements RegionsView {
 }
 
 function newRecord({ regionId, startKey, endKey, confVer, version, peers }: RegionDescriptor): RegionRecord {
-  const past = { jointSinceMs: -1, quietSinceMs: -1, steadySinceMs: -1, splitVersion: version };
+  const past = { quietSinceMs: -1, steadySinceMs: -1, splitVersion: version };
   return { regionId, startKey, endKey, confVer, version, peers, ...UNREPORTED, ...past };
 }

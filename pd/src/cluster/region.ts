@@ -43,8 +43,6 @@ export interface RegionView extends RegionDescriptor {
   readonly mergingWith: number;
   /** Monotonic ms of the last report; -1: none since this PD leads. */
   readonly reportedAtMs: number;
-  /** Monotonic ms since which the reports show a joint configuration; -1: none. */
-  readonly jointSinceMs: number;
   /** Monotonic ms since which it has been reported without a split and without load; -1: not reported since. */
   readonly quietSinceMs: number;
   /** Monotonic ms since which it has had its range and its leader, so that size and load could be measured; -1: not reported since. */

@@ -19,7 +19,6 @@ export type OperationKind =
   // a split for a store that creates a keyspace
   | "place-keyspace"
   // checkers
-  | "leave-joint"
   | "make-up"
   | "replace-down-peer"
   | "rebuild-peer"

@@ -86,7 +86,6 @@ export function nextCommand(
       return { kind: "send", step: { kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId } };
     }
     case "split":
-    case "leaveJoint":
       return { kind: "send", step };
   }
 }

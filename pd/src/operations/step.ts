@@ -32,7 +32,6 @@ export type Step =
   | { readonly kind: "transferLeader"; readonly storeId: number; readonly peerId: number }
   | { readonly kind: "removePeer"; readonly storeId: number; readonly peerId: number }
   | SplitStep
-  | { readonly kind: "leaveJoint" }
   | MergeStep;
 
 /** The last step of an operation on the region that ends. It goes to the leader of the target, with both epochs as they are then. */
@@ -66,7 +65,6 @@ export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
   transferLeader: 15_000,
   removePeer: 60_000,
   split: 60_000,
-  leaveJoint: 60_000,
   merge: 60_000,
 };
 
@@ -90,8 +88,6 @@ export function isStepDone(step: Step, region: RegionView, version: number): boo
       return region.splitVersion > version;
     case "merge":
       return false; // it shows in the target
-    case "leaveJoint":
-      return !isJoint(region);
   }
 }
 
@@ -106,8 +102,6 @@ export function changedMembership(step: Step, region: RegionDescriptor): boolean
     }
     case "removePeer":
       return peerById(region, step.peerId) === undefined;
-    case "leaveJoint":
-      return !isJoint(region);
     case "transferLeader":
     case "split":
     case "merge":
@@ -126,7 +120,6 @@ const KINDS: Record<Step["kind"], StepKind> = {
   transferLeader: StepKind.TRANSFER_LEADER,
   removePeer: StepKind.REMOVE_PEER,
   split: StepKind.SPLIT,
-  leaveJoint: StepKind.LEAVE_JOINT,
   merge: StepKind.MERGE,
 };
 
@@ -154,8 +147,6 @@ export function stepToProto(
           splitKey: fromLatin1(child.splitKey),
         })),
       };
-    case "leaveJoint":
-      return head;
     case "merge": {
       const { regionId, confVer, version } = step.target;
       return { ...head, regionId, epoch: { confVer, version }, source: regionToProto(step.source) };
@@ -173,7 +164,6 @@ export function stepToProto(
 export function stepFromProto(step: OperationStep): Step | undefined {
   const kind = (Object.keys(KINDS) as Step["kind"][]).find((name) => KINDS[name] === step.kind);
   if (kind === undefined) return undefined;
-  if (kind === "leaveJoint") return { kind };
   if (kind === "merge") {
     const { regionId, epoch, source } = step;
     if (source === null || epoch === null) return undefined;

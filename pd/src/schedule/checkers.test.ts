@@ -1,4 +1,5 @@
 import { strict as assert } from "node:assert";
+import fc from "fast-check";
 import type { Proposal } from "../operations/index.js";
 import {
   addSampleRegion,
@@ -249,7 +250,7 @@ describe("checkers", () => {
     assert.equal(check(cluster), undefined);
   });
 
-  it("leave a joint configuration that stays", () => {
+  it("propose nothing for a joint configuration, which raft leaves by itself", () => {
     const cluster = sampleCluster(3);
     const joint = sampleDescriptor(7, [1, 2, 3]);
     addSampleRegion(cluster, {
@@ -257,7 +258,7 @@ describe("checkers", () => {
       peers: joint.peers.map((p, i) => (i === 2 ? { ...p, role: 2 as const } : p)),
     });
     assert.equal(check(cluster, NOW + 9_999), undefined);
-    assert.equal(check(cluster, NOW + 10_000)?.kind, "leave-joint");
+    assert.equal(check(cluster, NOW + 10_000), undefined);
   });
 
   const placed = (...places: Record<string, string>[]) => {
@@ -277,6 +278,33 @@ describe("checkers", () => {
     assert.equal(check(placed(a, a, b, b)), undefined);
     assert.equal(check(placed(a, b, c, {})), undefined);
     assert.equal(check(placed({}, {}, {}, a)), undefined);
+  });
+
+  it("move a majority off one host or zone whenever the stores allow it", () => {
+    const place = fc.tuple(fc.nat(2), fc.nat(1)).map(([zone, host]) => ({ zone: `z${zone}`, host: `h${zone}${host}` }));
+    const places = fc.array(place, { minLength: 5, maxLength: 9 });
+    const property = fc.property(places, fc.constantFrom(3, 5), (stores, replicas) => {
+      let storeIds = [1, 2, 3, 4, 5].slice(0, replicas);
+      for (let moves = 0; ; moves++) {
+        assert.ok(moves < 10, "the moves do not end");
+        const cluster = sampleCluster(0);
+        cluster.settings = { ...cluster.settings, replicas };
+        stores.forEach((labels, i) => addSampleStore(cluster, i + 1, { labels }));
+        addSampleRegion(cluster, sampleDescriptor(7, storeIds));
+        const proposal = check(cluster);
+        const removal = proposal?.steps.find((step) => step.kind === "removePeer");
+        if (removal === undefined) break;
+        storeIds = storeIds.map((id) => (id === removal.storeId ? target(proposal)! : id));
+      }
+      const voters = storeIds.map((id) => stores[id - 1]!);
+      for (const key of ["zone", "host"] as const) {
+        const suffice = (some: typeof stores) =>
+          some.filter((one, i) => some.slice(0, i + 1).filter((other) => other[key] === one[key]).length * 2 < replicas)
+            .length >= replicas;
+        assert.equal(suffice(voters), suffice(stores), `${key}s of the voters: ${JSON.stringify(voters)}`);
+      }
+    });
+    fc.assert(property, { numRuns: 300 });
   });
 
   it("tell racks and hosts apart where the zone is the same", () => {

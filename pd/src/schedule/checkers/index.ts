@@ -5,14 +5,12 @@ import { brokenPeerChecker } from "./broken-peer.js";
 import { downStoreChecker } from "./down-store.js";
 import { drainingStoreChecker } from "./draining-store.js";
 import { extraPeerChecker } from "./extra-peer.js";
-import { leaveJointChecker } from "./leave-joint.js";
 import { makeUpChecker } from "./make-up.js";
 import { makeUpLearnerChecker } from "./make-up-learner.js";
 import { mergeChecker } from "./merge.js";
 import { splitSizeChecker } from "./split-size.js";
 
 export const CHECKERS: readonly Checker[] = [
-  leaveJointChecker,
   makeUpChecker,
   downStoreChecker,
   brokenPeerChecker,

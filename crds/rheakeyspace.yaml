@@ -42,6 +42,10 @@ spec:
           type: integer
           priority: 1
           jsonPath: .status.revision
+        - name: Keyspace
+          type: string
+          priority: 1
+          jsonPath: .status.keyspaceName
         - name: Secret
           type: string
           priority: 1
@@ -51,7 +55,7 @@ spec:
           jsonPath: .metadata.creationTimestamp
       schema:
         openAPIV3Schema:
-          description: RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. The keyspace has the object's name.
+          description: RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. In the cluster's namespace, the keyspace has the object's name; elsewhere, see status.keyspaceName.
           type: object
           required: [spec]
           x-kubernetes-validations:
@@ -71,6 +75,9 @@ spec:
               type: object
               required: [clusterName]
               x-kubernetes-validations:
+                - rule: "has(self.clusterNamespace) == has(oldSelf.clusterNamespace) && (!has(self.clusterNamespace) || self.clusterNamespace == oldSelf.clusterNamespace)"
+                  message: "clusterNamespace is immutable: a keyspace cannot move to another cluster"
+                  fieldPath: .clusterNamespace
                 - rule: "has(self.secretName) == has(oldSelf.secretName) && (!has(self.secretName) || self.secretName == oldSelf.secretName)"
                   message: "secretName is immutable: clients have mounted that Secret"
                   fieldPath: .secretName
@@ -79,13 +86,18 @@ spec:
                   fieldPath: .secretName
               properties:
                 clusterName:
-                  description: Name of the RheaCluster, in the same namespace, that holds the keyspace. It needs etcd.enabled. Immutable.
+                  description: Name of the RheaCluster that holds the keyspace. It needs etcd.enabled. Immutable.
                   type: string
                   maxLength: 40
                   pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$"
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: "clusterName is immutable: a keyspace cannot move to another cluster"
+                clusterNamespace:
+                  description: Namespace of the RheaCluster. A cluster in another namespace must list this object's namespace in etcd.allowedNamespaces. Immutable. Defaults to this object's namespace.
+                  type: string
+                  maxLength: 63
+                  pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                 quota:
                   description: Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi.
                   type: string
@@ -151,6 +163,9 @@ spec:
                   description: ID of the keyspace that this object has created or adopted. A later keyspace of the same name has another.
                   type: integer
                   format: int64
+                keyspaceName:
+                  description: Name of the keyspace in kubectl rhea, logs and metrics. Set only if the cluster is in another namespace; otherwise it is the object's name.
+                  type: string
                 endpoints:
                   description: URL for etcd's clients.
                   type: string

@@ -214,6 +214,22 @@ kind: List
     assert.deepEqual(unused, ["Secret/s"]);
   });
 
+  it("takes equal names from the namespaces that the cluster allows, and from no other", () => {
+    const cluster = `apiVersion: rheakv.io/v1alpha1
+kind: RheaCluster
+metadata: { name: demo, namespace: db }
+spec: { stores: { replicas: 3 }, etcd: { allowedNamespaces: [a, b] } }
+`;
+    const tenant = (namespace: string, target = "db") =>
+      keyspace(`k, namespace: ${namespace}`, `clusterName: demo, clusterNamespace: ${target}`);
+    const parse = (...documents: string[]) => parseManifests("c.yaml", cluster + documents.join(""));
+    assert.equal(parse(tenant("a"), tenant("b"), tenant("db")).keyspaces.length, 3);
+    assert.throws(() => parse(tenant("a"), tenant("a")), /defined twice/);
+    assert.throws(() => parse(tenant("c")), /c\.yaml:9:\d+: RheaCluster db\/demo does not allow namespace c/);
+    assert.throws(() => parse(tenant("a", "x")), /"x", but RheaCluster\/demo is in namespace db/);
+    assert.throws(() => parse(keyspace(`a-k--ns-${"0".repeat(24)}`)), /reserved/);
+  });
+
   it("reads the output of kubectl get as what was applied", () => {
     const cluster = parseClusterFile("c.yaml", CLUSTER);
     assert.deepEqual(parseManifests("c.yaml", LIST), { cluster, keyspaces: [], unused: ["RheaStore/demo-store-0"] });

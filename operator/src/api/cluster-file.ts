@@ -3,13 +3,14 @@ import { fileError, parseYaml, type YamlDocument, type YamlIssue } from "@rhea/c
 import { CEL_RULES, KIND, type CelRule, type RheaCluster } from "./gen/rhea-cluster.js";
 import { KEYSPACE_CEL_RULES, KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
 import { STORE_KIND } from "./gen/rhea-store.js";
+import { keyspaceNameOf, namespaceProblem, reservedNameProblem } from "./keyspace-name.js";
 import { brokenRules, valueAt } from "./rules.js";
 import { keyspaceSchemaIssues, manifestSchemaIssues, schemaIssues } from "./schema-check.js";
 
 /** The objects of a cluster file, without their status and the metadata that Kubernetes maintains. */
 export interface ClusterManifests {
   readonly cluster: RheaCluster;
-  /** Their names are unique, and all belong to `cluster`. */
+  /** Their keyspaces' names are unique, and all belong to `cluster`. */
   readonly keyspaces: readonly RheaKeyspace[];
   /** All other objects, as `Kind/name`. The caller tells the user that they have no effect. */
   readonly unused: readonly string[];
@@ -97,12 +98,21 @@ function formIssues(value: unknown): readonly YamlIssue[] {
 
 function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: readonly RheaKeyspace[]): YamlIssue[] {
   const issues = ruleIssues(KEYSPACE_CEL_RULES, keyspace, undefined);
-  const { clusterName } = keyspace.spec;
+  const { clusterName, clusterNamespace } = keyspace.spec;
   if (clusterName !== cluster.metadata?.name)
     issues.push(
       issueAt("spec.clusterName", `spec.clusterName is "${clusterName}", but this file describes ${labelOf(cluster)}`),
     );
-  if (all.find(({ metadata }) => metadata?.name === keyspace.metadata?.name) !== keyspace)
+  const namespace = textAt(cluster, "metadata.namespace");
+  const refusal =
+    clusterNamespace !== undefined && namespace !== "" && clusterNamespace !== namespace
+      ? `spec.clusterNamespace is "${clusterNamespace}", but ${labelOf(cluster)} is in namespace ${namespace}`
+      : namespaceProblem(keyspace, cluster.spec.etcd?.allowedNamespaces);
+  if (refusal !== undefined) issues.push(issueAt("spec.clusterNamespace", refusal));
+  const reserved = reservedNameProblem(keyspace);
+  if (reserved !== undefined) issues.push(issueAt("metadata.name", reserved));
+  const name = keyspaceNameOf(keyspace);
+  if (all.find((each) => keyspaceNameOf(each) === name) !== keyspace)
     issues.push(issueAt("metadata.name", `${labelOf(keyspace)} is defined twice`));
   return issues;
 }

@@ -36,3 +36,10 @@ export type { RheaKeyspace, RheaKeyspaceSpec, RheaKeyspaceStatus } from "./gen/r
 export { quantityBytes } from "./quantity.js";
 export { RULE_CASES } from "./rule-cases.js";
 export type { RheaStore, RheaStoreSpec, RheaStoreStatus } from "./gen/rhea-store.js";
+export {
+  clusterNamespaceOf,
+  isCrossNamespace,
+  keyspaceNameOf,
+  namespaceProblem,
+  reservedNameProblem,
+} from "./keyspace-name.js";

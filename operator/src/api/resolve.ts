@@ -65,6 +65,7 @@ export interface EtcdDemand {
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
   readonly clientNamespaceLabels: Readonly<Record<string, string>> | undefined;
+  readonly allowedNamespaces?: readonly string[];
   readonly service?: EtcdServiceSpec;
 }
 
@@ -251,7 +252,7 @@ function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): EtcdDemand {
   return {
     dnsNames: etcd?.dnsNames ?? [],
     clientNamespaceLabels: selector?.matchLabels,
-    ...defined({ service: etcd?.service }),
+    ...defined({ allowedNamespaces: etcd?.allowedNamespaces, service: etcd?.service }),
   };
 }
 

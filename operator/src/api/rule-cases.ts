@@ -346,6 +346,16 @@ const SPECS: Rows = [
 
 const KEYSPACES: readonly (readonly [name: string, old: object | undefined, now: object, outcome: string])[] = [
   ["with nothing but its cluster", undefined, {}, ACCEPTED],
+  ["in another namespace", { clusterNamespace: "db" }, { clusterNamespace: "db", quota: "1Gi" }, ACCEPTED],
+  [
+    "whose clusterNamespace changes",
+    { clusterNamespace: "a" },
+    { clusterNamespace: "b" },
+    "clusterNamespace is immutable",
+  ],
+  ["whose clusterNamespace is added", {}, { clusterNamespace: "db" }, "clusterNamespace is immutable"],
+  ["whose clusterNamespace is removed", { clusterNamespace: "db" }, {}, "clusterNamespace is immutable"],
+  ["with a malformed clusterNamespace", undefined, { clusterNamespace: "a/b" }, "schema"],
   ["with other settings", { quota: "1Mi" }, { quota: "16Gi", history: "0s", deletionPolicy: "Delete" }, ACCEPTED],
   ["with a fractional quota and a compound history", { history: "7d" }, { quota: "1.5Gi", history: "1h30m" }, ACCEPTED],
   ["with a history whose last part has no unit", undefined, { history: "1h30" }, "schema"],

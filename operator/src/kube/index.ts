@@ -13,7 +13,7 @@ export type { RequestReport } from "./call.js";
 export { loadKubeConfig } from "./endpoint.js";
 export { delay } from "./http.js";
 export { Informer } from "./informer.js";
-export type { Change, InformerView } from "./informer.js";
+export type { Change, InformerOptions, InformerView } from "./informer.js";
 export { errorOfAnswer, isKubeNotFound } from "./kube-error.js";
 export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";

@@ -45,6 +45,7 @@ export type { Intent } from "./intent.js";
 export { buildDisruptionBudget } from "./disruption-budget.js";
 export {
   KEYSPACE_CLUSTER_LABEL,
+  KEYSPACE_CLUSTER_NAMESPACE_LABEL,
   KEYSPACE_FINALIZER,
   KEYSPACE_ID_ANNOTATION,
   KEYSPACE_LABEL,

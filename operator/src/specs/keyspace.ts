@@ -1,5 +1,11 @@
 /** What the objects of a RheaKeyspace are called, how they are marked, and what its clients' Secret holds. */
-import { API_VERSION, KEYSPACE_KIND, type RheaKeyspaceSpec } from "../api/index.js";
+import {
+  API_VERSION,
+  KEYSPACE_KIND,
+  clusterNamespaceOf,
+  isCrossNamespace,
+  type RheaKeyspaceSpec,
+} from "../api/index.js";
 import type { KubeObject } from "../kube/index.js";
 import { MANAGED_BY, MANAGER } from "./identity.js";
 
@@ -7,6 +13,8 @@ import { MANAGED_BY, MANAGER } from "./identity.js";
 export const KEYSPACE_LABEL = "rheakv.io/keyspace";
 /** Label of a keyspace's Secrets: its cluster. Not the cluster's own label, which would make them the cluster's to write. */
 export const KEYSPACE_CLUSTER_LABEL = "rheakv.io/keyspace-cluster";
+/** Label of a keyspace's Secrets, only outside its cluster's namespace: that namespace. */
+export const KEYSPACE_CLUSTER_NAMESPACE_LABEL = "rheakv.io/keyspace-cluster-namespace";
 /** On a RheaKeyspace before anything is done to its keyspace: its deletion waits for the data to go, or for its certificates to be locked out. */
 export const KEYSPACE_FINALIZER = "rheakv.io/keyspace";
 /** On a RheaKeyspace: the id of its keyspace. It outlives a backup that drops the status, and a user changes it to adopt another. */
@@ -20,8 +28,14 @@ export function keyspaceSecretNames({ metadata, spec }: Keyspace): Readonly<Reco
   return { client: spec.secretName ?? `${name}-etcd`, issuer: `${name}-etcd-issuer` };
 }
 
-export function keyspaceLabels({ metadata, spec }: Keyspace): Record<string, string> {
-  return { [MANAGED_BY]: MANAGER, [KEYSPACE_LABEL]: metadata?.name ?? "", [KEYSPACE_CLUSTER_LABEL]: spec.clusterName };
+export function keyspaceLabels(keyspace: Keyspace): Record<string, string> {
+  const { metadata, spec } = keyspace;
+  return {
+    [MANAGED_BY]: MANAGER,
+    [KEYSPACE_LABEL]: metadata?.name ?? "",
+    [KEYSPACE_CLUSTER_LABEL]: spec.clusterName,
+    ...(isCrossNamespace(keyspace) ? { [KEYSPACE_CLUSTER_NAMESPACE_LABEL]: clusterNamespaceOf(keyspace) } : {}),
+  };
 }
 
 /** Returns the reference by which a Secret goes when its RheaKeyspace goes. */

@@ -35,7 +35,7 @@ export function buildNetworkPolicy(
   });
   // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
   const isEtcdOpen = (etcd?.service?.type ?? "ClusterIP") !== "ClusterIP" && etcd?.clientNamespaceLabels === undefined;
-  const etcdClients = isEtcdOpen ? [] : [namespaces(etcd?.clientNamespaceLabels)];
+  const etcdClients = isEtcdOpen ? [] : [namespaces(etcd?.clientNamespaceLabels), ...tenantPeers(etcd)];
   const { pdCluster } = cluster;
   return {
     apiVersion: "networking.k8s.io/v1",
@@ -58,4 +58,13 @@ export function buildNetworkPolicy(
       ],
     },
   };
+}
+
+/** Selects the namespaces that may have RheaKeyspaces, unless all namespaces are clients already. */
+function tenantPeers(etcd: EtcdDemand | undefined) {
+  const values = [...(etcd?.allowedNamespaces ?? [])];
+  if (values.length === 0 || etcd?.clientNamespaceLabels === undefined) return [];
+  return [
+    { namespaceSelector: { matchExpressions: [{ key: "kubernetes.io/metadata.name", operator: "In", values }] } },
+  ];
 }

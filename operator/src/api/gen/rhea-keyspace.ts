@@ -3,8 +3,10 @@ import type { CelRule, ObjectMeta } from "./rhea-cluster.js";
 
 /** RheaKeyspaceSpec is the desired state of the keyspace. Only clusterName is required. */
 export interface RheaKeyspaceSpec {
-  /** Name of the RheaCluster, in the same namespace, that holds the keyspace. It needs etcd.enabled. Immutable. */
+  /** Name of the RheaCluster that holds the keyspace. It needs etcd.enabled. Immutable. */
   readonly clusterName: string;
+  /** Namespace of the RheaCluster. A cluster in another namespace must list this object's namespace in etcd.allowedNamespaces. Immutable. Defaults to this object's namespace. */
+  readonly clusterNamespace?: string;
   /** Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi. */
   readonly quota?: string;
   /** How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h. */
@@ -39,6 +41,8 @@ export interface RheaKeyspaceStatus {
   readonly conditions?: readonly KeyspaceCondition[];
   /** ID of the keyspace that this object has created or adopted. A later keyspace of the same name has another. */
   readonly id?: number;
+  /** Name of the keyspace in kubectl rhea, logs and metrics. Set only if the cluster is in another namespace; otherwise it is the object's name. */
+  readonly keyspaceName?: string;
   /** URL for etcd's clients. */
   readonly endpoints?: string;
   /** Secret with endpoints, ca.crt, tls.crt and tls.key. */
@@ -59,7 +63,7 @@ export interface RheaKeyspaceStatus {
   readonly measuredAt?: string;
 }
 
-/** RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. The keyspace has the object's name. */
+/** RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. In the cluster's namespace, the keyspace has the object's name; elsewhere, see status.keyspaceName. */
 export interface RheaKeyspace {
   /** API version of this schema. */
   readonly apiVersion?: string;
@@ -81,6 +85,12 @@ export const KEYSPACE_CEL_RULES: readonly CelRule[] = [
     "path": "",
     "rule": "self.metadata.name.matches('^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$')",
     "message": "metadata.name must be 1 to 63 lower-case letters, digits and inner dashes: it names the keyspace"
+  },
+  {
+    "path": "spec",
+    "rule": "has(self.clusterNamespace) == has(oldSelf.clusterNamespace) && (!has(self.clusterNamespace) || self.clusterNamespace == oldSelf.clusterNamespace)",
+    "message": "clusterNamespace is immutable: a keyspace cannot move to another cluster",
+    "fieldPath": ".clusterNamespace"
   },
   {
     "path": "spec",
@@ -108,7 +118,7 @@ export const KEYSPACE_CEL_RULES: readonly CelRule[] = [
 
 /** The OpenAPI schema of RheaKeyspace. */
 export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
-  "description": "RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. The keyspace has the object's name.",
+  "description": "RheaKeyspace is a keyspace of a RheaCluster, which its clients see as an etcd of their own. In the cluster's namespace, the keyspace has the object's name; elsewhere, see status.keyspaceName.",
   "type": "object",
   "required": [
     "spec"
@@ -139,6 +149,11 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "x-kubernetes-validations": [
         {
+          "rule": "has(self.clusterNamespace) == has(oldSelf.clusterNamespace) && (!has(self.clusterNamespace) || self.clusterNamespace == oldSelf.clusterNamespace)",
+          "message": "clusterNamespace is immutable: a keyspace cannot move to another cluster",
+          "fieldPath": ".clusterNamespace"
+        },
+        {
           "rule": "has(self.secretName) == has(oldSelf.secretName) && (!has(self.secretName) || self.secretName == oldSelf.secretName)",
           "message": "secretName is immutable: clients have mounted that Secret",
           "fieldPath": ".secretName"
@@ -151,7 +166,7 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "properties": {
         "clusterName": {
-          "description": "Name of the RheaCluster, in the same namespace, that holds the keyspace. It needs etcd.enabled. Immutable.",
+          "description": "Name of the RheaCluster that holds the keyspace. It needs etcd.enabled. Immutable.",
           "type": "string",
           "maxLength": 40,
           "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$",
@@ -161,6 +176,12 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
               "message": "clusterName is immutable: a keyspace cannot move to another cluster"
             }
           ]
+        },
+        "clusterNamespace": {
+          "description": "Namespace of the RheaCluster. A cluster in another namespace must list this object's namespace in etcd.allowedNamespaces. Immutable. Defaults to this object's namespace.",
+          "type": "string",
+          "maxLength": 63,
+          "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
         },
         "quota": {
           "description": "Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi.",
@@ -263,6 +284,10 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           "description": "ID of the keyspace that this object has created or adopted. A later keyspace of the same name has another.",
           "type": "integer",
           "format": "int64"
+        },
+        "keyspaceName": {
+          "description": "Name of the keyspace in kubectl rhea, logs and metrics. Set only if the cluster is in another namespace; otherwise it is the object's name.",
+          "type": "string"
         },
         "endpoints": {
           "description": "URL for etcd's clients.",

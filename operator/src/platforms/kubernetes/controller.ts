@@ -1,11 +1,12 @@
 /** Informers and workers around the pass over one cluster. */
 import type { Scheduler } from "@rhea/common";
-import { RESOURCES, Informer, type Change, type KubeObject, type Node, type Resource } from "../../kube/index.js";
+import { RESOURCES, Informer, type Change, type KubeObject, type Resource } from "../../kube/index.js";
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
 import { CLUSTER_LABEL, MANAGED_BY, MANAGER } from "../../specs/index.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import type { PlatformMetrics } from "./metrics.js";
 import { forgetCluster, reconcileCluster } from "./reconcile.js";
+import type { SharedCaches } from "./shared-caches.js";
 
 const WORKERS = 4;
 const MANAGED = `${MANAGED_BY}=${MANAGER}`;
@@ -14,9 +15,10 @@ export interface ClusterControllerOptions extends Omit<PlatformDeps, "caches" | 
   readonly scheduler: Scheduler;
   /** Default all namespaces. */
   readonly namespace: string | undefined;
+  readonly shared: SharedCaches;
   /** Clusters that are worked on at the same time. Default 4. */
   readonly workers?: number | undefined;
-  /** Hears every change of the caches. */
+  /** Hears every change of the namespace's own caches. */
   readonly onChange?: (resource: Resource<KubeObject>, change: Change<KubeObject>) => void;
   readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics } | undefined;
 }
@@ -27,7 +29,7 @@ export interface ClusterController {
   start(): Promise<void>;
   readonly hasSynced: boolean;
   readonly caches: Caches;
-  /** Ends the passes under way, then all else. */
+  /** Ends the passes under way, then all else but the shared caches. */
   close(): Promise<void>;
 }
 
@@ -74,7 +76,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     async close() {
       isClosed = true;
       await controller.close();
-      await Promise.all(informers.map((each) => each.close()));
+      await Promise.all(informers.filter(({ resource }) => resource.namespaced).map((each) => each.close()));
       for (const key of [...deps.memory.keys()]) forgetCluster(deps, key);
     },
   };
@@ -82,23 +84,22 @@ export function createClusterController(options: ClusterControllerOptions): Clus
 
 /** An informer for each kind that a pass reads. A change queues the clusters that it concerns. */
 function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
-  const { kube: client, clock, scheduler, rng, logger } = options;
+  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
   const addCluster = (namespace: string | undefined, name: string | undefined) => {
     if (namespace !== undefined && name !== undefined && name !== "") queue.add(`${namespace}/${name}`);
   };
   const addByLabel = ({ object: { metadata } }: Change<KubeObject>) =>
     addCluster(metadata?.namespace, metadata?.labels?.[CLUSTER_LABEL]);
-  const addAll = () => {
+  options.shared.subscribe(() => {
     for (const key of rheaclusters.store.keys()) queue.add(key);
-  };
+  });
   const informer = <T extends KubeObject>(
     resource: Resource<T>,
-    queueFor?: (change: Change<T>) => void,
+    queueFor: (change: Change<T>) => void,
     labelSelector?: string,
   ) => {
-    const namespace = resource.namespaced ? options.namespace : undefined;
     const onChange = (change: Change<T>) => {
-      queueFor?.(change);
+      queueFor(change);
       options.onChange?.(resource, change);
     };
     return new Informer({ client, resource, clock, scheduler, rng, logger, namespace, labelSelector, onChange });
@@ -122,24 +123,10 @@ function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
     rheastores: informer(STORES, ({ object }) => addCluster(object.metadata?.namespace, object.spec.clusterName)),
     pods: informer(RESOURCES.pods, addByLabel, MANAGED),
     persistentvolumeclaims: informer(RESOURCES.persistentVolumeClaims, addByLabel, MANAGED),
-    persistentvolumes: informer(RESOURCES.persistentVolumes), // their claims tell
-    nodes: informer(RESOURCES.nodes, (change) => {
-      if (matters(change)) addAll();
-    }),
-    storageclasses: informer(RESOURCES.storageClasses, addAll),
+    ...options.shared.informers,
     services: informer(RESOURCES.services, addByLabel, MANAGED),
     secrets: informer(RESOURCES.secrets, addByLabel, MANAGED),
     poddisruptionbudgets: informer(RESOURCES.podDisruptionBudgets, addByLabel, MANAGED),
     networkpolicies: informer(RESOURCES.networkPolicies, addByLabel, MANAGED),
   };
-}
-
-/** A node's status is written every few minutes: only its readiness, its cordon and its labels matter here. */
-function matters({ kind, object, previous }: Change<Node>): boolean {
-  return kind !== "updated" || previous === undefined || gist(object) !== gist(previous);
-}
-
-function gist({ metadata, spec, status }: Node): string {
-  const ready = status?.conditions?.find(({ type }) => type === "Ready")?.status;
-  return JSON.stringify([ready, spec?.unschedulable === true, metadata?.labels]);
 }

@@ -3,12 +3,13 @@ import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
-import { withKeyspaces } from "./keyspaces/controller.js";
+import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
+import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
 
 /** Everything that an operator takes from outside. */
 export interface OperatorOptions extends Omit<
   ClusterControllerOptions,
-  "kube" | "isLeader" | "events" | "namespace" | "onChange"
+  "kube" | "isLeader" | "events" | "namespace" | "onChange" | "shared"
 > {
   readonly client: KubeClient;
   /** Empty or absent: all namespaces. */
@@ -41,13 +42,17 @@ export function startOperator(options: OperatorOptions): Operator {
     instance: identity,
   });
   let controllers: readonly ClusterController[] = [];
+  let sharedCaches: SharedCaches | undefined;
 
   const begin = () => {
     logger.log("info", "started leading", { identity });
-    const namespaces = options.namespaces ?? [];
-    const create = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
+    const namespaces = [...new Set(options.namespaces)];
+    const shared = createSharedCaches({ client, clock, scheduler, rng, logger });
+    sharedCaches = shared;
+    const watched: WatchedNamespaces = new Map();
+    const create: typeof withKeyspaces = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
-      create({ ...options, kube: client, events, namespace, isLeader: () => election.isLeader() }),
+      create({ ...options, kube: client, events, namespace, shared, isLeader: () => election.isLeader() }, watched),
     );
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
@@ -66,9 +71,11 @@ export function startOperator(options: OperatorOptions): Operator {
     ...options.leaderElection,
     onStartedLeading: begin,
     onStoppedLeading: async () => {
-      const running = controllers;
+      const [running, shared] = [controllers, sharedCaches];
+      sharedCaches = undefined;
       controllers = [];
       await Promise.all(running.map((controller) => controller.close()));
+      await shared?.close();
       logger.log("info", "stopped leading", { identity });
     },
     metrics: metrics?.runtime,

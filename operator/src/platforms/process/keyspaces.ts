@@ -1,14 +1,12 @@
 import { KeyspaceState, type KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import type { RheaKeyspace } from "../../api/index.js";
+import { keyspaceNameOf, type RheaKeyspace } from "../../api/index.js";
 import { keyspaceSettings } from "../keyspace-settings.js";
 import { rheactlCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { Platform } from "./platform.js";
 
 const KUBERNETES_FIELDS = ["secretName", "deletionPolicy"] as const;
-
-const nameOf = ({ metadata }: RheaKeyspace) => metadata?.name ?? "";
 
 /**
  * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a file that is
@@ -33,7 +31,7 @@ export class LocalKeyspaces {
   get problems(): readonly string[] {
     return [...this.#pending].map(
       ([document, error]) =>
-        `keyspace ${nameOf(document)}: ${error ?? "waiting for a healthy cluster in mode Reconcile"}`,
+        `keyspace ${keyspaceNameOf(document)}: ${error ?? "waiting for a healthy cluster in mode Reconcile"}`,
     );
   }
 
@@ -43,10 +41,12 @@ export class LocalKeyspaces {
     for (const document of documents) {
       const fields = KUBERNETES_FIELDS.filter((field) => document.spec[field] !== undefined);
       if (fields.length > 0)
-        this.#onEvent(`keyspace ${nameOf(document)}: fields that apply only on Kubernetes: ${fields.join(", ")}`);
+        this.#onEvent(
+          `keyspace ${keyspaceNameOf(document)}: fields that apply only on Kubernetes: ${fields.join(", ")}`,
+        );
     }
     const { commands, root } = this.#layout;
-    const names = documents.map(nameOf);
+    const names = documents.map(keyspaceNameOf);
     const before = this.#platform.state.keyspaces ?? [];
     for (const name of before.filter((each) => !names.includes(each))) {
       const command = rheactlCommand(commands, "--data-dir", root, "keyspace", "delete", name);
@@ -66,12 +66,12 @@ export class LocalKeyspaces {
     this.#pending.delete(document);
     try {
       const change = await apply(this.#platform.admin.keyspaces, document);
-      if (change !== undefined) this.#onEvent(`keyspace ${nameOf(document)}: ${change}`);
+      if (change !== undefined) this.#onEvent(`keyspace ${keyspaceNameOf(document)}: ${change}`);
       return true;
     } catch (error) {
       const { code, message } = RheaError.from(error);
       if (lastError?.startsWith(code) !== true)
-        this.#onEvent(`keyspace ${nameOf(document)}: ${code}: ${message}; retrying`);
+        this.#onEvent(`keyspace ${keyspaceNameOf(document)}: ${code}: ${message}; retrying`);
       this.#pending.set(document, `${code}: ${message}`);
       return false;
     }
@@ -80,7 +80,7 @@ export class LocalKeyspaces {
 
 /** Returns what it changed, if anything. */
 async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<string | undefined> {
-  const name = nameOf(document);
+  const name = keyspaceNameOf(document);
   const settings = keyspaceSettings(document.spec);
   const info = await admin.describe(name);
   if (info === undefined) {

@@ -1,5 +1,6 @@
 /** The informer and the workers of RheaKeyspaces, beside the controller of clusters and on its caches. */
 import { RheaError } from "@rhea/common";
+import { clusterNamespaceOf } from "../../../api/index.js";
 import { Informer, RESOURCES, delay, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
@@ -7,7 +8,7 @@ import { createClusterController, type ClusterController, type ClusterController
 import { CLUSTERS } from "../deps.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
-import { reconcileKeyspace } from "./reconcile.js";
+import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";
 
 /** They mostly wait, and some may wait long for a keyspace without a quorum. */
 const WORKERS = 16;
@@ -19,8 +20,20 @@ const ADVICE: Readonly<Record<string, string>> = {
     "RheaKeyspaces are not served, because the operator may not list them: give it the chart's present roles",
 };
 
-/** Makes a controller of clusters that looks after their keyspaces too. Nothing about clusters waits for keyspaces, not even its readiness. */
-export function withKeyspaces(options: ClusterControllerOptions): ClusterController {
+interface WatchedNamespace extends ClusterSource {
+  /** Queues this namespace's RheaKeyspaces that refer to a cluster. */
+  queueKeyspacesOf(clusterNamespace: string, clusterName: string): void;
+}
+
+/** By name; `undefined` stands for all namespaces. */
+export type WatchedNamespaces = Map<string | undefined, WatchedNamespace>;
+
+/**
+ * Makes a controller of clusters that looks after keyspaces too. Nothing about clusters waits for keyspaces, not even its readiness.
+ *
+ * @param watched where the controllers of one operator find each other's clusters. This one adds itself, so create all before starting any
+ */
+export function withKeyspaces(options: ClusterControllerOptions, watched: WatchedNamespaces): ClusterController {
   const { kube: client, clock, scheduler, rng, logger, namespace } = options;
   const metrics = options.metrics?.runtime;
   const name = "rheakeyspace";
@@ -37,13 +50,21 @@ export function withKeyspaces(options: ClusterControllerOptions): ClusterControl
       if (resource === CLUSTERS && change.kind === "deleted") connections.drop(change.key);
       const cluster = changedCluster(resource, change);
       if (cluster === undefined) return;
-      for (const [key, { metadata, spec }] of informer.store)
-        if (metadata?.namespace === place && spec.clusterName === cluster) queue.add(key);
+      for (const each of watched.values()) each.queueKeyspacesOf(place, cluster);
     },
   });
   const { caches } = clusters;
   const connections: Connections = new Connections({ ...options, caches });
-  const deps = { ...options, caches, connections, keyspaces: informer.store };
+  watched.set(namespace, {
+    caches,
+    connections,
+    queueKeyspacesOf(clusterNamespace, clusterName) {
+      for (const [key, object] of informer.store)
+        if (clusterNamespaceOf(object) === clusterNamespace && object.spec.clusterName === clusterName) queue.add(key);
+    },
+  });
+  const clustersIn = (place: string) => watched.get(place) ?? watched.get(undefined);
+  const deps = { ...options, caches, clustersIn, keyspaces: informer.store };
   const reconcile = (key: string, signal: AbortSignal) => reconcileKeyspace(deps, key, signal);
   const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
   const closing = new AbortController();

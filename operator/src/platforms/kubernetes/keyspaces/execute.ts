@@ -1,7 +1,7 @@
 /** Carries out one step of the plan. */
 import type { KeyspaceAdmin, KeyspaceInfo } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { API_VERSION, KEYSPACE_KIND } from "../../../api/index.js";
+import { API_VERSION, KEYSPACE_KIND, keyspaceNameOf } from "../../../api/index.js";
 import { issueForKeyspace, makeKeyspaceCa } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
 import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
@@ -38,7 +38,7 @@ export interface Means extends Pick<PlatformDeps, "kube" | "rng" | "logger" | "e
 
 /** Does a step, and returns what is known after it. */
 export async function executeStep(means: Means, seen: ObservedKeyspace, step: Step): Promise<ObservedKeyspace> {
-  const { name } = keyOf(seen.object);
+  const name = keyspaceNameOf(seen.object);
   const { rng, limits } = means;
   const answered = (info: KeyspaceInfo): ObservedKeyspace => ({ ...seen, answer: { kind: "found", info } });
   switch (step.kind) {

@@ -21,6 +21,7 @@ export const KEYSPACES = RESOURCES.rheaKeyspaces as Resource<RheaKeyspaceObject>
 /** What matters of a keyspace's cluster. */
 export interface ClusterFacts {
   readonly isEtcdEnabled: boolean;
+  readonly allowedNamespaces: readonly string[];
   /** Its mode forbids changes. */
   readonly isPaused: boolean;
   /** Whether the Service leads to any store. */
@@ -41,7 +42,9 @@ export type SecretRole = "client" | "issuer";
 
 export interface ObservedKeyspace {
   readonly object: RheaKeyspaceObject;
-  /** Undefined: it does not exist, or is being deleted. */
+  /** Whether the operator watches the cluster's namespace. */
+  readonly isClusterWatched: boolean;
+  /** Undefined: it does not exist, is being deleted, or is not watched. */
   readonly cluster: ClusterFacts | undefined;
   readonly answer: Answer;
   /** Whatever has their names, ours or not. */
@@ -76,6 +79,9 @@ export const REASONS = {
   NoEndpoints: "waiting",
   NoAnswer: "unknown",
   ChangeFailed: "failing",
+  ClusterNotWatched: "stalled",
+  NamespaceNotAllowed: "stalled",
+  NameReserved: "stalled",
   EtcdDisabled: "stalled",
   KeyspaceMissing: "stalled",
   KeyspaceReplaced: "stalled",
@@ -125,6 +131,8 @@ export function clusterFacts(caches: Pick<Caches, "secrets">, objects: ClusterOb
   const isPauseOver = desired.mode === "Paused" && (desired.pause?.untilMs ?? Infinity) <= wallMs;
   return {
     isEtcdEnabled: desired.etcd !== undefined,
+    // From the spec, because disabling etcd does not withdraw permission.
+    allowedNamespaces: objects.object.spec.etcd?.allowedNamespaces ?? [],
     isPaused: desired.mode !== "Reconcile" && !isPauseOver,
     hasEndpoint: [...pods.store.values()].some(
       ({ spec, status }) =>

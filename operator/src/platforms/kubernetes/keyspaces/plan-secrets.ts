@@ -1,4 +1,5 @@
 /** The part of the plan that concerns a keyspace's two Secrets. Pure. */
+import { keyspaceNameOf } from "../../../api/index.js";
 import { judgeKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
 import { clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
 import { isSubset } from "../subset.js";
@@ -15,7 +16,7 @@ import {
 /** A string says how its Secret is damaged. Undefined: no Secret of ours. */
 function caOf(seen: ObservedKeyspace): KeyspaceCa | string | undefined {
   const state = secretState(seen, "issuer");
-  return state.kind === "ours" ? readKeyspaceCa(seen.object.metadata?.name ?? "", state.texts, seen.wallMs) : undefined;
+  return state.kind === "ours" ? readKeyspaceCa(keyspaceNameOf(seen.object), state.texts, seen.wallMs) : undefined;
 }
 
 function leafOf(seen: ObservedKeyspace) {

@@ -1,5 +1,6 @@
 /** Decides the next step for one RheaKeyspace. Pure. */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
+import { clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
 import { keyspaceSettings } from "../../keyspace-settings.js";
@@ -25,16 +26,40 @@ export function planKeyspace(seen: ObservedKeyspace): Step | Verdict {
 }
 
 function planLife(seen: ObservedKeyspace): Step | Verdict {
-  const { cluster } = seen;
+  const { object, cluster } = seen;
+  const reserved = reservedNameProblem(object);
+  if (reserved !== undefined) return verdict("NameReserved", reserved);
+  const namespace = clusterNamespaceOf(object);
+  if (!seen.isClusterWatched)
+    return verdict(
+      "ClusterNotWatched",
+      `the operator does not watch namespace ${namespace}: add it to watchNamespaces`,
+    );
   const named = `RheaCluster ${seen.object.spec.clusterName}`;
   if (cluster === undefined)
-    return verdict("ClusterNotFound", `${named} does not exist in this namespace, or is being deleted`);
+    return verdict("ClusterNotFound", `${named} does not exist in namespace ${namespace}, or is being deleted`);
+  const refusal = namespaceProblem(object, cluster.allowedNamespaces);
+  if (refusal !== undefined) return planRevocation(seen, refusal) ?? verdict("NamespaceNotAllowed", refusal);
   if (!cluster.isEtcdEnabled)
     return verdict("EtcdDisabled", `${named} serves no keyspaces: set its spec.etcd.enabled to true`);
   if (cluster.trust === "") return verdict("Preparing", `${named} has no CA yet`);
   const next = planKeyspaceItself(seen, cluster);
   // Certificates expire and the cluster's CA changes, whatever is the matter with the keyspace.
   return next.kind === "verdict" ? (planUpkeep(seen, cluster) ?? next) : next;
+}
+
+/** Revokes the access that a namespace had while it was allowed. The keyspace's owner shows that it had any: a tenant can edit the object. */
+function planRevocation({ object, answer }: ObservedKeyspace, refusal: string): Step | Verdict | undefined {
+  if (answer.kind === "unknown")
+    return isHeld(object)
+      ? verdict("NoAnswer", `${refusal}; its certificates may not be revoked yet: ${answer.why}`)
+      : undefined;
+  if (answer.kind === "absent" || answer.info.state !== KeyspaceState.KEYSPACE_SERVING) return undefined;
+  return answer.info.owner === "" ? undefined : revoke(answer.info);
+}
+
+function revoke(keyspace: KeyspaceInfo): Step {
+  return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] } } };
 }
 
 function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Verdict {
@@ -66,8 +91,8 @@ function missing({ spec }: RheaKeyspaceObject, known: string): Verdict {
   return verdict("KeyspaceMissing", `keyspace ${known} is no longer in RheaCluster ${spec.clusterName}: ${advice}`);
 }
 
-function replaced({ metadata }: RheaKeyspaceObject, known: string, { id, name }: KeyspaceInfo): Verdict {
-  const command = `kubectl annotate -n ${metadata?.namespace ?? ""} rheakeyspace ${name} --overwrite ${KEYSPACE_ID_ANNOTATION}=${id}`;
+function replaced({ metadata }: RheaKeyspaceObject, known: string, { id }: KeyspaceInfo): Verdict {
+  const command = `kubectl annotate -n ${metadata?.namespace ?? ""} rheakeyspace ${metadata?.name ?? ""} --overwrite ${KEYSPACE_ID_ANNOTATION}=${id}`;
   return verdict(
     "KeyspaceReplaced",
     `the keyspace of this name has the ID ${id}, not ${known}; to adopt it: ${command}`,
@@ -106,19 +131,26 @@ function judge(info: KeyspaceInfo, cluster: ClusterFacts): Verdict {
   );
 }
 
-function planDeletion({ object, cluster, answer }: ObservedKeyspace): Step | Verdict {
+function planDeletion(seen: ObservedKeyspace): Step | Verdict {
+  const { object, cluster, answer } = seen;
   if (!isHeld(object)) return verdict("Preparing", "it is being deleted");
+  if (reservedNameProblem(object) !== undefined) return { kind: "release" };
   if (cluster === undefined) {
-    const warning = `RheaCluster ${object.spec.clusterName} is gone: if its volumes are kept, they keep the keyspace and its trust in this CA`;
+    const warning = `RheaCluster ${object.spec.clusterName} is ${seen.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
     return { kind: "release", warning };
   }
   if (answer.kind === "unknown") return verdict("NoAnswer", answer.why);
   if (answer.kind === "absent") return { kind: "release" };
+  const refusal = namespaceProblem(object, cluster.allowedNamespaces);
+  if (refusal !== undefined) {
+    const warning = `keyspace ${answer.info.name} keeps its data, because the cluster no longer allows this namespace`;
+    return planRevocation(seen, refusal) ?? { kind: "release", warning };
+  }
   const { info } = answer;
   // The annotation is no proof: it comes along with a copied manifest.
   const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
   if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "release" };
   if (object.spec.deletionPolicy === "Delete") return { kind: "delete", keyspace: info };
   if (casOf(info).length === 0 && info.owner === "") return { kind: "release" };
-  return { kind: "configure", keyspace: info, change: { owner: "", clientCas: { certificates: [] } } };
+  return revoke(info);
 }

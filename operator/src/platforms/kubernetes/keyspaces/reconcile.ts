@@ -1,9 +1,10 @@
 /** One pass over one RheaKeyspace: look, then plan and do one step after the other, then tell. */
 import { RheaError } from "@rhea/common";
+import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
 import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
-import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "../deps.js";
+import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
 import { describeError } from "../pd-connection.js";
 import { endsPass, isNamespaceEnding } from "../writer.js";
 import type { Connections } from "./connections.js";
@@ -28,6 +29,12 @@ const CALL_TIMEOUT_MS = 10_000;
 /** More than any plan takes: beyond it, a step does not have its effect. */
 const MAX_STEPS = 20;
 
+/** The caches of a namespace's clusters, and the connections to them. */
+export interface ClusterSource {
+  readonly caches: Caches;
+  readonly connections: Connections;
+}
+
 /** Everything that the passes over keyspaces use. */
 export interface KeyspaceDeps extends Pick<
   PlatformDeps,
@@ -35,7 +42,8 @@ export interface KeyspaceDeps extends Pick<
 > {
   /** The cache of RheaKeyspaces. */
   readonly keyspaces: Pick<ReadonlyMap<string, RheaKeyspaceObject>, "get">;
-  readonly connections: Connections;
+  /** Undefined for a namespace that the operator does not watch. */
+  readonly clustersIn: (namespace: string) => ClusterSource | undefined;
 }
 
 /**
@@ -52,15 +60,19 @@ export async function reconcileKeyspace(
 ): Promise<{ readonly requeueAfterMs?: number }> {
   const object = deps.keyspaces.get(key);
   if (object === undefined || isReleased(object)) return {};
-  const { namespace = "", name } = keyOf(object);
-  const cluster = gather(deps, deps.caches.rheaclusters.store.get(`${namespace}/${object.spec.clusterName}`));
+  const { namespace = "" } = keyOf(object);
+  const clusterNamespace = clusterNamespaceOf(object);
+  const source = deps.clustersIn(clusterNamespace);
+  if (source !== undefined && Object.values(source.caches).some(({ hasSynced }) => !hasSynced))
+    return { requeueAfterMs: WAITING_MS };
+  const cluster = gather(deps, source?.caches.rheaclusters.store.get(`${clusterNamespace}/${object.spec.clusterName}`));
   const admin = () => {
-    const calls = cluster && deps.connections.to(cluster);
+    const calls = cluster && source?.connections.to(cluster);
     if (calls !== undefined) return calls;
     throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not running: see its status`);
   };
   const means: Means = { ...deps, admin, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
-  const answer = await ask(means, name);
+  const answer = await ask(means, keyspaceNameOf(object));
   const names = keyspaceSecretNames(object);
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
   const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
@@ -80,19 +92,29 @@ function isReleased({ metadata }: RheaKeyspaceObject): boolean {
   return metadata?.deletionTimestamp !== undefined && metadata.finalizers?.includes(KEYSPACE_FINALIZER) !== true;
 }
 
-function gather({ caches, settings }: KeyspaceDeps, object: RheaClusterObject | undefined): ClusterObjects | undefined {
+function gather(
+  { clustersIn, settings }: KeyspaceDeps,
+  object: RheaClusterObject | undefined,
+): ClusterObjects | undefined {
   if (object === undefined || object.metadata?.deletionTimestamp !== undefined) return undefined;
   const { namespace = "", name } = keyOf(object);
-  return gatherObjects(`${namespace}/${name}`, object, caches, settings);
+  const source = clustersIn(namespace);
+  return source && gatherObjects(`${namespace}/${name}`, object, source.caches, settings);
 }
 
 function observe(
-  { caches, clock }: KeyspaceDeps,
+  { clustersIn, clock }: KeyspaceDeps,
   cluster: ClusterObjects | undefined,
   rest: Pick<ObservedKeyspace, "object" | "answer" | "secrets">,
 ): ObservedKeyspace {
   const wallMs = clock.wallMs();
-  return { ...rest, cluster: cluster && clusterFacts(caches, cluster, wallMs), wallMs };
+  const source = clustersIn(clusterNamespaceOf(rest.object));
+  return {
+    ...rest,
+    isClusterWatched: source !== undefined,
+    cluster: source && cluster && clusterFacts(source.caches, cluster, wallMs),
+    wallMs,
+  };
 }
 
 async function ask({ admin, limits }: Means, name: string): Promise<Answer> {
@@ -121,7 +143,7 @@ async function lookAgain(
   const names = keyspaceSecretNames(seen.object);
   const [object, live, client, issuer] = await Promise.all([
     find(KEYSPACES, key.name),
-    find(CLUSTERS, seen.object.spec.clusterName),
+    findCluster({ kube, limits }, seen),
     find(RESOURCES.secrets, names.client),
     find(RESOURCES.secrets, names.issuer),
   ]);
@@ -129,6 +151,21 @@ async function lookAgain(
   const cluster = gather(deps, live);
   if (cluster !== undefined && cluster.identity.uid !== asked?.identity.uid) return undefined;
   return observe(deps, cluster, { object, answer: seen.answer, secrets: { client, issuer } });
+}
+
+async function findCluster(
+  { kube, limits }: Pick<Means, "kube" | "limits">,
+  { object, cluster, isClusterWatched }: ObservedKeyspace,
+): Promise<RheaClusterObject | undefined> {
+  if (!isClusterWatched) return undefined;
+  try {
+    return await kube.find(CLUSTERS, { namespace: clusterNamespaceOf(object), name: object.spec.clusterName }, limits);
+  } catch (error) {
+    // Deleting a watched namespace also deletes the operator's Role there, so only the cache shows that the cluster is gone.
+    if (cluster === undefined && isCrossNamespace(object) && RheaError.from(error).code === "KUBE_FORBIDDEN")
+      return undefined;
+    throw error;
+  }
 }
 
 async function act(means: Means, first: ObservedKeyspace): Promise<{ readonly requeueAfterMs?: number }> {

@@ -1,6 +1,6 @@
 /** The status of a RheaKeyspace. Pure. */
 import type { KeyspaceInfo } from "@rhea/client";
-import type { RheaKeyspaceStatus } from "../../../api/index.js";
+import { isCrossNamespace, keyspaceNameOf, type RheaKeyspaceStatus } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { keyspaceSecretNames } from "../../../specs/index.js";
 import { withTimes } from "../../conditions.js";
@@ -35,6 +35,8 @@ export function keyspaceStatus(
     observedGeneration: object.metadata?.generation,
     conditions: conditionsOf(seen, standing),
     id,
+    // An older CRD would reject this field, but has no clusterNamespace either.
+    keyspaceName: isCrossNamespace(object) ? keyspaceNameOf(object) : undefined,
     ...(id === undefined
       ? {}
       : { endpoints: cluster?.url ?? live.endpoints, secretName: client, issuerSecretName: issuer }),

@@ -1,10 +1,13 @@
 import { KEYSPACE_KIND } from "../../../api/index.js";
 import type { CertificateInput } from "../../../certificates/index.js";
-import { KEYSPACE_CLUSTER_LABEL, secretTexts } from "../../../specs/index.js";
+import { KEYSPACE_CLUSTER_LABEL, KEYSPACE_CLUSTER_NAMESPACE_LABEL, secretTexts } from "../../../specs/index.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
 
-/** The CAs by which the clients of keyspaces know a cluster's stores: a new CA is used only once they have it. Of equal ones, the first. */
+/**
+ * The CAs by which the clients of keyspaces know a cluster's stores: a new CA is used only once they have it. Of equal ones, the first.
+ * Secrets in other namespaces do not count: a tenant could otherwise block the rotation until the CA expires.
+ */
 export function trustOfKeyspaces(
   { secrets }: Pick<Caches, "secrets">,
   { identity, desired }: ClusterObjects,
@@ -14,6 +17,7 @@ export function trustOfKeyspaces(
   for (const { metadata = {}, data = {} } of secrets.store.values()) {
     if (metadata.namespace !== identity.namespace || metadata.labels?.[KEYSPACE_CLUSTER_LABEL] !== identity.name)
       continue;
+    if (metadata.labels[KEYSPACE_CLUSTER_NAMESPACE_LABEL] !== undefined) continue;
     // Nobody keeps an orphan, or one that is being deleted, up to date.
     const owner = metadata.ownerReferences?.find(({ kind }) => kind === KEYSPACE_KIND);
     if (owner === undefined || metadata.deletionTimestamp !== undefined || data["tls.crt"] === undefined) continue;

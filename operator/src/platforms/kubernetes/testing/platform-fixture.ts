@@ -24,8 +24,8 @@ export interface Fixture {
   /** Puts an object into its cache, as another client's write would. */
   put<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): void;
   /** Merges a patch into an object that is there, as another client would. */
-  edit(resource: Resource<KubeObject>, name: string, patch: object): void;
-  get<T extends KubeObject>(resource: Resource<T>, name: string): T | undefined;
+  edit(resource: Resource<KubeObject>, name: string, patch: object, namespace?: string): void;
+  get<T extends KubeObject>(resource: Resource<T>, name: string, namespace?: string): T | undefined;
   objects(): ClusterObjects;
   readonly writer: Writer;
   readonly kube: KubeClient;
@@ -71,13 +71,12 @@ export function makeFixture(spec: Partial<RheaClusterSpec> = {}): Fixture {
     writes,
     kube,
     put: (resource, object) => void put(resource, object),
-    edit(resource, name, patch) {
-      const object =
-        find(resource, { namespace: NAMESPACE, name }) ?? assert.fail(`there is no ${resource.kind} ${name}`);
+    edit(resource, name, patch, namespace = NAMESPACE) {
+      const object = find(resource, { namespace, name }) ?? assert.fail(`there is no ${resource.kind} ${name}`);
       put(resource, merge(object, patch) as KubeObject);
     },
-    get: <T extends KubeObject>(resource: Resource<T>, name: string) =>
-      find(resource, resource.namespaced ? { namespace: NAMESPACE, name } : { name }) as T | undefined,
+    get: <T extends KubeObject>(resource: Resource<T>, name: string, namespace = NAMESPACE) =>
+      find(resource, resource.namespaced ? { namespace, name } : { name }) as T | undefined,
     objects: () =>
       gatherObjects(KEY, caches.rheaclusters.store.get(KEY) ?? cluster, caches, { defaultImage: "rhea:1" }),
     writer: new Writer({ kube, expectations, isLeader: () => true }, KEY, undefined),

@@ -5,7 +5,14 @@ import { KeyspaceInfo as InfoCodec } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import type { RheaKeyspaceSpec } from "../../../../api/index.js";
 import { createCa } from "../../../../certificates/index.js";
-import { RESOURCES, keyOf, type KubeClient, type KubeObject, type Resource } from "../../../../kube/index.js";
+import {
+  RESOURCES,
+  keyOf,
+  type KubeClient,
+  type KubeObject,
+  type ObjectKey,
+  type Resource,
+} from "../../../../kube/index.js";
 import { buildSecret, secretTexts } from "../../../../specs/index.js";
 import { containerWith, makeFixture, metadataOf } from "../../testing/platform-fixture.js";
 import { Connections } from "../connections.js";
@@ -27,7 +34,8 @@ export class KeyspaceFixture {
   readonly events: string[] = [];
   readonly rng = createRandom(1);
   wallMs = Date.parse("2026-05-01T12:00:00Z");
-  info: KeyspaceInfo | undefined;
+  /** The keyspaces of the cluster, by name. */
+  readonly infos = new Map<string, KeyspaceInfo | undefined>();
   isSilent = false;
   connects = 0;
   /** The operator leads for so many more writes. */
@@ -35,6 +43,15 @@ export class KeyspaceFixture {
   /** What the cache of RheaKeyspaces shows instead of the truth. */
   stale: ReturnType<KeyspaceFixture["object"]>;
   readonly #deps = this.#makeDeps();
+
+  /** The keyspace `a`. */
+  get info(): KeyspaceInfo | undefined {
+    return this.infos.get("a");
+  }
+
+  set info(info: KeyspaceInfo | undefined) {
+    this.infos.set("a", info);
+  }
 
   async start(spec: Partial<RheaKeyspaceSpec> = {}): Promise<this> {
     const status = {
@@ -61,31 +78,31 @@ export class KeyspaceFixture {
     this.api.put(RESOURCES.secrets, buildSecret(this.api.objects().identity, name, texts));
   }
 
-  object() {
-    return this.api.get(KEYSPACES, "a");
+  object(name = "a", namespace = "ns") {
+    return this.api.get(KEYSPACES, name, namespace);
   }
 
-  secret(name = "a-etcd"): Record<string, string> {
-    return secretTexts(this.api.get(RESOURCES.secrets, name) ?? {});
+  secret(name = "a-etcd", namespace = "ns"): Record<string, string> {
+    return secretTexts(this.api.get(RESOURCES.secrets, name, namespace) ?? {});
   }
 
-  async remove(resource: Resource<KubeObject>, name: string): Promise<void> {
-    await this.api.kube.delete(resource, { namespace: "ns", name });
+  async remove(resource: Resource<KubeObject>, name: string, namespace = "ns"): Promise<void> {
+    await this.api.kube.delete(resource, { namespace, name });
   }
 
   /** Makes one pass; returns the reason of Ready, or `released`. `writes` has those of this pass alone. */
-  async pass(): Promise<string | undefined> {
+  async pass(name = "a", namespace = "ns"): Promise<string | undefined> {
     this.writes.splice(0);
-    await reconcileKeyspace(this.#deps, "ns/a", new AbortController().signal);
-    const { metadata, status } = this.object() ?? {};
+    await reconcileKeyspace(this.#deps, `${namespace}/${name}`, new AbortController().signal);
+    const { metadata, status } = this.object(name, namespace) ?? {};
     return metadata?.finalizers?.length === 0 ? "released" : status?.conditions?.[0]?.reason;
   }
 
   #makeDeps(): KeyspaceDeps {
     const { caches, kube: client } = this.api;
     const clock = { monotonicMs: () => 0, wallMs: () => this.wallMs };
-    const mergePatch = (resource: Resource<KubeObject>, key: { name: string }, patch: KubeObject) =>
-      this.api.get(resource, key.name)?.metadata?.resourceVersion === patch.metadata?.resourceVersion
+    const mergePatch = (resource: Resource<KubeObject>, key: ObjectKey, patch: KubeObject) =>
+      this.api.get(resource, key.name, key.namespace)?.metadata?.resourceVersion === patch.metadata?.resourceVersion
         ? client.mergePatch(resource, key, patch)
         : Promise.reject(new RheaError("KUBE_CONFLICT", "it has changed"));
     const applyStatus = (resource: Resource<KubeObject>, object: KubeObject) =>
@@ -94,6 +111,7 @@ export class KeyspaceFixture {
       this.connects++;
       return { keyspaces: this.#admin(), close: () => undefined } as unknown as Admin;
     };
+    const connections = new Connections({ caches, clock, connectPd, logger: silentLogger });
     return {
       kube: { ...client, mergePatch, applyStatus } as KubeClient,
       caches,
@@ -103,24 +121,32 @@ export class KeyspaceFixture {
       events: { record: ({ reason }) => void this.events.push(reason) },
       isLeader: () => this.writesLeft-- > 0,
       settings: { defaultImage: "rhea:1" },
-      keyspaces: { get: () => this.stale ?? this.object() },
-      connections: new Connections({ caches, clock, connectPd, logger: silentLogger }),
+      keyspaces: { get: (key) => this.stale ?? this.object(key.split("/")[1], key.split("/")[0]) },
+      clustersIn: () => ({ caches, connections }),
     };
   }
 
   #admin(): Pick<KeyspaceAdmin, "describe" | "create" | "configure" | "delete"> {
     const change = (verb: string, info: KeyspaceInfo) => {
       this.writes.push(`${verb} keyspace`);
-      return Promise.resolve((this.info = info));
+      this.infos.set(info.name, info);
+      return Promise.resolve(info);
     };
     return {
-      describe: () =>
-        this.isSilent ? Promise.reject(new RheaError("UNAVAILABLE", "no leader")) : Promise.resolve(this.info),
-      create: (_name, made) => change("create", infoOf({ ...made, id: 2 + this.rng.int(2 ** 30) })),
-      configure: (_ref, { owner = this.info?.owner, ...settings }) =>
-        change("configure", infoOf({ ...this.info, owner, settings: { ...this.info?.settings, ...settings } })),
-      delete: ({ id }) => {
-        if (this.info?.id === id) this.info = undefined;
+      describe: (name) =>
+        this.isSilent
+          ? Promise.reject(new RheaError("UNAVAILABLE", "no leader"))
+          : Promise.resolve(this.infos.get(name)),
+      create: (name, made) => change("create", infoOf({ ...made, name, id: 2 + this.rng.int(2 ** 30) })),
+      configure: ({ name }, { owner, ...settings }) => {
+        const info = this.infos.get(name);
+        return change(
+          "configure",
+          infoOf({ ...info, owner: owner ?? info?.owner, settings: { ...info?.settings, ...settings } }),
+        );
+      },
+      delete: ({ name, id }) => {
+        if (this.infos.get(name)?.id === id) this.infos.delete(name);
         return Promise.resolve();
       },
     };

@@ -4,8 +4,10 @@ import { createKubeClient, createPortForward, loadKubeConfig } from "@rhea/opera
 import { runPlugin, type KubeAccess, type KubeChoice } from "../kubernetes/index.js";
 import { processEnvironment } from "../process-environment.js";
 
-function openKube({ namespace, ...choice }: KubeChoice): KubeAccess {
+async function openKube({ namespace, ...choice }: KubeChoice): Promise<KubeAccess> {
   const endpoint = loadKubeConfig(choice);
+  // An interactive login may take longer than a call's timeout.
+  await endpoint.connect();
   const client = createKubeClient(endpoint, {
     clock: nodeClock,
     scheduler: nodeScheduler,

@@ -13,8 +13,8 @@ export interface KubeChoice {
 /** `rheactl`'s environment, and Kubernetes. */
 export interface PluginEnvironment {
   readonly cli: CliEnvironment;
-  /** Reads the kubeconfig. Throws INVALID_CONFIG. */
-  openKube(choice: KubeChoice): KubeAccess;
+  /** Reads the kubeconfig and logs in. Throws INVALID_CONFIG. */
+  openKube(choice: KubeChoice): KubeAccess | Promise<KubeAccess>;
   /** Unix time in ms. */
   readonly wallMs: () => number;
 }

@@ -59,7 +59,13 @@ function world(): World {
   const pod = (name: string, component: string, subdomain: string) => ({
     metadata: { name, namespace: "ns", labels: { ...labels, "app.kubernetes.io/component": component } },
     spec: { subdomain, nodeName: "node-1" },
-    status: { phase: "Running", containerStatuses: [{ restartCount: name === "demo-store-0" ? 1 : 0 }] },
+    status: {
+      phase: "Running",
+      containerStatuses: [
+        { name: "sidecar", restartCount: 2 },
+        { name: component, restartCount: name === "demo-store-0" ? 1 : 0 },
+      ],
+    },
   });
   const base64 = (text: string) => Buffer.from(text).toString("base64");
   return {
@@ -154,7 +160,10 @@ describe("kubectl rhea", () => {
             patches.push({ name, patch });
             return {} as never;
           },
-          podLog: async ({ name }, options) => `log of ${name}${options.previous ? ", the run before" : ""}\n`,
+          podLog: async ({ name }, options) => {
+            assert.equal(options.container, name.split("-")[1]);
+            return `log of ${name}${options.previous ? ", the run before" : ""}\n`;
+          },
         },
         forward: () => Promise.reject(new Error("not here")),
         close: () => undefined,

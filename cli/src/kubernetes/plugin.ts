@@ -63,7 +63,7 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
     async (...args: A) => {
       const { timeout, output, ...choice } = program.opts<GlobalOptions>();
       const timeoutMs = durationMs(timeout, "--timeout", { bare: "ms" });
-      const kube = environment.openKube(choice);
+      const kube = await environment.openKube(choice);
       try {
         const code = await work({ kube, cli: environment.cli, output, timeoutMs, wallMs: environment.wallMs }, ...args);
         if (typeof code === "number") onCode(code);

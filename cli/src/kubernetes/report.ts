@@ -53,12 +53,16 @@ export async function writeReport(
   });
   async function saveLogs({ metadata, status }: Pod) {
     const key = { namespace: cluster.namespace, name: metadata?.name ?? "" };
-    const hasRestarted = (status?.containerStatuses ?? []).some(({ restartCount }) => restartCount > 0);
+    // Rhea's container is named after its component. With a sidecar, the API server requires the name.
+    const container = metadata?.labels?.["app.kubernetes.io/component"];
+    const hasRestarted = (status?.containerStatuses ?? []).some(
+      ({ name, restartCount }) => name === container && restartCount > 0,
+    );
     for (const previous of hasRestarted ? [false, true] : [false]) {
       await gather(`log of ${key.name}`, async () => {
         save(
           `${key.name}${previous ? ".previous" : ""}.log`,
-          await kube.client.podLog(key, { tailLines: LOG_LINES, previous }),
+          await kube.client.podLog(key, { tailLines: LOG_LINES, previous, container }),
         );
       });
     }

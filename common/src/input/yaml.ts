@@ -33,9 +33,14 @@ function yaml(): typeof Yaml {
  *
  * @param file the name for messages
  * @param content text, or bytes in an encoding that `decodeText` accepts. Comments may hold any bytes.
+ * @param rules `uniqueKeys: false` allows repeated keys, of which the last wins
  * @throws RheaError INVALID_CONFIG with file, line and column
  */
-export function parseYaml(file: string, content: string | Uint8Array): YamlDocument[] {
+export function parseYaml(
+  file: string,
+  content: string | Uint8Array,
+  rules: { readonly uniqueKeys?: boolean } = {},
+): YamlDocument[] {
   const text = (typeof content === "string" ? content : decodeLeniently(content, file)).replace(/\r\n?/g, "\n");
   checkCharacters(file, text);
   const options = {
@@ -43,6 +48,7 @@ export function parseYaml(file: string, content: string | Uint8Array): YamlDocum
     schema: "core",
     resolveKnownTags: false,
     merge: true,
+    uniqueKeys: rules.uniqueKeys ?? true,
     logLevel: "error",
   } as const;
   const documents = yaml().parseAllDocuments(text, options);

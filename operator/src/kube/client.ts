@@ -111,7 +111,11 @@ export interface KubeClient {
   /** Returns the end of a pod's log. `previous`: of the run before. */
   podLog(
     key: ObjectKey,
-    options: CallOptions & { readonly tailLines: number; readonly previous: boolean },
+    options: CallOptions & {
+      readonly tailLines: number;
+      readonly previous: boolean;
+      readonly container?: string | undefined;
+    },
   ): Promise<string>;
   /** Closes kept connections. Calls under way are the callers' to cancel. */
   close(): void;
@@ -130,7 +134,11 @@ export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOpti
       callText(context, {
         ...callOf("log", objectPath(RESOURCES.pods, key, "log"), given),
         accept: "*/*",
-        query: { tailLines: String(given.tailLines), previous: given.previous ? "true" : undefined },
+        query: {
+          container: given.container,
+          tailLines: String(given.tailLines),
+          previous: given.previous ? "true" : undefined,
+        },
       }),
     close: () => endpoint.close(),
   };

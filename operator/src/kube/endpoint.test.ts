@@ -72,8 +72,6 @@ describe("kube endpoint", () => {
     await client.find(RESOURCES.configMaps, KEY);
     assert.deepEqual(seen.flat(), ["Bearer first", "Bearer second"]);
     assert.deepEqual([endpoint.server, endpoint.context, endpoint.namespace], ["https://one.test", "one", "team"]);
-    const forTunnels = await endpoint.config();
-    assert.equal(forTunnels.getCurrentUser()?.token, "second");
     client.close();
   });
 

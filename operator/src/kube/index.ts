@@ -1,6 +1,6 @@
 /**
- * kube: the Kubernetes API, as much of it as an operator needs. Endpoint and credentials (client-node reads kubeconfig and runs credential
- * plugins; nothing else of it is used but the port-forward), a JSON client, and informers. Called by the operator's Kubernetes platform,
+ * kube: the Kubernetes API, as much of it as an operator needs. Endpoint and credentials (by client-go's rules; client-node
+ * provides only the port-forward and legacy auth providers), a JSON client, and informers. Called by the operator's Kubernetes platform,
  * by `runtime/` beside it and by `kubectl rhea`. It decides nothing: which object to write, and when, is the callers' part.
  *
  * Every call throws RheaError: KUBE_NOT_FOUND (404), KUBE_CONFLICT (409), ALREADY_EXISTS (409 on creation), KUBE_FORBIDDEN (401, 403),

@@ -1,6 +1,6 @@
 /** Tunnels to a port of a pod, through the API server. */
 import { PassThrough, type Duplex } from "node:stream";
-import { PortForward } from "@kubernetes/client-node";
+import { KubeConfig, PortForward } from "@kubernetes/client-node";
 import { RheaError } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
 
@@ -26,14 +26,18 @@ type PortForwarder = (
  * be made; a port that nobody listens on shows only as a socket that closes.
  */
 export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
+  // client-node provides only the protocol. Credentials, TLS and proxy are those of every other request.
+  const config = new KubeConfig();
+  config.loadFromClusterAndUser({ name: "cluster", server: endpoint.server, skipTLSVerify: false }, { name: "user" });
+  config.applyToHTTPSOptions = async (options: object) => {
+    Object.assign(options, await endpoint.connect());
+  };
   return async (namespace, pod, port, socket) => {
     const what = `port-forward to ${namespace}/${pod}:${port}`;
     const fail = (cause: unknown): RheaError => new RheaError("UNAVAILABLE", `${what}: ${describe(cause)}`, { cause });
     const errors = new PassThrough();
     const tunnel = await withinTime(
-      endpoint
-        .config()
-        .then((config) => new PortForward(config).portForward(namespace, pod, [port], socket, errors, socket)),
+      new PortForward(config).portForward(namespace, pod, [port], socket, errors, socket),
     ).catch((cause: unknown) => {
       throw fail(cause);
     });

@@ -26,7 +26,6 @@ export function endpointAt(server: string, tokens: readonly string[] = ["t"]): K
       if (refresh) used = Math.min(used + 1, tokens.length - 1);
       return { headers: { authorization: `Bearer ${tokens[used] ?? ""}` }, agent: agent as Agent };
     },
-    config: () => Promise.reject(new Error("no kubeconfig in this test")),
     close: () => agent?.destroy(),
   };
 }

@@ -1915,6 +1915,10 @@ spec:
       name: Revision
       priority: 1
       type: integer
+    - jsonPath: .status.keyspaceName
+      name: Keyspace
+      priority: 1
+      type: string
     - jsonPath: .status.secretName
       name: Secret
       priority: 1
@@ -1926,7 +1930,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: RheaKeyspace is a keyspace of a RheaCluster, which its clients
-          see as an etcd of their own. The keyspace has the object's name.
+          see as an etcd of their own. In the cluster's namespace, the keyspace has
+          the object's name; elsewhere, see status.keyspaceName.
         properties:
           apiVersion:
             description: API version of this schema.
@@ -1941,8 +1946,8 @@ spec:
               clusterName is required.
             properties:
               clusterName:
-                description: Name of the RheaCluster, in the same namespace, that
-                  holds the keyspace. It needs etcd.enabled. Immutable.
+                description: Name of the RheaCluster that holds the keyspace. It needs
+                  etcd.enabled. Immutable.
                 maxLength: 40
                 pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                 type: string
@@ -1950,6 +1955,13 @@ spec:
                 - message: 'clusterName is immutable: a keyspace cannot move to another
                     cluster'
                   rule: self == oldSelf
+              clusterNamespace:
+                description: Namespace of the RheaCluster. A cluster in another namespace
+                  must list this object's namespace in etcd.allowedNamespaces. Immutable.
+                  Defaults to this object's namespace.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               deletionPolicy:
                 description: What happens to the data when this object is deleted.
                   Retain keeps the data and locks out the certificates; a new object
@@ -1987,6 +1999,11 @@ spec:
             - clusterName
             type: object
             x-kubernetes-validations:
+            - fieldPath: .clusterNamespace
+              message: 'clusterNamespace is immutable: a keyspace cannot move to another
+                cluster'
+              rule: has(self.clusterNamespace) == has(oldSelf.clusterNamespace) &&
+                (!has(self.clusterNamespace) || self.clusterNamespace == oldSelf.clusterNamespace)
             - fieldPath: .secretName
               message: 'secretName is immutable: clients have mounted that Secret'
               rule: has(self.secretName) == has(oldSelf.secretName) && (!has(self.secretName)
@@ -2059,6 +2076,11 @@ spec:
                 description: Number of keys, as of measuredAt.
                 format: int64
                 type: integer
+              keyspaceName:
+                description: Name of the keyspace in kubectl rhea, logs and metrics.
+                  Set only if the cluster is in another namespace; otherwise it is
+                  the object's name.
+                type: string
               measuredAt:
                 description: When revision, keys and size were last written (RFC 3339).
                   While they change, that happens about every five minutes.
@@ -2542,4 +2564,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: ab68cd9770af357c4544e89940ff39fee714d1a2538c5cff7943de1758fd6bd9
+# checksum: 91396d4b4125fa788a9cad6261789814c6758943304bffdb0055de29b6d31071

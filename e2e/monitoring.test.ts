@@ -23,7 +23,7 @@ function queries(): string[] {
 
 /** The metrics of a query, each with the values that it wants of labels which processes set. */
 function selectorsOf(query: string): { name: string; labels: string[] }[] {
-  const bare = query.replace(/\{\{.*?\}\}/g, "").replace(/\b(by|on) \([^)]*\)/g, "");
+  const bare = query.replace(/\{\{.*?\}\}/g, "").replace(/\b(by|on) \([^)]*\)|, "[^"]*"|\bup\{[^}]*\}/g, "");
   return [...bare.matchAll(/\b([a-z]+_[a-z_]+)\b(?!\()(?:\{([^}]*)\})?/g)].map(([, name = "", inner = ""]) => ({
     name,
     labels: [...inner.matchAll(/\b(type|operation|reason|event)[!=]~?"([^"]+)"/g)].flatMap(([, label, values = ""]) =>

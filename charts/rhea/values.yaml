@@ -29,6 +29,7 @@ clusterDomain: ""
 defaultImage: ""
 
 # Namespaces to watch for RheaClusters; empty means all. If set, the operator can only read and write in these namespaces.
+# Include the tenants' namespaces that hold RheaKeyspaces.
 watchNamespaces: []
 
 # Number of operator replicas. One leads; a standby takes over if it fails.

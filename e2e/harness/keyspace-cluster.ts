@@ -68,6 +68,10 @@ export class KeyspaceCluster {
     return this.#ports.get(store)?.etcd ?? assert.fail(`there is no ${store}`);
   }
 
+  statusAddressOf(member: string): string {
+    return this.#ports.get(member)?.status ?? assert.fail(`there is no ${member}`);
+  }
+
   async admin(): Promise<Admin> {
     return (await this.#hand.client()).admin;
   }

@@ -98,6 +98,8 @@ export interface ClientCertificate {
 
 /** One connection's way into its keyspace. */
 export interface Entrance {
+  /** For metrics: the port has refused a call instead of serving it. */
+  onRefused?(path: string, status: Status): void;
   readonly keyspace: string;
   /** Of the store that has the connection. */
   readonly storeId: number;

@@ -94,4 +94,6 @@ export interface Host extends Omit<Environment, "disk"> {
   hasNoRegion(keyspace: string): Promise<boolean>;
   /** Asks PD to make the keyspace's region; true when it is there. */
   place(keyspace: string): Promise<boolean>;
+  /** For metrics: a call that arrived at this store has ended with a gRPC status code. */
+  onCallEnded?(path: string, code: number, durationMs: number): void;
 }

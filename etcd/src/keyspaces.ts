@@ -153,8 +153,15 @@ export class Keyspaces implements Door, Front {
         "memory is short, so a keyspace loses its calls here for 5 s: lower its load, or give the stores more memory",
         { keyspace, countedBytes, ...live, heapLimitBytes },
       );
+      this.#heap.actions.shed_calls++;
       this.#shed(keyspace);
     }
+  }
+
+  /** The indexes' heap use as of the last tick, and how often each action against a full heap was taken. */
+  heapStats(): { indexBytes: number; usageRatio: number; actions: Readonly<Record<string, number>> } {
+    const { indexBytes, usageRatio, actions } = this.#heap;
+    return { indexBytes, usageRatio, actions };
   }
 
   replicaOf(keyspace: string): Replica | undefined {
@@ -214,19 +221,22 @@ export class Keyspaces implements Door, Front {
   #entrance(keyspace: string, user: string, authority: string): Entrance {
     const share = this.#turns.shareOf(keyspace);
     const withoutToken = { keyspace, share, caller: { user, authority, token: "" } };
+    const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
       const method = METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
       const refusal = this.#refusal(share, path === WATCH_PATH);
       if (method === undefined || refusal !== undefined) {
-        call.end(method === undefined ? unknownMethod(path) : refusal);
+        const status = method === undefined || refusal === undefined ? unknownMethod(path) : refusal;
+        onRefused(path, status);
+        call.end(status);
         return DEAF;
       }
       const origin = token === "" ? withoutToken : { keyspace, share, caller: { user, authority, token } };
       return isStream ? this.#openStream(call, origin, method) : new Routed(this, call, origin, method);
     };
-    return { keyspace, storeId: this.host.storeId, share, serve };
+    return { keyspace, storeId: this.host.storeId, share, serve, onRefused };
   }
 
   #refusal(share: KeyspaceShare, isWatch: boolean): Status | undefined {

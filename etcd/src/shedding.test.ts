@@ -36,6 +36,7 @@ describe("a store that measures its memory", () => {
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
     for (let twice = 0; twice < 2; twice++) rig.store(4).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
     assert.equal(load.bytes, 0);
+    assert.equal(rig.store(4).heapStats().actions["shed_calls"], 2);
     load.note(connection, 4 << 20);
     await rig.time.advance(500);
     assert.deepEqual([share.portLoad.bytes, neighbours[0]?.status], [0, undefined]);

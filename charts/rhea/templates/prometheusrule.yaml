@@ -36,6 +36,12 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has {{ $value }} under-replicated regions." | quote }}
+        - alert: RheaMajorityColocated
+          expr: rhea_operator_regions_with_colocated_majority > 0
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has {{ $value }} regions that would lose their quorum with one {{ $labels.level }}. See its ReplicasSpread condition." | quote }}
         - alert: RheaClusterNotReady
           expr: rhea_cluster_ready == 0
           for: 15m
@@ -74,11 +80,28 @@ spec:
           annotations:
             summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of writes. Look at fsync time and event loop lag, on its peers too." | quote }}
         - alert: RheaReadsSlow
-          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_request_seconds_bucket{operation=~"get|contains_key|ttl"}[5m]))) > 0.25
+          expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_request_seconds_bucket{operation=~"get|contains_key|ttl|etcd_range"}[5m]))) > 0.25
           for: 10m
           labels: { severity: warning }
           annotations:
-            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of reads of one key." | quote }}
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} takes {{ $value | humanizeDuration }} for the slowest 1 % of single-key reads and etcd ranges." | quote }}
+        - alert: RheaRequestsFail
+          expr: sum by (namespace, rheakv_io_cluster, pod) (rate(rhea_store_errors_total{code=~"(ETCD_)?(UNAVAILABLE|DEADLINE_EXCEEDED|INTERNAL)|ETCD_RESOURCE_EXHAUSTED|SERVER_BUSY|LEADER_NOT_AVAILABLE|DISK_FULL|DISK_FAILED|CORRUPTION"}[5m])) / sum by (namespace, rheakv_io_cluster, pod) (rate(rhea_store_request_seconds_count[5m])) > 0.05
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} fails {{ $value | humanizePercentage }} of its requests. The Errors panel shows the codes." | quote }}
+        - alert: RheaHeapFilling
+          expr: rhea_store_keyspace_index_usage_ratio > 0.8
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} has a keyspace index at {{ $value | humanizePercentage }} of its heap limit. Delete keys and compact, or give the stores more memory." | quote }}
+        - alert: RheaHeapGuardActive
+          expr: increase(rhea_store_heap_guard_total[10m]) > 0
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} is limiting a keyspace for lack of memory ({{ $labels.action }}). Its log names the keyspace. Give the stores more memory." | quote }}
         - alert: RheaDiskSlow
           expr: histogram_quantile(0.99, sum by (namespace, rheakv_io_cluster, pod, le) (rate(rhea_store_log_sync_seconds_bucket[5m]))) > 0.25
           for: 10m
@@ -118,7 +141,8 @@ spec:
     - name: rhea-pd
       rules:
         - alert: RheaPdNoLeader
-          expr: max by (namespace, rheakv_io_cluster) (rhea_pd_is_leader) == 0
+          # The first source with data decides: PD's members, then the operator, then the scrapes of PD's pods.
+          expr: (max by (namespace, rheakv_io_cluster) (rhea_pd_is_leader) or max by (namespace, rheakv_io_cluster) (label_replace(1 - rhea_cluster_pd_unreachable, "rheakv_io_cluster", "$1", "name", "(.+)")) or 0 * max by (namespace, rheakv_io_cluster) (up{app_kubernetes_io_component="pd",rheakv_io_cluster!=""})) == 0
           for: 2m
           labels: { severity: critical }
           annotations:

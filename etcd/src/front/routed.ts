@@ -118,7 +118,16 @@ export class Routed implements CallListener {
   }
 
   onCancel(): void {
-    if (this.#isOver) return;
+    if (!this.#isOver) this.#finish(CODE.cancelled);
+  }
+
+  #finish(code: number): void {
+    const { host } = this.#front;
+    host.onCallEnded?.(
+      this.call.path,
+      code,
+      this.#beganMs === undefined ? 0 : host.clock.monotonicMs() - this.#beganMs,
+    );
     this.#isOver = true;
     this.#request = undefined;
     this.#front.forget(this);
@@ -127,7 +136,7 @@ export class Routed implements CallListener {
 
   end(status: Status): void {
     if (this.#isOver) return;
-    this.onCancel();
+    this.#finish(status.code);
     this.call.end(resumable(this.call.path, status));
   }
 

@@ -168,8 +168,10 @@ export class Connection implements StreamHost {
     }
     this.#lastTakenId = streamId;
     let head = readHead(fields);
-    if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head)
+    if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head) {
+      this.#entrance.onRefused?.(head.path, TOO_MANY);
       head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isPage ? 503 : 200 };
+    }
     if (head === undefined) {
       this.#frames.reset(streamId, FAULT.protocol);
     } else if ("httpStatus" in head) {

@@ -35,6 +35,17 @@ describe("a keyspace whose index fills its part of a store's heap", () => {
     );
   });
 
+  it("shows in the heap statistics, and its refused call is reported once, where it arrived", async () => {
+    const ended: unknown[] = [];
+    for (const id of [1, 2]) rig.store(id).host.onCallEnded = (path, code) => void ended.push([id, path, code]);
+    await rig.at(2).ask("Put", { key: "k" });
+    assert.deepEqual(ended, [[2, "/etcdserverpb.KV/Put", 8]]);
+    const { indexBytes, usageRatio, actions } = rig.store(1).heapStats();
+    assert.ok(indexBytes >= rig.peer(1).replica.state.heapBytes);
+    assert.ok(usageRatio > 1 && rig.store(2).heapStats().usageRatio < 0.1);
+    assert.deepEqual(actions, { refused_write: 1, shed_calls: 0, stopped_replica: 0 });
+  });
+
   it("lets no other reserve more than the room that is left", async () => {
     assert.equal((await rig.at(1, "b").ask("UserGrantRole", { role: "r".repeat(10_000) })).error, NO_SPACE);
   });

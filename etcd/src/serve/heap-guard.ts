@@ -29,6 +29,10 @@ interface Indexed {
 }
 
 export class HeapGuard {
+  /** Counts since the start, by the metric's label. */
+  readonly actions = { refused_write: 0, shed_calls: 0, stopped_replica: 0 };
+  /** The largest index as a fraction of its limit, at the last tick. */
+  usageRatio = 0;
   readonly #host: Host;
   /** Of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came since. */
   #bytes = 0;
@@ -42,6 +46,10 @@ export class HeapGuard {
 
   constructor(host: Host) {
     this.#host = host;
+  }
+
+  get indexBytes(): number {
+    return this.#bytes;
   }
 
   mayGrow({ state, followerRoom }: Indexed, bytes = 0): boolean {
@@ -82,8 +90,9 @@ export class HeapGuard {
       if (catchesUp && replica.state.heapBytes > (largestBehind?.state.heapBytes ?? 0)) largestBehind = replica;
     }
     if (largestBehind !== undefined) this.#stopIfTooLarge(largestBehind);
+    this.usageRatio = largest === undefined ? 0 : largest.state.heapBytes / this.#limitOf(largest.state);
     if (largest === undefined || nowMs - this.#warnedMs < WARN_EVERY_MS) return;
-    if (largest.state.heapBytes < WARN_RATIO * this.#limitOf(largest.state)) return;
+    if (this.usageRatio < WARN_RATIO) return;
     this.#warnedMs = nowMs;
     const { logger, heapLimitBytes } = this.#host;
     logger.log(
@@ -98,6 +107,7 @@ export class HeapGuard {
     const { heapLimitBytes, storeId } = this.#host;
     if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;
     const why = `the indexes on this store take ${this.#bytes} bytes, over half of its heap of ${heapLimitBytes}`;
+    this.actions.stopped_replica++;
     group.fail(
       new RheaError(
         "SERVER_BUSY",

@@ -98,6 +98,7 @@ export function withRoom({ replica }: Exchange, bytes: number, write: () => Work
   const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
   if (group.isShortOfSpace) throw ERRORS.noSpace;
   if (needsRevision || heap.mayGrow(replica, bytes)) return heap.during(state, bytes, write());
+  heap.actions.refused_write++;
   const { limitBytes, tightestStoreId: storeId } = replica.followerRoom;
   if (state.heapBytes + heap.promisedTo(state) + bytes >= limitBytes)
     replica.logger.log(

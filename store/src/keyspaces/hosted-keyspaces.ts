@@ -6,6 +6,7 @@ import type { CommittedEntry } from "@rhea/raft";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { RangeIndex } from "../engine/range-index.js";
 import type { KeyspaceCommands, Region, RegionKeyspaces } from "../region/region.js";
+import { CallCounters } from "./call-counters.js";
 import { ProposerSink, RegionGroup } from "./region-group.js";
 
 interface Hosted {
@@ -16,11 +17,12 @@ interface Hosted {
 
 export class HostedKeyspaces implements RegionKeyspaces {
   readonly all: Keyspaces;
+  readonly calls = new CallCounters();
   readonly #hosted = new Map<Region, Hosted>();
   #isClosed = false;
 
   constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
-    this.all = new Keyspaces(hostOf(options, ranges));
+    this.all = new Keyspaces({ ...hostOf(options, ranges), onCallEnded: this.calls.count.bind(this.calls) });
   }
 
   /** Call it when a region has begun, ended or changed. */

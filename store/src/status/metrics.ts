@@ -45,7 +45,12 @@ const histogram = metricOf<"histogram", Parameters<typeof histogramText>[2]>("hi
 /** Every metric of a store. */
 export const STORE_METRICS = [
   gauge("regions", "Peers on this store by state", ({ engine }) => peersByState(engine), "state"),
-  counter("errors_total", "Operations answered with an error, by code", ({ engine }) => engine.counters.errors, "code"),
+  counter(
+    "errors_total",
+    "Operations answered with an error, by code; those of the etcd API begin with ETCD_",
+    ({ engine }) => [...engine.counters.errors, ...engine.keyspaces.calls.errors],
+    "code",
+  ),
   counter("refused_calls_total", "Calls refused as unauthorized, by method", ({ refusals }) => refusals, "method"),
   gauge("uptime_seconds", "Time since the start", ({ uptimeMs }) => uptimeMs / 1_000),
   gauge("feature_level", "Feature level in force, as this store knows it", ({ engine }) => engine.featureLevel),
@@ -146,6 +151,22 @@ export const STORE_METRICS = [
     "Keyspaces that refuse writes because they are over quota",
     ({ engine }) => hostedKeyspaces(engine).filter((one) => one.isOutOfSpace).length,
   ),
+  gauge(
+    "keyspace_index_bytes",
+    "Estimated heap used by the keyspaces' indexes",
+    ({ engine }) => engine.keyspaces.all.heapStats().indexBytes,
+  ),
+  gauge(
+    "keyspace_index_usage_ratio",
+    "The largest keyspace index as a fraction of its heap limit; puts are refused near 1",
+    ({ engine }) => engine.keyspaces.all.heapStats().usageRatio,
+  ),
+  counter(
+    "heap_guard_total",
+    "Actions against keyspaces to avoid running out of memory: refused_write, shed_calls or stopped_replica",
+    ({ engine }) => Object.entries(engine.keyspaces.all.heapStats().actions),
+    "action",
+  ),
   counter("turns_total", "Turns of the raft host", ({ host }) => host.turns),
   counter("raft_messages_sent_total", "Raft messages sent", ({ host }) => host.messagesSent),
   counter("raft_messages_received_total", "Raft messages received", ({ host }) => host.messagesReceived),
@@ -185,7 +206,7 @@ export const STORE_METRICS = [
   counter("written_bytes_total", "Bytes of the rows that were written", ({ engine }) => engine.totals().bytesWritten),
   histogram(
     "request_seconds",
-    "Time from the arrival of an operation to its answer",
+    "Time from the arrival of an operation to its answer; operations of the etcd API begin with etcd_",
     requestTimes,
     "type",
     "operation",
@@ -226,10 +247,17 @@ function hostedKeyspaces(engine: StoreEngineCore) {
   return [...engine.keyspaces.all.hosted()];
 }
 
-function requestTimes({ engine: { counters } }: Source) {
+function requestTimes({ engine: { counters, keyspaces } }: Source) {
   const ofType = (type: string, names: ReadonlyMap<number, string>, byKind: ReadonlyMap<number, Durations>) =>
     [...byKind].map(([kind, times]) => [[`type="${type}"`, `operation="${names.get(kind) ?? ""}"`], times] as const);
-  return [...ofType("write", WRITE_NAMES, counters.writeTimes), ...ofType("read", READ_NAMES, counters.readTimes)];
+  const ofEtcd = keyspaces.calls.operations.map(
+    ({ type, operation, times }) => [[`type="${type}"`, `operation="${operation}"`], times] as const,
+  );
+  return [
+    ...ofType("write", WRITE_NAMES, counters.writeTimes),
+    ...ofType("read", READ_NAMES, counters.readTimes),
+    ...ofEtcd,
+  ];
 }
 
 function sumOver(engine: StoreEngineCore, figure: (region: Region) => number): number {

@@ -19,3 +19,25 @@ describe("the gauge of colocated majorities", () => {
     assert.equal(await read(), null);
   });
 });
+
+describe("the gauge of an unreachable PD", () => {
+  const rows = [
+    ["answers", { view: { ageMs: 100 } }, false, "0"],
+    ["has stopped answering", { view: { ageMs: 60_000 } }, false, "1"],
+    ["has never answered", {}, false, "1"],
+    ["is suspended", {}, true, "0"],
+    ["is needed by guests of a suspended cluster", { guests: {} }, true, "1"],
+    ["belongs to another cluster", { pds: [] }, false, "0"],
+  ] as const;
+  for (const [what, observed, isSuspended, expected] of rows) {
+    it(`is ${expected} if PD ${what}, and goes with the cluster`, async () => {
+      const registry = new Registry();
+      const metrics = createPlatformMetrics(registry);
+      const value = async () => /^rhea_cluster_pd_unreachable\S+ (\d)/m.exec(await registry.metrics())?.[1];
+      metrics.showPd({ namespace: "kv", name: "demo" }, { pds: [{}], ...observed }, isSuspended);
+      assert.equal(await value(), expected);
+      metrics.forget("kv", "demo");
+      assert.equal(await value(), undefined);
+    });
+  }
+});

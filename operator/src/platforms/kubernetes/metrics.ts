@@ -8,6 +8,16 @@ import { isReady } from "../conditions.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
+/** PD is polled in every pass, so an older view means that polls fail. */
+const STALE_VIEW_MS = 15_000;
+
+/** The part of `Observed` that concerns PD's availability. */
+interface ObservedPd {
+  readonly pds: readonly unknown[];
+  readonly view?: { readonly ageMs: number } | undefined;
+  readonly guests?: unknown;
+}
+
 const LEVELS = ["node", "zone"] as const;
 
 /** Shows what is known of each cluster. */
@@ -25,6 +35,10 @@ export function createPlatformMetrics(registry: Registry) {
     regions: gauge("rhea_cluster_regions", "Regions"),
     short: gauge("rhea_cluster_regions_under_replicated", "Under-replicated regions"),
     dead: gauge("rhea_cluster_regions_no_quorum", "Regions without a quorum"),
+    pdUnreachable: gauge(
+      "rhea_cluster_pd_unreachable",
+      "1 if the cluster's own PD should be running and no leader answers the operator",
+    ),
     ca: gauge("rhea_cluster_ca_expiry_seconds", "Seconds until the certificate authority expires"),
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
@@ -60,6 +74,11 @@ export function createPlatformMetrics(registry: Registry) {
     showColocation({ namespace, name }: Cluster, colocation: Plan["colocation"]): void {
       if (colocation === undefined) return;
       for (const level of LEVELS) colocated.set({ namespace, name, level }, colocation[level].length);
+    },
+    /** A guest has no PD members, and a suspended host keeps its PD running for its guests. */
+    showPd({ namespace, name }: Cluster, { pds, view, guests }: ObservedPd, isSuspended: boolean): void {
+      const shouldRun = pds.length > 0 && (!isSuspended || guests !== undefined);
+      gauges.pdUnreachable.set({ namespace, name }, shouldRun && (view?.ageMs ?? Infinity) > STALE_VIEW_MS ? 1 : 0);
     },
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {

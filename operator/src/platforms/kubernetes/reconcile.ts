@@ -74,6 +74,7 @@ export async function reconcileCluster(
   const objects = holdTemplates(gatherObjects(key, object, caches, deps.settings), templates);
   if (notePods(objects, memory)) return { requeueAfterMs: 0 };
   const observed = { ...observe(deps, objects, memory, view, times), ...observeSharing(deps, objects) };
+  deps.metrics?.showPd(objects.identity, observed, objects.desired.suspend);
   const decided = plan(observed, objects.desired, times.nowMs);
   if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };

@@ -1,0 +1,106 @@
+/** For each alert, inputs on which it must fire and inputs on which it must stay quiet. */
+
+/** Series by name and labels. Each is a constant, or `START+STEP` for a counter that grows by STEP per minute, or a list in promtool's notation. */
+export type Input = Readonly<Record<string, number | string>>;
+
+interface Cases {
+  readonly firing: readonly [Input, ...Input[]];
+  readonly quiet: readonly [Input, ...Input[]];
+}
+
+const series =
+  (base: string) =>
+  (name: string, ...labels: string[]) =>
+    `${name}{${[base, ...labels].join()}}`;
+const operator = series('job="rhea-operator"');
+const cluster = series('job="rhea-operator",namespace="kv",name="demo"');
+const store = series('namespace="kv",rheakv_io_cluster="demo",app_kubernetes_io_component="store",pod="demo-store-0"');
+const pd = series('namespace="kv",rheakv_io_cluster="demo",app_kubernetes_io_component="pd"');
+
+function threshold(name: string, firing: number | string, quiet: number | string, others: Input = {}): Cases {
+  return { firing: [{ ...others, [name]: firing }], quiet: [{ ...others, [name]: quiet }] };
+}
+
+/** A histogram in which `slow` of 1,000 observations per minute take over a second. */
+const latency = (name: string, slow: number, ...labels: string[]): Input =>
+  Object.fromEntries(
+    Object.entries({ "0.1": 1000 - slow, "1": 1000 - slow, "2.5": 1000, "+Inf": 1000 }).map(([le, count]) => [
+      store(`rhea_store_${name}_seconds_bucket`, `le="${le}"`, ...labels),
+      `0+${count}`,
+    ]),
+  );
+const requests = (type: string, operation: string, slow = 20) =>
+  latency("request", slow, `type="${type}"`, `operation="${operation}"`);
+const errors = (code: string, ofHundred: number): Input => ({
+  [store("rhea_store_request_seconds_count")]: "0+100",
+  [store("rhea_store_errors_total", `code="${code}"`)]: `0+${ofHundred}`,
+});
+
+const DAY = 86_400;
+const OPERATOR_LEADS = operator("leader_election_master_status");
+const PD_LEADS = pd("rhea_pd_is_leader", 'pod="demo-pd-0"');
+const PD_UNREACHABLE = cluster("rhea_cluster_pd_unreachable");
+const VANISHES = "1+0x60 stale";
+
+export const ALERT_CASES: Readonly<Record<string, Cases>> = {
+  RheaOperatorAbsent: {
+    firing: [{ [OPERATOR_LEADS]: 0 }, { [OPERATOR_LEADS]: VANISHES }],
+    quiet: [{ [OPERATOR_LEADS]: 1 }],
+  },
+  RheaReconcileErrors: threshold(operator("controller_runtime_reconcile_errors_total"), "0+1", "50+0.2"),
+  RheaRegionsWithoutQuorum: threshold(cluster("rhea_cluster_regions_no_quorum"), 1, 0),
+  RheaRegionsUnderReplicated: threshold(cluster("rhea_cluster_regions_under_replicated"), 1, "0+0x60 1+0x10"),
+  RheaMajorityColocated: threshold(
+    cluster("rhea_operator_regions_with_colocated_majority", 'level="node"'),
+    1,
+    "0+0x60 1+0x10",
+  ),
+  RheaClusterNotReady: threshold(cluster("rhea_cluster_ready"), 0, 1),
+  RheaClusterBlocked: threshold(cluster("rhea_cluster_blocked"), 1, 0),
+  RheaReplicasDiffer: threshold(store("rhea_store_odd_replicas_total"), "0+0x60 1+0x10", 1),
+  RheaCertificateExpires: threshold(cluster("rhea_cluster_certificate_expiry_seconds"), 6 * DAY, 8 * DAY),
+  RheaCaExpires: threshold(cluster("rhea_cluster_ca_expiry_seconds"), 29 * DAY, 31 * DAY),
+  RheaWritesSlow: {
+    firing: [requests("write", "put"), requests("write", "etcd_txn")],
+    quiet: [requests("write", "etcd_txn", 5), requests("write", "delete_range"), requests("other", "etcd_other")],
+  },
+  RheaReadsSlow: {
+    firing: [requests("read", "get"), requests("read", "etcd_range")],
+    quiet: [requests("read", "etcd_range", 5), requests("read", "scan")],
+  },
+  RheaRequestsFail: {
+    firing: [errors("ETCD_UNAVAILABLE", 6), errors("ETCD_RESOURCE_EXHAUSTED", 6), errors("SERVER_BUSY", 6)],
+    quiet: [errors("ETCD_UNAVAILABLE", 4), errors("ETCD_NOT_FOUND", 50), errors("NOT_LEADER", 50)],
+  },
+  RheaHeapFilling: threshold(store("rhea_store_keyspace_index_usage_ratio"), 0.85, 0.75),
+  RheaHeapGuardActive: threshold(store("rhea_store_heap_guard_total", 'action="refused_write"'), "0+0x65 1+0x5", 9),
+  RheaDiskSlow: { firing: [latency("log_sync", 20)], quiet: [latency("log_sync", 5)] },
+  RheaEventLoopLags: { firing: [latency("event_loop_lag", 20)], quiet: [latency("event_loop_lag", 5)] },
+  RheaDiskFilling: threshold(store("rhea_store_data_free_bytes"), 14, 16, {
+    [store("rhea_store_data_capacity_bytes")]: 100,
+  }),
+  RheaDiskFull: threshold(store("rhea_store_busy", 'reason="disk_space"'), 1, 0),
+  RheaReplicaFailed: threshold(store("rhea_store_regions", 'state="error"'), 1, 0),
+  RheaSnapshotsFail: threshold(store("rhea_store_snapshots_total", 'event="failed"'), "0+1", "50+0.2"),
+  RheaPdNoLeader: {
+    firing: [
+      { [PD_LEADS]: 0, [pd("up")]: 1, [PD_UNREACHABLE]: 1 },
+      { [PD_LEADS]: 0 },
+      { [PD_LEADS]: VANISHES, [pd("up")]: "1+0x60 0+0x10" }, // all members crash
+      { [PD_LEADS]: VANISHES, [pd("up")]: VANISHES, [PD_UNREACHABLE]: "0+0x60 1+0x10" }, // their pods are gone
+      { [PD_UNREACHABLE]: 1, 'rhea_pd_is_leader{namespace="other",rheakv_io_cluster="demo"}': 1 },
+    ],
+    quiet: [
+      { [PD_LEADS]: 1, [pd("rhea_pd_is_leader", 'pod="demo-pd-1"')]: 0, [pd("up", 'pod="demo-pd-2"')]: 0 },
+      { [PD_LEADS]: VANISHES, [pd("up")]: VANISHES, [PD_UNREACHABLE]: 0 }, // suspended
+      { [PD_LEADS]: VANISHES, [pd("up")]: VANISHES, [PD_UNREACHABLE]: "0+0x60 stale" }, // deleted
+      { [PD_LEADS]: 1, [PD_UNREACHABLE]: 1 }, // only the operator is cut off
+      { [pd("up")]: 0, [PD_UNREACHABLE]: 0 }, // only Prometheus is cut off
+      { 'up{namespace="tidb",app_kubernetes_io_component="pd"}': 0 },
+    ],
+  },
+  RheaPdRecordsLost: threshold(pd("rhea_pd_records_lost"), 1, 0),
+  RheaStoreSilent: threshold(pd("rhea_pd_store_silent_seconds", 'store="demo-store-0"'), 61, 5),
+  RheaKeyspaceOutOfSpace: threshold(store("rhea_store_keyspaces_out_of_space"), 1, 0),
+  RheaStoreBusy: threshold(pd("rhea_pd_store_busy", 'store="demo-store-0"'), 1, "0+0x66 1+0x4"),
+};

@@ -1,0 +1,64 @@
+/** Runs the chart's alerts under `promtool test rules`. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { areInstalled, render } from "../harness/helm.js";
+import { ALERT_CASES, type Input } from "./alert-cases.js";
+
+/** Longer than any alert's `for`. */
+const MINUTES = 70;
+
+interface Rule {
+  readonly alert: string;
+  readonly annotations: { readonly summary: string };
+}
+
+/** Expects one alert or none. The alert must have every label that its summary prints. */
+function promtoolTest({ alert, annotations }: Rule, input: Input, fires: boolean) {
+  const printed = [...annotations.summary.matchAll(/\$labels\.(\w+)/g)].map(([, label = ""]) => `${label}!=""`);
+  const expr = `count(ALERTS{${[`alertname="${alert}"`, 'alertstate="firing"', ...(fires ? printed : [])].join()}})`;
+  return {
+    name: JSON.stringify(input),
+    interval: "1m",
+    input_series: Object.entries(input).map(([series, value]) => {
+      const values = typeof value === "number" ? `${value}+0` : value;
+      return { series, values: values.includes("x") ? values : `${values}x${MINUTES}` };
+    }),
+    promql_expr_test: [{ expr, eval_time: `${MINUTES}m`, exp_samples: fires ? [{ labels: "{}", value: 1 }] : [] }],
+  };
+}
+
+describe("the chart's alerts (needs helm and promtool)", () => {
+  let rules: Rule[];
+  let folder: string;
+  before(function () {
+    if (!areInstalled("helm", "promtool")) this.skip();
+    const object = render({ metrics: { prometheusRule: { enabled: true } } }).find(
+      ({ kind }) => kind === "PrometheusRule",
+    );
+    rules = (object?.spec as { groups: { rules: Rule[] }[] }).groups.flatMap((group) => group.rules);
+  });
+  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "rhea-alerts-"))));
+  afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+  it("all have cases", () => {
+    assert.deepEqual(rules.map(({ alert }) => alert).sort(), Object.keys(ALERT_CASES).sort());
+  });
+
+  for (const [name, { firing, quiet }] of Object.entries(ALERT_CASES)) {
+    it(`${name} fires only when it should`, () => {
+      const rule = rules.find(({ alert }) => alert === name);
+      assert.ok(rule);
+      const tests = [...firing, ...quiet].map((input) => promtoolTest(rule, input, firing.includes(input)));
+      writeFileSync(join(folder, "rules.yaml"), JSON.stringify({ groups: [{ name, rules: [rule] }] }));
+      writeFileSync(join(folder, "tests.yaml"), JSON.stringify({ rule_files: ["rules.yaml"], tests }));
+      const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "tests.yaml"], {
+        cwd: folder,
+        encoding: "utf8",
+      });
+      assert.equal(status, 0, stdout + stderr);
+    });
+  }
+});

@@ -70,6 +70,15 @@ spec:
               message: "pd.cluster must name another RheaCluster: remove it for a PD of this cluster's own"
             - rule: "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')"
               message: "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
+            - rule: "quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.spec.pd) && has(oldSelf.spec.pd.storage) && has(oldSelf.spec.pd.storage.size) ? oldSelf.spec.pd.storage.size : '1Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.pd)) >= 0)"
+              message: "pd.storage.size can only be increased (default 1Gi), or on Kubernetes lowered as far as status.minVolumeSizes.pd: a volume cannot shrink"
+              fieldPath: .spec.pd.storage.size
+            - rule: "quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.storage) && has(oldSelf.spec.stores.storage.size) ? oldSelf.spec.stores.storage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.data)) >= 0)"
+              message: "stores.storage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.data: a volume cannot shrink"
+              fieldPath: .spec.stores.storage.size
+            - rule: "quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.logStorage) && has(oldSelf.spec.stores.logStorage.size) ? oldSelf.spec.stores.logStorage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.log)) >= 0)"
+              message: "stores.logStorage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.log: a volume cannot shrink"
+              fieldPath: .spec.stores.logStorage.size
           properties:
             apiVersion:
               description: API version of this schema.
@@ -108,9 +117,6 @@ spec:
                 - rule: "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)"
                   message: "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data"
                   fieldPath: .tls.enabled
-                - rule: "quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size) ? self.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size : '1Gi')) >= 0"
-                  message: "pd.storage.size can only be increased (default 1Gi): a volume cannot shrink"
-                  fieldPath: .pd.storage.size
                 - rule: "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')"
                   message: "pd.storage.className is immutable: a volume cannot change its StorageClass"
                   fieldPath: .pd.storage.className
@@ -119,7 +125,7 @@ spec:
                   fieldPath: .pd.cluster
               properties:
                 version:
-                  description: Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's.
+                  description: Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded.
                   type: string
                   maxLength: 128
                   pattern: "^[A-Za-z0-9_][A-Za-z0-9._-]*$"
@@ -175,7 +181,7 @@ spec:
                       type: object
                       properties:
                         size:
-                          description: Volume size, as a quantity. Can only be increased. Defaults to 1Gi.
+                          description: Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.pd. Defaults to 1Gi.
                           type: string
                           pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
@@ -341,21 +347,9 @@ spec:
                     - rule: "!has(self.autoscale) || !has(oldSelf.autoscale) || self.replicas == oldSelf.replicas"
                       message: "stores.replicas cannot be changed while stores.autoscale is set: change autoscale.minReplicas or autoscale.maxReplicas, or remove autoscale first"
                       fieldPath: .replicas
-                    - rule: "quantity(has(self.storage) && has(self.storage.size) ? self.storage.size : '10Gi').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size) ? oldSelf.storage.size : '10Gi')) >= 0"
-                      message: "stores.storage.size can only be increased (default 10Gi): a volume cannot shrink"
-                      fieldPath: .storage.size
-                    - rule: "(has(self.storage) && has(self.storage.className) ? self.storage.className : '') == (has(oldSelf.storage) && has(oldSelf.storage.className) ? oldSelf.storage.className : '')"
-                      message: "stores.storage.className is immutable: a volume cannot change its StorageClass"
-                      fieldPath: .storage.className
                     - rule: "has(self.logStorage) == has(oldSelf.logStorage)"
                       message: "stores.logStorage cannot be added or removed: a store's log cannot be moved; create another cluster and copy the data"
                       fieldPath: .logStorage
-                    - rule: "quantity(has(self.logStorage) && has(self.logStorage.size) ? self.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.logStorage) && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : '10Gi')) >= 0"
-                      message: "stores.logStorage.size can only be increased (default 10Gi): a volume cannot shrink"
-                      fieldPath: .logStorage.size
-                    - rule: "(has(self.logStorage) && has(self.logStorage.className) ? self.logStorage.className : '') == (has(oldSelf.logStorage) && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className : '')"
-                      message: "stores.logStorage.className is immutable: a volume cannot change its StorageClass"
-                      fieldPath: .logStorage.className
                   properties:
                     replicas:
                       description: Number of stores. Increasing it adds stores; decreasing it drains and removes them. With autoscale, this is only the initial number.
@@ -372,12 +366,12 @@ spec:
                       type: object
                       properties:
                         size:
-                          description: Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.
+                          description: Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.data. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.
                           type: string
                           pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
                         className:
-                          description: StorageClass of the volume. Immutable. If unset, the default StorageClass is used.
+                          description: StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -387,12 +381,12 @@ spec:
                       type: object
                       properties:
                         size:
-                          description: Volume size, as a quantity. Can only be increased. Defaults to 10Gi.
+                          description: Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.log. Defaults to 10Gi.
                           type: string
                           pattern: "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$"
                           maxLength: 20
                         className:
-                          description: StorageClass of the volume. Immutable. If unset, the default StorageClass is used.
+                          description: StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass.
                           type: string
                           minLength: 1
                           maxLength: 253
@@ -869,8 +863,25 @@ spec:
                   type: integer
                   format: int64
                 image:
-                  description: Image assigned to pods. Empty until known.
+                  description: Image that the cluster runs. During a rollout, the previous one. New pods get it if the spec names no version or image.
                   type: string
+                minVolumeSizes:
+                  description: MinVolumeSizes has the size of the smallest bound volume of each kind, or 0 if there is none. The spec's sizes can be lowered this far.
+                  type: object
+                  required: [pd, data, log]
+                  properties:
+                    pd:
+                      description: Lower bound of pd.storage.size.
+                      type: string
+                      maxLength: 32
+                    data:
+                      description: Lower bound of stores.storage.size.
+                      type: string
+                      maxLength: 32
+                    log:
+                      description: Lower bound of stores.logStorage.size.
+                      type: string
+                      maxLength: 32
                 pd:
                   description: PdStatus is the observed state of the placement driver (PD).
                   type: object

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
-import { RESOURCES } from "@rhea/operator/kube";
+import { rheaContainerStatus, RESOURCES } from "@rhea/operator/kube";
 import type { CliEnvironment, Target } from "../environment.js";
 import { warn } from "../notes.js";
 import { runCli } from "../program.js";
@@ -107,7 +107,8 @@ async function addressesOf(kube: KubeAccess, cluster: FoundCluster) {
   const addressesWith = (component: string, port: number) =>
     (component === "pd" ? pdPods : pods)
       .filter(({ metadata }) => metadata?.labels?.["app.kubernetes.io/component"] === component)
-      .filter(({ status }) => status?.phase === "Running")
+      // A sidecar that cannot start keeps the phase at Pending.
+      .filter((pod) => pod.status?.phase === "Running" || rheaContainerStatus(pod)?.state?.running !== undefined)
       .map(({ metadata, spec }) => `${metadata?.name ?? ""}.${spec?.subdomain ?? ""}.${cluster.namespace}.svc:${port}`);
   return { pd: addressesWith("pd", PD_PORT), stores: addressesWith("store", STORE_PORT) };
 }

@@ -117,6 +117,15 @@ describe("kubectl rhea", () => {
   });
   afterEach(() => rmSync(cwd, { recursive: true, force: true }));
 
+  it("explains a store by its own container, not by a sidecar", async () => {
+    const containerStatuses = [
+      { name: "proxy", lastState: { terminated: { exitCode: 2 } } },
+      { name: "store", lastState: { terminated: { exitCode: 137, reason: "OOMKilled" } } },
+    ];
+    objects = { ...objects, pods: (objects["pods"] ?? []).map((pod) => ({ ...pod, status: { containerStatuses } })) };
+    assert.match(JSON.stringify(await plugin(["explain", "demo", "demo-store-0"])), /code 137 \(OOMKilled\)/);
+  });
+
   async function plugin(args: readonly string[], input = "") {
     const stdout = new PassThrough();
     const stderr = new PassThrough();

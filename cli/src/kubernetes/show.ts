@@ -1,6 +1,6 @@
 /** Commands that look: status, plan, explain. They read Kubernetes alone, so they work when the cluster does not. */
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
-import { RESOURCES, type Pod } from "@rhea/operator/kube";
+import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
 import { durationText, renderDocument, renderTable, write } from "../output.js";
 import {
@@ -100,12 +100,15 @@ function explainStore({ metadata, spec }: RheaStore, stores: readonly StoreStatu
 
 function describePod(name: string, pod: Pod | undefined): string {
   if (pod === undefined) return `pod ${name}: there is none`;
-  const { phase = "Unknown", containerStatuses = [], conditions = [] } = pod.status ?? {};
-  const state = containerStatuses[0]?.state;
+  const { phase = "Unknown", conditions = [] } = pod.status ?? {};
+  const state = rheaContainerStatus(pod)?.state;
   const waiting =
     state?.waiting === undefined ? "" : `, waiting: ${state.waiting.reason ?? ""} ${state.waiting.message ?? ""}`;
-  const last = containerStatuses[0]?.lastState?.terminated;
-  const ended = last === undefined ? "" : `, last exited with code ${last.exitCode}`;
+  const last = rheaContainerStatus(pod)?.lastState?.terminated;
+  const ended =
+    last === undefined
+      ? ""
+      : `, last exited with code ${last.exitCode}${last.reason === "OOMKilled" ? " (OOMKilled)" : ""}`;
   const held = conditions.find(({ type, status }) => type === "PodScheduled" && status === "False");
   const node = pod.spec?.nodeName ?? "no node yet";
   return `pod ${name}: ${phase} on ${node}${waiting.trimEnd()}${ended}${held?.message === undefined ? "" : `, ${held.message}`}`;

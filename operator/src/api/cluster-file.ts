@@ -119,7 +119,7 @@ function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: reado
 
 function ruleIssues(rules: readonly CelRule[], object: unknown, previous: unknown): YamlIssue[] {
   return brokenRules(rules, object, previous).map(({ path, fieldPath = "", message }) =>
-    issueAt(path === "" ? "metadata.name" : `${path}${fieldPath}`, message),
+    issueAt(path === "" ? fieldPath.slice(1) || "metadata.name" : `${path}${fieldPath}`, message),
   );
 }
 

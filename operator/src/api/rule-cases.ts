@@ -234,12 +234,7 @@ const SPECS: Rows = [
   ["a volume of size zero", undefined, { stores: { storage: { size: "0.0Gi" } } }, "schema"],
   ["a volume with a fraction and no unit", undefined, { stores: { storage: { size: "1.5" } } }, "schema"],
   ["a volume that is no quantity", undefined, { stores: { storage: { size: "10 Gi" } } }, "schema"],
-  [
-    "a StorageClass added later",
-    {},
-    { stores: { storage: { className: "fast" } } },
-    "stores.storage.className is immutable",
-  ],
+  ["a StorageClass added later", {}, { stores: { storage: { className: "fast" } } }, ACCEPTED],
   ["a volume for the log", undefined, { stores: { logStorage: {} } }, ACCEPTED],
   ["a volume for the log later", {}, { stores: { logStorage: {} } }, "stores.logStorage cannot be added"],
   [
@@ -258,7 +253,7 @@ const SPECS: Rows = [
     "another StorageClass of the log",
     { stores: { logStorage: {} } },
     { stores: { logStorage: { className: "fast" } } },
-    "stores.logStorage.className is immutable",
+    ACCEPTED,
   ],
 
   [

@@ -31,6 +31,32 @@ describe("CEL rules", () => {
     assert.deepEqual(brokenRules([unknown], { spec: { stores: { replicas: 3 } } }, undefined), [unknown]);
   });
 
+  it("let a size be lowered as far as the existing volumes", () => {
+    const sized = (pd: string, data: string, log: string) => ({
+      metadata: { name: "demo" },
+      spec: {
+        pd: { storage: { size: pd } },
+        stores: { replicas: 3, storage: { size: data }, logStorage: { size: log } },
+      },
+    });
+    const old = {
+      ...sized("20Ti", "20Ti", "20Ti"),
+      status: { minVolumeSizes: { pd: "1Gi", data: "10Gi", log: "2Gi" } },
+    };
+    const refused = (now: object, before = old) =>
+      brokenRules(CEL_RULES, now, before).map(({ fieldPath }) => fieldPath);
+    assert.deepEqual(refused(sized("1Gi", "20Gi", "2048Mi")), []);
+    assert.deepEqual(refused(sized("1G", "9Gi", "1Gi")), [
+      ".spec.pd.storage.size",
+      ".spec.stores.storage.size",
+      ".spec.stores.logStorage.size",
+    ]);
+    assert.deepEqual(
+      refused(sized("1G", "9Gi", "1Gi"), { ...old, status: { minVolumeSizes: { pd: "0", data: "0", log: "0" } } }),
+      [],
+    );
+  });
+
   it("name fields that the CRD has", () => {
     for (const { path, fieldPath = "", message } of CEL_RULES) {
       const field = `${path}${fieldPath}`.split(".").at(-1) ?? "";

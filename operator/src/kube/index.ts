@@ -19,4 +19,5 @@ export * from "./objects.js";
 export { createPortForward } from "./port-forward.js";
 export { RESOURCES, apiVersionOf } from "./resources.js";
 export type { Resource } from "./resources.js";
+export { rheaContainer, rheaContainerName, rheaContainerStatus, type ContainerStatus } from "./rhea-container.js";
 export type { WatchEvent } from "./watch-stream.js";

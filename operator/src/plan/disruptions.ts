@@ -1,5 +1,6 @@
 import { answers, isMember, type Context } from "./judge.js";
-import { looksReady } from "./member-facts.js";
+import { isPodUnready, looksReady } from "./member-facts.js";
+import type { MemberRecord } from "./observed.js";
 
 /** How many processes must go on when somebody drains hosts: for a PodDisruptionBudget. */
 export interface Disruptions {
@@ -16,10 +17,15 @@ export function computeDisruptions({ view, stores, pds }: Context): Disruptions 
   return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };
 }
 
+/** A budget counts ready pods, sidecars included. */
+function countsAsHealthy(member: { readonly record: MemberRecord }): boolean {
+  return looksReady(member) && !isPodUnready(member.record.process);
+}
+
 function pdMinAvailable({ view, pds }: Pick<Context, "view" | "pds">): number {
   if (view === undefined) return pds.length <= 1 ? 0 : pds.length;
   const voters = view.members.filter(({ isVoter }) => isVoter).length;
-  const mute = pds.filter((pd) => looksReady(pd) && !(pd.member?.isVoter === true && pd.member.isHealthy)).length;
+  const mute = pds.filter((pd) => countsAsHealthy(pd) && !(pd.member?.isVoter === true && pd.member.isHealthy)).length;
   return voters <= 1 ? 0 : Math.floor(voters / 2) + 1 + mute;
 }
 
@@ -27,7 +33,7 @@ function storesMinAvailable({ view, stores }: Pick<Context, "view" | "stores">):
   const present = stores.filter((store) => isMember(store) || store.isLeaving || store.verdict.kind === "draining");
   if (present.length <= 1) return 0;
   const running = present.filter(answers);
-  const mute = stores.filter((store) => looksReady(store) && !running.includes(store)).length;
+  const mute = stores.filter((store) => countsAsHealthy(store) && !running.includes(store)).length;
   if (view === undefined || view.isPartial === true) return Math.max(present.length, running.length + mute);
   const answering = new Set(running.flatMap(({ pd }) => (pd === undefined ? [] : [pd.storeId])));
   const spares = view.regions.map(({ peers, downPeerIds }) => {

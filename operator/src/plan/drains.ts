@@ -8,7 +8,7 @@ import {
   type Context,
   type JudgedStore,
 } from "./judge.js";
-import type { PdView } from "./observed.js";
+import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
 
@@ -29,7 +29,7 @@ export interface Drains {
 export function planDrains(context: Context, view: PdView, missing: number): Drains {
   const draining = context.stores.filter(isRegistered).filter(({ verdict }) => verdict.kind === "draining");
   const ofScaleIn = draining
-    .filter(({ record }) => record.drainedByOperator && !mustLeave(record))
+    .filter(({ record, isLeaving }) => record.drainedByOperator && !isLeaving && !mustLeave(record))
     .sort((a, b) => b.pd.regionCount - a.pd.regionCount || a.record.ordinal - b.record.ordinal);
   const wantedBack = ofScaleIn.slice(0, Math.max(0, missing));
   const ended = draining.filter((store) => !wantedBack.includes(store) && (missing <= 0 || !ofScaleIn.includes(store)));
@@ -87,7 +87,7 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const next = stores.find(({ isLeaving, verdict }) => isLeaving && verdict.kind !== "draining");
   if (next === undefined) return NOTHING;
   const { record, pd, verdict } = next;
-  const why = record.wantsDrain ? "a user asked to replace it" : "its volume is being deleted";
+  const { why, undo } = causeOfLeaving(record);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
     if (neverRegistered(next, context)) return deleteUnregistered(next, why);
@@ -97,6 +97,8 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const live = stores.filter((store) => isMember(store) && isServing(store)).length;
   const proof = `${live} live stores without it, regions.replicas is ${desired.regionReplicas}`;
   if (missing > 0) return wait(`${missing} more stores must be added first`);
+  const awaited = mustLeave(record) ? undefined : stores.find((store) => isMember(store) && !isServing(store));
+  if (awaited !== undefined) return wait(`it is drained once ${awaited.record.name} is serving`);
   if (live < desired.regionReplicas) {
     const isWaiting = stores.some(isInTransit);
     return blocked(record.name, `${why}: it is not drained: ${proof}`, isWaiting ? { isWaiting } : {});
@@ -107,6 +109,13 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
     storeId: pd.storeId,
     reason: `${why}${verdict.kind === "live" ? "" : "; it is not serving"}`,
     proof,
-    undo: record.wantsDrain ? "remove the mark: the drain is cancelled" : "none: its volume is deleted when it stops",
+    undo,
   });
+}
+
+function causeOfLeaving(record: StoreRecord): { readonly why: string; readonly undo: string } {
+  if (record.wantsDrain) return { why: "a user asked to replace it", undo: "remove the mark: the drain is cancelled" };
+  if (mustLeave(record))
+    return { why: "its volume is being deleted", undo: "none: its volume is deleted when it stops" };
+  return { why: record.outdatedStorage ?? "", undo: "set the previous className: the drain is cancelled" };
 }

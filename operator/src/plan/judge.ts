@@ -31,7 +31,7 @@ export interface JudgedStore {
   /** Absent if it has not registered, or if PD's view is missing or stale. */
   readonly pd: PdStore | undefined;
   readonly verdict: Verdict;
-  /** Whether it is this store's turn to be drained and replaced, because the user marked it or its volume is being deleted. */
+  /** Whether it is this store's turn to be drained and replaced, because the user marked it, its volume is being deleted, or its storage class changed. */
   readonly isLeaving: boolean;
 }
 
@@ -167,6 +167,15 @@ function leavingNames(
     ({ record, verdict }) => mustLeave(record) && verdict.kind !== "dead" && verdict.kind !== "removed",
   );
   const drainsFirst = ({ verdict }: (typeof marked)[number]) => (verdict.kind === "draining" ? 0 : 1);
+  // A change of storage class is not urgent: it takes one store at a time, while no other replacement is under way.
+  if (marked.length === 0 && dead === 0 && !stores.some(({ verdict }) => verdict.kind === "removed")) {
+    const outdated = stores.filter(({ record }) => record.outdatedStorage !== undefined);
+    const next =
+      outdated.find(({ verdict }) => verdict.kind === "draining") ??
+      outdated.find(({ record }) => !record.initialised) ??
+      outdated[0];
+    return new Set(next === undefined ? [] : [next.record.name]);
+  }
   const inTurn = [...marked].sort((a, b) => drainsFirst(a) - drainsFirst(b) || a.record.ordinal - b.record.ordinal);
   const allowed = Math.max(0, Math.max(1, maxReplacements) - dead);
   return new Set(inTurn.slice(0, allowed).map(({ record }) => record.name));

@@ -17,6 +17,18 @@ export function looksReady({ record: { process } }: { readonly record: MemberRec
   return process.kind === "running" && process.isReady === true;
 }
 
+/** Whether it runs in a pod that is not ready, because of itself or a sidecar. */
+export function isPodUnready(process: ProcessState): boolean {
+  return process.kind === "running" && (process.isReady === false || process.unreadySidecars !== undefined);
+}
+
+/** Names an OOM kill from which the process has restarted. */
+export function earlierOomKill({ process }: MemberRecord): string | undefined {
+  return process.kind === "running" && process.oomKill !== undefined
+    ? `it restarted after it ran ${process.oomKill}`
+    : undefined;
+}
+
 /** Says how the disk is known to be lost; undefined if it is not. */
 export function diskLossOf({ process, initialised, directory }: MemberRecord): string | undefined {
   if (process.kind === "exited" && process.code === EXIT_DISK_LOST) {
@@ -34,7 +46,8 @@ export function hostLossOf({ host }: MemberRecord): string | undefined {
 /** Says that it has been failing for `deadAfterMs`; undefined if it has not. */
 export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: number): string | undefined {
   if (!("failingSinceMs" in process) || now - process.failingSinceMs < deadAfterMs) return undefined;
-  return `it has been failing for more than ${seconds(deadAfterMs)}`;
+  const cause = process.oomKill === undefined ? "" : `ran ${process.oomKill} and `;
+  return `it ${cause}has been failing for more than ${seconds(deadAfterMs)}`;
 }
 
 /** Whether a process had certainly ended, or had not begun, when PD was asked. */
@@ -64,6 +77,7 @@ export function describeEnd({ process }: Pick<MemberRecord, "process">): string 
     case "running":
       return "it runs";
     case "exited": {
+      if (process.oomKill !== undefined) return `it ran ${process.oomKill}`;
       if (process.signal !== null) return `it was killed by ${process.signal}`;
       return process.code === null ? "it ended" : `it exited with code ${process.code}`;
     }

@@ -22,6 +22,10 @@ export type ProcessState =
       readonly failingSinceMs?: number;
       /** What its own readiness check says; absent where there is none. */
       readonly isReady?: boolean;
+      /** The sidecars and readiness gates that keep its pod from being ready; absent if none does. */
+      readonly unreadySidecars?: string;
+      /** Present if the previous run was killed for lack of memory. */
+      readonly oomKill?: string;
     }
   /** Asked to stop, not gone yet. */
   | { readonly kind: "stopping"; readonly sinceMs: number }
@@ -30,6 +34,8 @@ export type ProcessState =
       /** Exit code; null if a signal ended it, or if it was not our child. */
       readonly code: number | null;
       readonly signal: string | null;
+      /** Present if it was killed for lack of memory: a phrase that follows "ran" and names the limit. */
+      readonly oomKill?: string;
       readonly atMs: number;
       /** Ends in a row without a run that lasted; >= 1. */
       readonly failures: number;
@@ -82,6 +88,8 @@ export interface StoreRecord extends MemberRecord {
   readonly drainedByOperator: boolean;
   /** The user wants it emptied and replaced by another one. */
   readonly wantsDrain: boolean;
+  /** Present if it must be replaced to get the specified storage class: says what differs. */
+  readonly outdatedStorage?: string;
   /** The user wants it to be the first to go at a scale-in. */
   readonly removeFirst: boolean;
   /** Its disk was made by this very operator, empty. Absent: it may hold data that PD does not know of. */

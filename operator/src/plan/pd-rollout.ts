@@ -1,7 +1,7 @@
 import { NOTHING, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
 import { isUnproven, pdQuorum, type JudgedPd } from "./judge-pd.js";
-import { outdatedOf } from "./member-facts.js";
+import { isPodUnready, outdatedOf } from "./member-facts.js";
 
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has moved. Each waits until all
@@ -27,6 +27,9 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
     const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting" || verdict.kind === "live");
     return blocked(name, `the change of ${changed} waits for ${names.join("; ")}`, { isWaiting });
   }
+  const unready = others.find(({ record }) => isPodUnready(record.process) && outdatedOf(record.process) === undefined);
+  if (unready !== undefined && !isPodUnready(process))
+    return blocked(name, `the rollout waits: the pod of ${unready.record.name} is not ready`, { isWaiting: true });
   const quorum = pdQuorum(view).text;
   const heir = others.find(({ record }) => outdatedOf(record.process) === undefined) ?? others[0];
   if (next.member?.isLeader === true && heir !== undefined) {

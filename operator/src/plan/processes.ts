@@ -1,7 +1,7 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context, JudgedStore } from "./judge.js";
 import { isGone, type JudgedPd } from "./judge-pd.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, hostLossOf, outdatedOf } from "./member-facts.js";
+import { START_GRACE_MS, describeEnd, diskLossOf, earlierOomKill, hostLossOf, outdatedOf } from "./member-facts.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
@@ -110,23 +110,37 @@ function isRunHeard({ record: { process }, pd }: JudgedStore, { view, now }: Con
 /** Starts what does not run, where the platform does not do so by itself, or says what that waits for. */
 function start(record: MemberRecord, now: number, action: PlanPart["actions"][number]): PlanPart {
   const { name, process, directory, initialised } = record;
-  if (process.kind === "running" || process.kind === "stopping") return NOTHING;
+  if (process.kind === "running") return reportRunning(record, now);
+  if (process.kind === "stopping") return NOTHING;
   if (process.kind === "pending") {
     return process.cause === "starting" ? blocked(name, process.why, { isWaiting: true }) : blocked(name, process.why);
   }
   const isGoing = initialised && directory === "terminating";
   if (process.kind === "exited" && process.restartsByItself === true) {
-    if (process.failures <= 1) return NOTHING;
+    if (process.failures <= 1) return process.oomKill === undefined ? NOTHING : blocked(name, describeEnd(record));
+    const command = `kubectl logs ${name} -c ${action.kind === "startPd" ? "pd" : "store"} --previous`;
+    const hint = process.oomKill === undefined ? `: see its log (${command})` : "";
     const advice = isGoing
       ? "; its volume is being deleted and goes with its pod: delete the pod if the data is not needed"
       : "";
-    return blocked(name, `${describeEnd(record)}, ${process.failures} times in a row: see its log${advice}`);
+    return blocked(name, `${describeEnd(record)}, ${process.failures} times in a row${hint}${advice}`);
   }
   if (isGoing) {
     return blocked(name, "its volume is being deleted: it is replaced when the volume is gone", { isWaiting: true });
   }
   const nextTryMs = nextTryOf(process);
   return nextTryMs > now ? blocked(name, describeEnd(record), { nextTryMs }) : act(action);
+}
+
+/** Reports a recent OOM kill or an unready sidecar. Neither is a reason to restart or replace a process that runs. */
+function reportRunning(record: MemberRecord, now: number): PlanPart {
+  const { name, process } = record;
+  if (process.kind !== "running") return NOTHING;
+  const oomKill = earlierOomKill(record);
+  if (oomKill !== undefined && process.failingSinceMs !== undefined) return blocked(name, oomKill);
+  if (process.unreadySidecars === undefined || now - process.sinceMs < START_GRACE_MS) return NOTHING;
+  const why = `it runs, but its pod is not ready because of ${process.unreadySidecars}: see kubectl describe pod ${name}`;
+  return blocked(name, why, { isWaiting: true });
 }
 
 /**

@@ -1,6 +1,6 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { answers, isMember, isServing, type Context } from "./judge.js";
-import { START_GRACE_MS, outdatedOf } from "./member-facts.js";
+import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-facts.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
@@ -88,9 +88,9 @@ function rollStores(context: Context): PlanPart {
 
 /** A store can serve in a pod whose sidecar fails. If that reached every pod, Services would have no endpoints. */
 function unreadyPod(members: readonly RegisteredStore[], next: RegisteredStore, now: number): PlanPart | undefined {
-  if (next.record.process.kind === "running" && next.record.process.isReady === false) return undefined;
+  if (isPodUnready(next.record.process)) return undefined;
   for (const { name, process } of members.map(({ record }) => record)) {
-    if (process.kind !== "running" || process.isReady !== false || outdatedOf(process) !== undefined) continue;
+    if (process.kind !== "running" || !isPodUnready(process) || outdatedOf(process) !== undefined) continue;
     const why = `the rollout waits: the pod of ${name} is not ready; if it stays so, check its sidecars`;
     return blocked(next.record.name, why, { isWaiting: now - process.sinceMs < START_GRACE_MS });
   }

@@ -6,7 +6,7 @@ import { spreadCondition, type Colocation } from "./colocation.js";
 import { makeConditions, type Facts, type TimelessCondition } from "./conditions.js";
 import { isMember, type Context, type JudgedStore } from "./judge.js";
 import { pdQuorum, type JudgedPd } from "./judge-pd.js";
-import { outdatedOf } from "./member-facts.js";
+import { earlierOomKill, outdatedOf } from "./member-facts.js";
 import { spareLearners } from "./region-quorum.js";
 
 /**
@@ -137,7 +137,7 @@ function pdMessage({ observed, pds }: Context): string {
 function pdStatus({ record, member, verdict }: JudgedPd): PdMemberStatus {
   const learner =
     verdict.kind === "starting" && member?.isVoter === false ? "it is catching up as a learner" : undefined;
-  const message = "why" in verdict ? verdict.why : learner;
+  const message = "why" in verdict ? verdict.why : (learner ?? earlierOomKill(record));
   return {
     name: record.name,
     ...(member === undefined ? {} : { id: member.memberId }),
@@ -148,7 +148,12 @@ function pdStatus({ record, member, verdict }: JudgedPd): PdMemberStatus {
 }
 
 function storeStatus({ record, pd, verdict }: JudgedStore): StoreStatus {
-  const message = "why" in verdict ? verdict.why : verdict.kind === "draining" ? (pd?.drainBlocked ?? "") : "";
+  const message =
+    "why" in verdict
+      ? verdict.why
+      : verdict.kind === "draining"
+        ? (pd?.drainBlocked ?? "")
+        : (earlierOomKill(record) ?? "");
   return {
     name: record.name,
     state: stateOf(verdict.kind),

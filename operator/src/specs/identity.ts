@@ -50,6 +50,9 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const INITIALISED_ANNOTATION = "rheakv.io/initialised";
 /** Annotation of volume claims: uid of the RheaCluster for which the operator made the volume, empty. */
 export const MADE_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
+/** Annotations of volume claims: the size and class that the operator requested, whatever a webhook or a user made of them. */
+export const REQUESTED_SIZE_ANNOTATION = "rheakv.io/requested-size";
+export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
 /** Annotation of a store's claims: it began with a volume for its log, so without that its data are lost. */
 export const LOG_VOLUME_ANNOTATION = "rheakv.io/log-volume";
 /** Annotation of volume claims: the cluster whose data they hold. On a RheaCluster a user names the id that it is to begin with. */

@@ -16,6 +16,8 @@ export {
   NEXT_ORDINAL_ANNOTATION,
   PLACE_ANNOTATION,
   PORTS,
+  REQUESTED_CLASS_ANNOTATION,
+  REQUESTED_SIZE_ANNOTATION,
   caSecretName,
   claimAnnotations,
   claimName,

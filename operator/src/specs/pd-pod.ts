@@ -16,7 +16,9 @@ export interface PdPodInput extends PodInput {
 
 /** Whether the PD member in this pod was told of others to join; else it begins PD. */
 export function joinsOthers(pod: Pod): boolean {
-  return pod.spec?.containers[0]?.args?.some((arg) => arg.startsWith("--join=")) === true;
+  return (
+    pod.spec?.containers.find(({ name }) => name === "pd")?.args?.some((arg) => arg.startsWith("--join=")) === true
+  );
 }
 
 export function buildPdPod(input: PdPodInput): Pod {

@@ -61,6 +61,7 @@ const STORE_POD = {
       { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "u-1", controller: true },
     ],
     annotations: {
+      "kubectl.kubernetes.io/default-container": "store",
       "rheakv.io/intent": JSON.stringify({
         resources: "",
         nodeSelector: "",

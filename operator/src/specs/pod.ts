@@ -117,6 +117,7 @@ function defaultPod(recipe: PodRecipe, hasFixedIds: boolean): BuiltPod {
   const demand = component === "pd" ? desired.pdPod : desired.storePod;
   const metadata = metadataOf(cluster, name, component, name);
   const annotations = {
+    "kubectl.kubernetes.io/default-container": component,
     [INTENT_ANNOTATION]: JSON.stringify({ ...intent, image }),
     ...(initialState === undefined ? {} : { [INITIAL_STATE_ANNOTATION]: initialState }),
   };

@@ -2,6 +2,8 @@ import type { MetadataSpec, StorageDemand } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {
   MADE_EMPTY_ANNOTATION,
+  REQUESTED_CLASS_ANNOTATION,
+  REQUESTED_SIZE_ANNOTATION,
   claimAnnotations,
   claimName,
   labelsOf,
@@ -45,7 +47,13 @@ export function buildVolumeClaim(
       name: claimName(member, volume),
       namespace: cluster.namespace,
       labels: { ...extra.labels, ...labelsOf(cluster, component, member) },
-      annotations: { ...extra.annotations, ...claimAnnotations(cluster), [MADE_EMPTY_ANNOTATION]: cluster.uid },
+      annotations: {
+        ...extra.annotations,
+        ...claimAnnotations(cluster),
+        [MADE_EMPTY_ANNOTATION]: cluster.uid,
+        [REQUESTED_SIZE_ANNOTATION]: size,
+        ...(className === undefined ? {} : { [REQUESTED_CLASS_ANNOTATION]: className }),
+      },
       ...(isOwned ? { ownerReferences: ownedBy(cluster) } : {}),
     },
     spec: {

@@ -37,7 +37,7 @@ export interface MetadataSpec {
 
 /** PdStorageSpec configures the volume of each PD member. */
 export interface PdStorageSpec {
-  /** Volume size, as a quantity. Can only be increased. Defaults to 1Gi. */
+  /** Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.pd. Defaults to 1Gi. */
   readonly size?: string;
   /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
   readonly className?: string;
@@ -133,9 +133,9 @@ export interface PdSpec {
 
 /** StorageSpec configures each store's data volume, which also holds the log unless logStorage is set. If size is set, the Blocked condition reports stores that are over 90% full. */
 export interface StorageSpec {
-  /** Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set. */
+  /** Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.data. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set. */
   readonly size?: string;
-  /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
+  /** StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass. */
   readonly className?: string;
   /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
   readonly metadata?: MetadataSpec;
@@ -143,9 +143,9 @@ export interface StorageSpec {
 
 /** LogStorageSpec gives each store a separate volume for its log. Cannot be added or removed later. If unset, the log is kept on the data volume. */
 export interface LogStorageSpec {
-  /** Volume size, as a quantity. Can only be increased. Defaults to 10Gi. */
+  /** Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.log. Defaults to 10Gi. */
   readonly size?: string;
-  /** StorageClass of the volume. Immutable. If unset, the default StorageClass is used. */
+  /** StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass. */
   readonly className?: string;
   /** MetadataSpec adds labels and annotations to an object that the operator creates. Changes apply to existing objects, without a restart. */
   readonly metadata?: MetadataSpec;
@@ -361,7 +361,7 @@ export interface NetworkPolicySpec {
 
 /** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
 export interface RheaClusterSpec {
-  /** Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's. */
+  /** Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded. */
   readonly version?: string;
   /** Full image reference, including a tag or digest. Mutually exclusive with version. If unset, see version. */
   readonly image?: string;
@@ -417,6 +417,16 @@ export interface Condition {
   readonly lastTransitionTime: string;
   /** The metadata.generation that this condition reflects. */
   readonly observedGeneration?: number;
+}
+
+/** MinVolumeSizes has the size of the smallest bound volume of each kind, or 0 if there is none. The spec's sizes can be lowered this far. */
+export interface MinVolumeSizes {
+  /** Lower bound of pd.storage.size. */
+  readonly pd: string;
+  /** Lower bound of stores.storage.size. */
+  readonly data: string;
+  /** Lower bound of stores.logStorage.size. */
+  readonly log: string;
 }
 
 /** PdMemberStatus is the observed state of a PD member. */
@@ -569,8 +579,10 @@ export interface RheaClusterStatus {
   readonly selector?: string;
   /** Cluster ID shared by all processes. Generated when the cluster is created and stored with its volumes. */
   readonly clusterId?: number;
-  /** Image assigned to pods. Empty until known. */
+  /** Image that the cluster runs. During a rollout, the previous one. New pods get it if the spec names no version or image. */
   readonly image?: string;
+  /** MinVolumeSizes has the size of the smallest bound volume of each kind, or 0 if there is none. The spec's sizes can be lowered this far. */
+  readonly minVolumeSizes?: MinVolumeSizes;
   /** PdStatus is the observed state of the placement driver (PD). */
   readonly pd?: PdStatus;
   /** Status of each store. */
@@ -625,6 +637,24 @@ export const CEL_RULES: readonly CelRule[] = [
     "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
   },
   {
+    "path": "",
+    "rule": "quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.spec.pd) && has(oldSelf.spec.pd.storage) && has(oldSelf.spec.pd.storage.size) ? oldSelf.spec.pd.storage.size : '1Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.pd)) >= 0)",
+    "message": "pd.storage.size can only be increased (default 1Gi), or on Kubernetes lowered as far as status.minVolumeSizes.pd: a volume cannot shrink",
+    "fieldPath": ".spec.pd.storage.size"
+  },
+  {
+    "path": "",
+    "rule": "quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.storage) && has(oldSelf.spec.stores.storage.size) ? oldSelf.spec.stores.storage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.data)) >= 0)",
+    "message": "stores.storage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.data: a volume cannot shrink",
+    "fieldPath": ".spec.stores.storage.size"
+  },
+  {
+    "path": "",
+    "rule": "quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.logStorage) && has(oldSelf.spec.stores.logStorage.size) ? oldSelf.spec.stores.logStorage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.log)) >= 0)",
+    "message": "stores.logStorage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.log: a volume cannot shrink",
+    "fieldPath": ".spec.stores.logStorage.size"
+  },
+  {
     "path": "spec",
     "rule": "self.stores.replicas >= (has(self.regions) && has(self.regions.replicas) ? self.regions.replicas : 3) + (has(self.regions) && has(self.regions.learners) ? self.regions.learners : 0)",
     "message": "stores.replicas must be at least regions.replicas (default 3) plus regions.learners: each peer of a region needs its own store",
@@ -671,12 +701,6 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled : true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled : true)",
     "message": "tls.enabled is immutable: processes with and without TLS cannot talk to each other; create another cluster and copy the data",
     "fieldPath": ".tls.enabled"
-  },
-  {
-    "path": "spec",
-    "rule": "quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size) ? self.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size : '1Gi')) >= 0",
-    "message": "pd.storage.size can only be increased (default 1Gi): a volume cannot shrink",
-    "fieldPath": ".pd.storage.size"
   },
   {
     "path": "spec",
@@ -752,33 +776,9 @@ export const CEL_RULES: readonly CelRule[] = [
   },
   {
     "path": "spec.stores",
-    "rule": "quantity(has(self.storage) && has(self.storage.size) ? self.storage.size : '10Gi').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size) ? oldSelf.storage.size : '10Gi')) >= 0",
-    "message": "stores.storage.size can only be increased (default 10Gi): a volume cannot shrink",
-    "fieldPath": ".storage.size"
-  },
-  {
-    "path": "spec.stores",
-    "rule": "(has(self.storage) && has(self.storage.className) ? self.storage.className : '') == (has(oldSelf.storage) && has(oldSelf.storage.className) ? oldSelf.storage.className : '')",
-    "message": "stores.storage.className is immutable: a volume cannot change its StorageClass",
-    "fieldPath": ".storage.className"
-  },
-  {
-    "path": "spec.stores",
     "rule": "has(self.logStorage) == has(oldSelf.logStorage)",
     "message": "stores.logStorage cannot be added or removed: a store's log cannot be moved; create another cluster and copy the data",
     "fieldPath": ".logStorage"
-  },
-  {
-    "path": "spec.stores",
-    "rule": "quantity(has(self.logStorage) && has(self.logStorage.size) ? self.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.logStorage) && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : '10Gi')) >= 0",
-    "message": "stores.logStorage.size can only be increased (default 10Gi): a volume cannot shrink",
-    "fieldPath": ".logStorage.size"
-  },
-  {
-    "path": "spec.stores",
-    "rule": "(has(self.logStorage) && has(self.logStorage.className) ? self.logStorage.className : '') == (has(oldSelf.logStorage) && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className : '')",
-    "message": "stores.logStorage.className is immutable: a volume cannot change its StorageClass",
-    "fieldPath": ".logStorage.className"
   },
   {
     "path": "spec.stores.storage.metadata.labels",
@@ -887,6 +887,21 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
     {
       "rule": "self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",
       "message": "metadata.name must be lower-case letters, digits and dashes and begin with a letter: Services and host names are named after it"
+    },
+    {
+      "rule": "quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.spec.pd) && has(oldSelf.spec.pd.storage) && has(oldSelf.spec.pd.storage.size) ? oldSelf.spec.pd.storage.size : '1Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size : '1Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.pd)) >= 0)",
+      "message": "pd.storage.size can only be increased (default 1Gi), or on Kubernetes lowered as far as status.minVolumeSizes.pd: a volume cannot shrink",
+      "fieldPath": ".spec.pd.storage.size"
+    },
+    {
+      "rule": "quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.storage) && has(oldSelf.spec.stores.storage.size) ? oldSelf.spec.stores.storage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size) ? self.spec.stores.storage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.data)) >= 0)",
+      "message": "stores.storage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.data: a volume cannot shrink",
+      "fieldPath": ".spec.stores.storage.size"
+    },
+    {
+      "rule": "quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.spec.stores.logStorage) && has(oldSelf.spec.stores.logStorage.size) ? oldSelf.spec.stores.logStorage.size : '10Gi')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size) ? self.spec.stores.logStorage.size : '10Gi').compareTo(quantity(oldSelf.status.minVolumeSizes.log)) >= 0)",
+      "message": "stores.logStorage.size can only be increased (default 10Gi), or on Kubernetes lowered as far as status.minVolumeSizes.log: a volume cannot shrink",
+      "fieldPath": ".spec.stores.logStorage.size"
     }
   ],
   "properties": {
@@ -949,11 +964,6 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "fieldPath": ".tls.enabled"
         },
         {
-          "rule": "quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size) ? self.pd.storage.size : '1Gi').compareTo(quantity(has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size : '1Gi')) >= 0",
-          "message": "pd.storage.size can only be increased (default 1Gi): a volume cannot shrink",
-          "fieldPath": ".pd.storage.size"
-        },
-        {
           "rule": "(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.className) ? self.pd.storage.className : '') == (has(oldSelf.pd) && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.className) ? oldSelf.pd.storage.className : '')",
           "message": "pd.storage.className is immutable: a volume cannot change its StorageClass",
           "fieldPath": ".pd.storage.className"
@@ -966,7 +976,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
       ],
       "properties": {
         "version": {
-          "description": "Tag of the operator's image to run. Mutually exclusive with image. If neither is set, existing pods keep their image and new pods use the operator's.",
+          "description": "Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded.",
           "type": "string",
           "maxLength": 128,
           "pattern": "^[A-Za-z0-9_][A-Za-z0-9._-]*$"
@@ -1050,7 +1060,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 1Gi.",
+                  "description": "Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.pd. Defaults to 1Gi.",
                   "type": "string",
                   "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
@@ -1391,29 +1401,9 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "fieldPath": ".replicas"
             },
             {
-              "rule": "quantity(has(self.storage) && has(self.storage.size) ? self.storage.size : '10Gi').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size) ? oldSelf.storage.size : '10Gi')) >= 0",
-              "message": "stores.storage.size can only be increased (default 10Gi): a volume cannot shrink",
-              "fieldPath": ".storage.size"
-            },
-            {
-              "rule": "(has(self.storage) && has(self.storage.className) ? self.storage.className : '') == (has(oldSelf.storage) && has(oldSelf.storage.className) ? oldSelf.storage.className : '')",
-              "message": "stores.storage.className is immutable: a volume cannot change its StorageClass",
-              "fieldPath": ".storage.className"
-            },
-            {
               "rule": "has(self.logStorage) == has(oldSelf.logStorage)",
               "message": "stores.logStorage cannot be added or removed: a store's log cannot be moved; create another cluster and copy the data",
               "fieldPath": ".logStorage"
-            },
-            {
-              "rule": "quantity(has(self.logStorage) && has(self.logStorage.size) ? self.logStorage.size : '10Gi').compareTo(quantity(has(oldSelf.logStorage) && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : '10Gi')) >= 0",
-              "message": "stores.logStorage.size can only be increased (default 10Gi): a volume cannot shrink",
-              "fieldPath": ".logStorage.size"
-            },
-            {
-              "rule": "(has(self.logStorage) && has(self.logStorage.className) ? self.logStorage.className : '') == (has(oldSelf.logStorage) && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className : '')",
-              "message": "stores.logStorage.className is immutable: a volume cannot change its StorageClass",
-              "fieldPath": ".logStorage.className"
             }
           ],
           "properties": {
@@ -1437,13 +1427,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.",
+                  "description": "Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.data. Defaults to 10Gi. With npm start, the disk space a store may use. Usage is only monitored if this field is set.",
                   "type": "string",
                   "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
                 },
                 "className": {
-                  "description": "StorageClass of the volume. Immutable. If unset, the default StorageClass is used.",
+                  "description": "StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass.",
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
@@ -1491,13 +1481,13 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "type": "object",
               "properties": {
                 "size": {
-                  "description": "Volume size, as a quantity. Can only be increased. Defaults to 10Gi.",
+                  "description": "Volume size, as a quantity. Cannot be lowered below status.minVolumeSizes.log. Defaults to 10Gi.",
                   "type": "string",
                   "pattern": "^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$",
                   "maxLength": 20
                 },
                 "className": {
-                  "description": "StorageClass of the volume. Immutable. If unset, the default StorageClass is used.",
+                  "description": "StorageClass of the volume. Changing it replaces the stores one at a time. If unset, existing volumes stay and new ones use the default StorageClass.",
                   "type": "string",
                   "minLength": 1,
                   "maxLength": 253
@@ -2469,8 +2459,34 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "format": "int64"
         },
         "image": {
-          "description": "Image assigned to pods. Empty until known.",
+          "description": "Image that the cluster runs. During a rollout, the previous one. New pods get it if the spec names no version or image.",
           "type": "string"
+        },
+        "minVolumeSizes": {
+          "description": "MinVolumeSizes has the size of the smallest bound volume of each kind, or 0 if there is none. The spec's sizes can be lowered this far.",
+          "type": "object",
+          "required": [
+            "pd",
+            "data",
+            "log"
+          ],
+          "properties": {
+            "pd": {
+              "description": "Lower bound of pd.storage.size.",
+              "type": "string",
+              "maxLength": 32
+            },
+            "data": {
+              "description": "Lower bound of stores.storage.size.",
+              "type": "string",
+              "maxLength": 32
+            },
+            "log": {
+              "description": "Lower bound of stores.logStorage.size.",
+              "type": "string",
+              "maxLength": 32
+            }
+          }
         },
         "pd": {
           "description": "PdStatus is the observed state of the placement driver (PD).",

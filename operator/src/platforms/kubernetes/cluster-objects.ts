@@ -21,6 +21,8 @@ export interface ClusterObjects {
   readonly object: RheaClusterObject;
   readonly identity: ClusterIdentity;
   readonly desired: DesiredCluster;
+  /** The operator's image for new clusters. */
+  readonly defaultImage: string;
   /** What the user asked for, by component: see specs/intent.ts. */
   readonly intents: Readonly<Record<Component, Intent>>;
   /** Present while no pod may restart for changed settings. By component, the intent whose template new pods get meanwhile. */
@@ -97,6 +99,7 @@ export function gatherObjects(
     object,
     identity: { name, namespace, uid, ...ids, ...(pdCluster === undefined ? {} : { pdCluster }) },
     desired,
+    defaultImage: settings.defaultImage,
     intents: { pd: intentOf(cluster, "pd", desired.image), store: intentOf(cluster, "store", desired.image) },
     pods: byComponent(caches.pods.store),
     pdPods: ofCluster(caches.pods.store, "pd", pdCluster),

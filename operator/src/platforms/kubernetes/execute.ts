@@ -7,7 +7,6 @@ import {
   buildPdPod,
   buildRheaStore,
   buildStorePod,
-  buildVolumeClaim,
   claimName,
   tlsSecretName,
   withTemplateOf,
@@ -18,9 +17,11 @@ import { asksPd, executeOnPd } from "../pd-actions.js";
 import { STORES, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
 import type { Pass } from "./pass.js";
+import { imageForPods } from "./cluster-image.js";
+import { createClaim } from "./new-claims.js";
 
 export interface ExecuteContext extends Pick<Pass, "objects" | "observed" | "writer"> {
-  readonly deps: Pick<PlatformDeps, "caches" | "kube" | "settings">;
+  readonly deps: Pick<PlatformDeps, "caches" | "kube">;
   /** Calls to PD; made when the first is needed. */
   readonly pd: () => Admin;
 }
@@ -89,7 +90,7 @@ async function start(
   }
   if (!(await ensureClaims(context, component, name, record))) return;
   const { identity, desired, intents } = objects;
-  const image = desired.image ?? context.deps.settings.defaultImage;
+  const image = imageForPods(objects);
   const fallback = objects.heldRollout?.[component];
   const intent = fallback === undefined ? intents[component] : withTemplateOf(intents[component], fallback);
   const common = { cluster: identity, desired, name, image, intent };
@@ -107,12 +108,12 @@ async function start(
 
 /** Returns false where a claim is on its way out: a pod on it would be stuck. */
 async function ensureClaims(
-  { objects, writer }: ExecuteContext,
+  context: ExecuteContext,
   component: Component,
   name: string,
   record: MemberRecord | undefined,
 ): Promise<boolean> {
-  const { identity, desired } = objects;
+  const { objects } = context;
   if (claimsOf(objects, component, name).some(({ metadata }) => metadata?.deletionTimestamp !== undefined))
     return false;
   for (const { volume, demand } of volumesOf(objects, component, name)) {
@@ -123,11 +124,7 @@ async function ensureClaims(
         `${name}: the claim ${claimName(name, volume)} is gone and held its data; it is not started without it`,
       );
     }
-    const isOwned = desired.deletionPolicy === "Delete";
-    await writer.create(
-      RESOURCES.persistentVolumeClaims,
-      buildVolumeClaim(identity, component, name, volume, demand, isOwned),
-    );
+    await createClaim(context, { component, name }, { volume, demand });
   }
   return true;
 }

@@ -1,10 +1,16 @@
 /** Which volumes a member has: what it began with, whatever the spec says now. */
 import type { StorageDemand } from "../../api/index.js";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
-import { INITIALISED_ANNOTATION, LOG_VOLUME_ANNOTATION, claimName, type Component } from "../../specs/index.js";
+import {
+  INITIALISED_ANNOTATION,
+  LOG_VOLUME_ANNOTATION,
+  REQUESTED_CLASS_ANNOTATION,
+  claimName,
+  type Component,
+} from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 
-interface MemberVolume {
+export interface MemberVolume {
   readonly volume: "data" | "log";
   readonly demand: StorageDemand;
 }
@@ -43,4 +49,19 @@ export function claimsOf(
   return volumesOf(objects, component, name).flatMap(
     ({ volume }) => objects.claims[component].get(claimName(name, volume)) ?? [],
   );
+}
+
+/** Whether a claim has this class, or was requested with it before a webhook mapped it to another. Any class satisfies undefined. */
+export function hasClass({ spec, metadata }: PersistentVolumeClaim, className: string | undefined): boolean {
+  return [undefined, spec?.storageClassName, metadata?.annotations?.[REQUESTED_CLASS_ANNOTATION]].includes(className);
+}
+
+/** Describes a store's bound volume that has another class than the spec names; undefined if there is none. */
+export function outdatedStorageOf(objects: ClusterObjects, name: string): string | undefined {
+  for (const { volume, demand } of volumesOf(objects, "store", name)) {
+    const claim = objects.claims.store.get(claimName(name, volume));
+    if (claim?.status?.phase === "Bound" && !hasClass(claim, demand.className))
+      return `its ${volume} volume does not have StorageClass ${demand.className ?? ""}`;
+  }
+  return undefined;
 }

@@ -13,7 +13,7 @@ function makePd(ready: readonly boolean[] = [true]) {
   const fixture = makeFixture({ tls: { enabled: false } });
   const setPod = (ordinal: number, state: object) => {
     const conditions = [{ type: "Ready", status: ready[ordinal] === true ? "True" : "False" }];
-    const status = { conditions, containerStatuses: [containerWith({ state })] };
+    const status = { conditions, containerStatuses: [containerWith({ name: "pd", state })] };
     fixture.put(RESOURCES.pods, { metadata: metadataOf(`demo-pd-${ordinal}`), status });
   };
   for (const ordinal of ready.keys()) setPod(ordinal, { running: {} });

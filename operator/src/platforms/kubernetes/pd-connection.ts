@@ -1,14 +1,15 @@
 /** PD's view of a cluster, asked over a connection that is kept. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { rheaContainerStatus } from "../../kube/index.js";
 import { JUST_ASKED_MS, type PdView } from "../../plan/index.js";
 import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
-import { isReady } from "../conditions.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PdTarget, PlatformDeps } from "./deps.js";
 import type { ClusterMemory } from "./memory.js";
 import { withoutNumbers } from "./wording.js";
+import { isRheaReady } from "./readiness.js";
 
 /** An answer older than this is asked for anew. Events of Kubernetes come in bursts. */
 const REUSE_MS = 400;
@@ -85,7 +86,7 @@ export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemo
 export function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
   const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
-  return [...pdPods.values()].some(({ status }) => status?.containerStatuses?.[0]?.state?.running !== undefined);
+  return [...pdPods.values()].some((pod) => rheaContainerStatus(pod)?.state?.running !== undefined);
 }
 
 function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
@@ -108,7 +109,7 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): P
 /** Names the members: the ready ones first, of those the one that led last; each failure moves on to the next. */
 function inOrderOfHope({ pdPods }: ClusterObjects, { view, pdFailures }: ClusterMemory): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
-  const rank = (name: string) => (isReady(pdPods.get(name)?.status) ? 0 : 2) + (name === leader ? 0 : 1);
+  const rank = (name: string) => (isRheaReady(pdPods.get(name)) ? 0 : 2) + (name === leader ? 0 : 1);
   const names = [...pdPods.keys()].sort().sort((a, b) => rank(a) - rank(b));
   const first = names.length === 0 ? 0 : pdFailures % names.length;
   return [...names.slice(first), ...names.slice(0, first)];

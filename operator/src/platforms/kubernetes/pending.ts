@@ -1,5 +1,11 @@
 /** Why a pod has not begun to run, in words that end in what to do. */
-import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
+import {
+  rheaContainer,
+  rheaContainerStatus,
+  type PersistentVolumeClaim,
+  type Pod,
+  type StorageClass,
+} from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
 
 type Problem = Pick<Extract<ProcessState, { kind: "pending" }>, "cause" | "why">;
@@ -13,6 +19,7 @@ const IMAGE_REASONS = new Set([
   "ImageInspectError",
   "RegistryUnavailable",
 ]);
+const CRASH_REASONS = new Set(["CrashLoopBackOff", "Error", "OOMKilled"]);
 const CONFIG_REASONS = new Set([
   "CreateContainerConfigError",
   "CreateContainerError",
@@ -38,7 +45,7 @@ export function findProblem(
       why: `it cannot be scheduled (${sentence(scheduled.message ?? scheduled.reason)}): add a node, free resources, or change resources, nodeSelector or tolerations`,
     };
   }
-  const waiting = pod.status?.containerStatuses?.[0]?.state?.waiting;
+  const waiting = rheaContainerStatus(pod)?.state?.waiting;
   if (waiting?.reason !== undefined && CONFIG_REASONS.has(waiting.reason)) {
     return {
       cause: "config",
@@ -50,11 +57,39 @@ export function findProblem(
     : { cause: "starting", why: `its container is being created (${waiting.reason ?? "waiting"}): wait` };
 }
 
+/** Finds the init container or native sidecar that Rhea's container waits for. They run again after a node's reboot. */
+export function findInitProblem(pod: Pod): Problem | undefined {
+  const own = rheaContainerStatus(pod)?.state;
+  if (CRASH_REASONS.has(own?.waiting?.reason ?? own?.terminated?.reason ?? "")) return undefined;
+  const unfinished = pod.status?.initContainerStatuses?.find(({ name, state, started }) => {
+    const isSidecar = pod.spec?.initContainers?.find((each) => each.name === name)?.restartPolicy === "Always";
+    return isSidecar ? started !== true : state?.terminated?.exitCode !== 0;
+  });
+  if (unfinished === undefined) return undefined;
+  const { name, image, state, lastState } = unfinished;
+  const podName = pod.metadata?.name ?? "";
+  const reason = state?.waiting?.reason ?? "";
+  if (IMAGE_REASONS.has(reason))
+    return {
+      cause: "image",
+      why: `the image ${image} of its init container ${name} cannot be pulled: see kubectl describe pod ${podName}`,
+    };
+  if (CONFIG_REASONS.has(reason))
+    return {
+      cause: "config",
+      why: `its init container ${name} cannot be created (${reason}): see kubectl describe pod ${podName}`,
+    };
+  const hint = `see kubectl logs ${podName} -c ${name}`;
+  return ((state?.terminated ?? lastState?.terminated)?.exitCode ?? 0) === 0
+    ? { cause: "starting", why: `it waits for its init container ${name}: if this lasts, ${hint}` }
+    : { cause: "config", why: `its init container ${name} fails: ${hint}` };
+}
+
 function imageProblem(pod: Pod): Problem | undefined {
-  const status = pod.status?.containerStatuses?.[0];
+  const status = rheaContainerStatus(pod);
   const waiting = status?.state?.waiting;
   if (waiting?.reason === undefined || !IMAGE_REASONS.has(waiting.reason)) return undefined;
-  const image = pod.spec?.containers[0]?.image ?? "";
+  const image = rheaContainer(pod)?.image ?? "";
   // The kubelet's message alternates between the error and the back-off: the words here stay the same.
   return {
     cause: "image",
@@ -77,7 +112,7 @@ function volumeProblem(claim: PersistentVolumeClaim, classes: readonly StorageCl
   if (className !== undefined && className !== "" && !classes.some(({ metadata }) => metadata?.name === className)) {
     return {
       cause: "volume",
-      why: `the claim ${name} asks for StorageClass ${className}, which does not exist: create it`,
+      why: `the claim ${name} asks for StorageClass ${className}, which does not exist: create it, or correct className`,
     };
   }
   return undefined;

@@ -1,12 +1,19 @@
 /** What a pod tells of its process. Pure but for the memory of runs, which the caller keeps. */
 import { defined } from "../../defined.js";
-import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
+import {
+  rheaContainer,
+  rheaContainerStatus,
+  type ContainerStatus,
+  type PersistentVolumeClaim,
+  type Pod,
+  type StorageClass,
+} from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
-import { isReady } from "../conditions.js";
 import { isOfAnother } from "./cluster-objects.js";
 import type { ContainerRun } from "./memory.js";
-import { findProblem } from "./pending.js";
+import { findInitProblem, findProblem } from "./pending.js";
 import type { Times } from "./times.js";
+import { isRheaReady, unreadyOthers } from "./readiness.js";
 
 /** A run of this length ends a row of failures. */
 const LASTING_RUN_MS = 30_000;
@@ -27,7 +34,6 @@ export interface ProcessFacts {
   readonly runs: Map<string, ContainerRun>;
 }
 
-type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
 /** Reads off the state of a process. */
@@ -40,13 +46,18 @@ export function processState(facts: ProcessFacts): ProcessState {
     return { kind: "stopping", sinceMs: Math.min(times.nowMs, end - deletionGracePeriodSeconds * 1000) };
   }
   const outdated = facts.outdated === undefined ? {} : { outdated: facts.outdated };
-  const container = pod.status?.containerStatuses?.[0];
+  const container = rheaContainerStatus(pod);
   const phase = pod.status?.phase;
   if (phase === "Failed" || phase === "Succeeded") return { ...ended(facts, pod, container), ...outdated };
   if (container?.state?.running !== undefined) return { ...running(facts, pod, container), ...outdated };
   const last = container?.state?.terminated ?? container?.lastState?.terminated;
-  const problem = findProblem(pod, facts.claims, facts.storageClasses);
-  const isStartingAgain = last !== undefined && (problem === undefined || problem.cause === "starting");
+  const init = findInitProblem(pod);
+  // Time spent waiting for another container does not count towards a failover.
+  if (init !== undefined && last !== undefined)
+    facts.runs.set(pod.metadata?.uid ?? "", { id: "init", sinceMs: times.nowMs, failingSinceMs: times.nowMs });
+  const problem = init ?? findProblem(pod, facts.claims, facts.storageClasses);
+  const isStartingAgain =
+    init === undefined && last !== undefined && (problem === undefined || problem.cause === "starting");
   if (isStartingAgain) return { ...ended(facts, pod, container), ...outdated, restartsByItself: true };
   return {
     kind: "pending",
@@ -67,7 +78,15 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
   const hasLasted = times.nowMs - sinceMs >= LASTING_RUN_MS;
   const failingSinceMs = hasLasted ? undefined : failingSince(facts, before, container.lastState?.terminated);
   runs.set(uid, { id, sinceMs, failingSinceMs });
-  return { kind: "running", sinceMs, isReady: isReady(pod.status), ...defined({ failingSinceMs }) };
+  const others = unreadyOthers(pod);
+  const unreadySidecars = others.length === 0 ? undefined : others.join(", ");
+  const oomKill = describeOomKill(pod, container.lastState?.terminated);
+  return {
+    kind: "running",
+    sinceMs,
+    isReady: isRheaReady(pod),
+    ...defined({ failingSinceMs, unreadySidecars, oomKill }),
+  };
 }
 
 function ended(
@@ -93,7 +112,17 @@ function ended(
     atMs,
     failures: Math.max(1, hadLasted ? 1 : (container?.restartCount ?? 0)),
     failingSinceMs,
+    ...defined({ oomKill: describeOomKill(pod, last) }),
   };
+}
+
+/** The limit is the pod's own, which may come from a LimitRange or an earlier spec. */
+function describeOomKill(pod: Pod, last: Terminated | undefined): string | undefined {
+  if (last?.reason !== "OOMKilled") return undefined;
+  const limit = rheaContainer(pod)?.resources?.limits?.["memory"];
+  return limit === undefined
+    ? "out of memory (OOMKilled with no memory limit; raise resources.requests.memory)"
+    : `out of memory (OOMKilled with a memory limit of ${limit}; raise resources.limits.memory)`;
 }
 
 function failingSince(

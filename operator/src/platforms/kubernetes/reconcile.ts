@@ -24,6 +24,8 @@ import { syncObjects, syncServices } from "./sync-objects.js";
 import { checkTemplates, holdTemplates } from "./template-check.js";
 import { takeTime } from "./times.js";
 import { Writer, endsPass, isNamespaceEnding } from "./writer.js";
+import { reportMixedImages } from "./cluster-image.js";
+import { discardUnboundClaims } from "./new-claims.js";
 
 /** Time to the next look at PD, which tells nobody when something changes. Kubernetes does. */
 const BUSY_MS = 1_000;
@@ -88,7 +90,7 @@ export async function reconcileCluster(
     throw error;
   }
   const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
-  await writeStatus(pass, [...outcome.blocked, ...refused], outcome.certificates);
+  await writeStatus(pass, [...outcome.blocked, ...refused, ...reportMixedImages(objects)], outcome.certificates);
   const isSettled =
     decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
@@ -164,7 +166,9 @@ async function act(pass: Pass): Promise<Outcome> {
   const unlabelled = await syncLabels(observed, pd, deps.logger);
   const actions =
     unremembered.length === 0 ? decided.actions : decided.actions.filter((action) => !forgets(action, observed));
-  const failed = await executeAll({ ...pass, pd }, actions);
+  const discarded = await discardUnboundClaims(upkeep);
+  const possible = actions.filter((action) => !starts(action) || !discarded.names.includes(objectOf(action)));
+  const failed = [...discarded.refused, ...(await executeAll({ ...pass, pd }, possible))];
   const isPdAnswering = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_PASS_MS;
   const hasGuestsWaiting =
     isPdAnswering && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));

@@ -193,6 +193,7 @@ describe("records of PD members", () => {
     const fixture = withStatusOnly();
     const actionsAfter = (exitCode: number) => {
       const container = containerWith({
+        name: "pd",
         restartCount: 5,
         state: { waiting: { reason: "CrashLoopBackOff" } },
         lastState: { terminated: { exitCode, finishedAt: "1970-01-01T00:00:00Z" } },

@@ -1,6 +1,6 @@
 /** The stores and PD members of a cluster, put together from everything that bears their names. */
 import { defined } from "../../defined.js";
-import type { PersistentVolumeClaim, Pod } from "../../kube/index.js";
+import { rheaContainer, rheaContainerStatus, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import {
   EXIT_DISK_LOST,
   type MemberRecord,
@@ -21,14 +21,15 @@ import {
   serviceName,
   type Component,
 } from "../../specs/index.js";
-import { isReady } from "../conditions.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
 import { hostOf } from "./host.js";
-import { claimsOf, volumesOf } from "./member-volumes.js";
+import { claimsOf, outdatedStorageOf, volumesOf } from "./member-volumes.js";
 import type { ContainerRun } from "./memory.js";
 import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
+import { imageForPods } from "./cluster-image.js";
+import { isRheaReady } from "./readiness.js";
 
 export interface RecordSources {
   readonly objects: ClusterObjects;
@@ -48,7 +49,10 @@ export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
     const pd = view?.stores.find(({ name, state }) => name === member.name && state !== "tombstone");
     return {
       ...member,
-      ...defined({ createdMs: sources.times.since(metadata?.creationTimestamp) }),
+      ...defined({
+        createdMs: sources.times.since(metadata?.creationTimestamp),
+        outdatedStorage: outdatedStorageOf(objects, member.name),
+      }),
       drainedByOperator: pd?.state === "draining" && pd.drainOrigin === "operator",
       wantsDrain: spec?.drain === true,
       removeFirst: spec?.removeFirst === true,
@@ -111,7 +115,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
   const pod = objects.pods[component].get(name);
   const claims = claimsOf(objects, component, name);
   const host = hostOf(pod, claims, sources);
-  const image = pod?.spec?.containers[0]?.image;
+  const image = rheaContainer(pod)?.image;
   const process = processState({
     pod,
     clusterUid: objects.identity.uid,
@@ -132,10 +136,14 @@ function memberRecord(sources: RecordSources, component: Component, name: string
   };
 }
 
-function outdated({ intents }: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {
-  const image = pod?.spec?.containers[0]?.image;
+function outdated(objects: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {
+  const image = rheaContainer(pod)?.image;
   if (image === undefined) return undefined;
-  return describeDifference(parseIntent(pod?.metadata?.annotations?.[INTENT_ANNOTATION]), image, intents[component]);
+  const made = parseIntent(pod?.metadata?.annotations?.[INTENT_ANNOTATION]);
+  // Without an image in the spec, running pods keep theirs. One that cannot start gets the cluster's.
+  const isWaiting = made?.["image"] !== undefined && rheaContainerStatus(pod)?.state?.waiting !== undefined;
+  const wanted = objects.intents[component];
+  return describeDifference(made, image, isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted);
 }
 
 /** Any proof will do, and one is enough: from then on an empty volume is a lost disk. */
@@ -149,13 +157,13 @@ function isInitialised(
   const claims = claimsOf(objects, component, name);
   if (claims.some(({ metadata }) => metadata?.annotations?.[INITIALISED_ANNOTATION] === "true")) return true;
   if (component === "store") {
-    if (isReady(pod?.status)) return true;
+    if (isRheaReady(pod)) return true;
     if (objects.records.get(name)?.status?.initialised === true) return true;
     return view?.stores.some((store) => store.name === name) === true;
   }
   if (view?.members.some((member) => member.name === name && (member.isVoter || member.isLeader)) === true) return true;
   // Caches and view are of different moments: a member that the view does not know yet has not left, it has just come.
-  if (isReady(pod?.status) && view === undefined) return true;
+  if (isRheaReady(pod) && view === undefined) return true;
   const told = objects.object.status?.pd?.list?.find((member) => member.name === name);
   return told?.id !== undefined;
 }

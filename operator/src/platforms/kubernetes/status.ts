@@ -14,6 +14,8 @@ import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { formatTime, type Times } from "./times.js";
 import { withoutNumbers } from "./wording.js";
+import { minVolumeSizes } from "./claim-size.js";
+import { currentImage } from "./cluster-image.js";
 
 export interface StatusInput {
   readonly objects: ClusterObjects;
@@ -48,6 +50,8 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       ...defined({ etcd: objects.desired.etcd && etcdUrl(identity) }),
     },
     ...defined({
+      image: currentImage(objects),
+      minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, times),
       spread: plan.spread && {

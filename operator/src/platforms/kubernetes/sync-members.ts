@@ -1,6 +1,5 @@
 /** Keeps what belongs to single members: records, labels, owners and sizes of volumes. Writes only what differs. */
-import { quantityBytes } from "../../api/quantity.js";
-import { RESOURCES, type PersistentVolumeClaim, type StorageClass } from "../../kube/index.js";
+import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
   INITIALISED_ANNOTATION,
@@ -22,6 +21,7 @@ import { hasLogVolume, volumesOf } from "./member-volumes.js";
 import { isSubset } from "./subset.js";
 import { keep } from "./sync-objects.js";
 import { attempt, type Writer } from "./writer.js";
+import { resizeOf } from "./claim-size.js";
 
 /** Writes that were refused. */
 export interface Refused {
@@ -53,14 +53,15 @@ export async function syncMembers(
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
         const metadata = claimMetadata(objects, component, name, claim, initialised);
         const extra = metadataPatch(extraClaimMetadata(demand.metadata), claim.metadata);
-        const growth = growthOf(claim, demand.size, caches.storageclasses.store);
-        if (growth.kind === "impossible") others.push({ object: name, reason: growth.why });
+        const resize = resizeOf(claim, demand.size, caches.storageclasses.store);
+        if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
         // One after the other: a quota may refuse the size.
         if (metadata !== undefined) unremembered.push(...(await patch({ metadata })));
         else {
-          const size =
-            growth.kind === "grow" ? { spec: { resources: { requests: { storage: demand.size } } } } : undefined;
-          others.push(...(await patchFirstAccepted(patch, [size, extra && { metadata: extra }])));
+          const size = "patch" in resize ? resize.patch : undefined;
+          const refused = await patchFirstAccepted(patch, [size, extra && { metadata: extra }]);
+          // Without the RecoverVolumeExpansionFailure feature a request cannot be lowered. That must not keep the cluster unready for good.
+          others.push(...refused.map((each) => ({ ...each, isRefusedWrite: resize.kind !== "lower" })));
         }
       }
     }
@@ -134,20 +135,4 @@ function claimMetadata(
     ...(lacksOwner ? { ownerReferences: [...ownerReferences, ...ownedBy(identity)] } : {}),
   };
   return Object.keys(change).length === 0 ? undefined : change;
-}
-
-type Growth =
-  { readonly kind: "none" } | { readonly kind: "grow" } | { readonly kind: "impossible"; readonly why: string };
-
-function growthOf(claim: PersistentVolumeClaim, wanted: string, classes: ReadonlyMap<string, StorageClass>): Growth {
-  const now = claim.spec?.resources?.requests?.["storage"] ?? "";
-  // A claim that asks for more already was changed by hand: volumes do not shrink.
-  if (!(quantityBytes(wanted) > quantityBytes(now))) return { kind: "none" };
-  const className = claim.spec?.storageClassName ?? "";
-  if (claim.status?.phase !== "Bound") return { kind: "none" }; // the API server allows growth of bound claims only
-  if (classes.get(className)?.allowVolumeExpansion === true) return { kind: "grow" };
-  return {
-    kind: "impossible",
-    why: `its volume has ${now}, wanted ${wanted}, and StorageClass ${className} does not allow expansion: set allowVolumeExpansion: true on it, or drain the stores one by one to replace them`,
-  };
 }

@@ -3,6 +3,7 @@ import { RheaError, silentLogger } from "@rhea/common";
 import { clusterSettings, type RheaClusterStatus } from "../../api/index.js";
 import {
   RESOURCES,
+  rheaContainerName,
   type CallOptions,
   type KubeClient,
   type KubeObject,
@@ -113,8 +114,11 @@ async function makeServing(): Promise<Fixture> {
   await run(fixture, { kind: "addPd", name: "demo-pd-0", ordinal: 0, isFirst: true, ...words });
   for (const ordinal of [0, 1, 2]) await run(fixture, { ...addStore, name: `demo-store-${ordinal}`, ordinal });
   const container = containerWith({ ready: true, state: { running: { startedAt: "1970-01-01T00:00:00Z" } } });
-  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }], containerStatuses: [container] };
-  for (const pod of [...fixture.caches.pods.store.values()]) fixture.put(RESOURCES.pods, { ...pod, status });
+  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+  for (const pod of [...fixture.caches.pods.store.values()]) {
+    const containerStatuses = [{ ...container, name: rheaContainerName(pod) }];
+    fixture.put(RESOURCES.pods, { ...pod, status: { ...status, containerStatuses } });
+  }
   return fixture;
 }
 

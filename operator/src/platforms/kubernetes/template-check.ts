@@ -16,12 +16,13 @@ import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 import { hasLogVolume } from "./member-volumes.js";
 import { fitsQuotaWithout } from "./quota.js";
+import { imageForPods } from "./cluster-image.js";
 
 const TIMEOUT_MS = 5_000;
 /** Other errors say nothing about the template. */
 const REJECTIONS: readonly string[] = ["INVALID_CONFIG", "KUBE_INVALID", "KUBE_FORBIDDEN"];
 
-type Dependencies = Pick<PlatformDeps, "kube" | "settings">;
+type Dependencies = Pick<PlatformDeps, "kube">;
 
 /** A changed template that has not passed its dry run. */
 export interface HeldTemplate {
@@ -52,7 +53,7 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
   if (old === undefined) return [];
   try {
     const options = { isDryRun: true, isStrict: true, timeoutMs: TIMEOUT_MS };
-    await deps.kube.create(RESOURCES.pods, successorOf(deps, objects, component, old.name), options);
+    await deps.kube.create(RESOURCES.pods, successorOf(objects, component, old.name), options);
     return [];
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);
@@ -64,9 +65,9 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
   }
 }
 
-function successorOf({ settings }: Dependencies, objects: ClusterObjects, component: Component, name: string): Pod {
+function successorOf(objects: ClusterObjects, component: Component, name: string): Pod {
   const { identity, desired, intents } = objects;
-  const image = desired.image ?? settings.defaultImage;
+  const image = imageForPods(objects);
   const input = { cluster: identity, desired, name, image, intent: intents[component] };
   return component === "store"
     ? buildStorePod({ ...input, hasLogVolume: hasLogVolume(objects, name) })

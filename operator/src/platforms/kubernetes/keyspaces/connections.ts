@@ -1,5 +1,5 @@
 import type { KeyspaceAdmin } from "@rhea/client";
-import { isReady } from "../../conditions.js";
+import { isRheaReady } from "../readiness.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import { ClusterMemory } from "../memory.js";
 import { canAnswer, pdCalls } from "../pd-connection.js";
@@ -19,7 +19,7 @@ export class Connections {
   to(objects: ClusterObjects): KeyspaceAdmin | undefined {
     const { key, identity, pods } = objects;
     const stores = [...pods.store.values()];
-    if (!canAnswer(this.#deps, objects) || !stores.some(({ status }) => isReady(status))) return undefined;
+    if (!canAnswer(this.#deps, objects) || !stores.some(isRheaReady)) return undefined;
     // A channel keeps the address that a store's pod had when it was opened.
     const places = [
       identity.uid,

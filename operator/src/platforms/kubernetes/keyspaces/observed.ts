@@ -137,7 +137,9 @@ export function clusterFacts(caches: Pick<Caches, "secrets">, objects: ClusterOb
     hasEndpoint: [...pods.store.values()].some(
       ({ spec, status }) =>
         isReady(status) &&
-        spec?.containers.some(({ ports = [] }) => ports.some((port) => port.containerPort === PORTS.etcd)),
+        spec?.containers.some(
+          ({ name, ports = [] }) => name === "store" && ports.some((port) => port.containerPort === PORTS.etcd),
+        ),
     ),
     url: etcdUrl(identity),
     trust: trustBundle(authoritiesOf(caches, objects)),

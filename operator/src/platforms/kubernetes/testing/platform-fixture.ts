@@ -43,7 +43,7 @@ export function metadataOf(name: string, more: ObjectMeta = {}): ObjectMeta {
 
 /** The status of a container of which only what is given matters. */
 export function containerWith<T extends object>(given: T) {
-  return { name: "rhea", image: "rhea:1", imageID: "", ready: false, restartCount: 0, ...given };
+  return { name: "store", image: "rhea:1", imageID: "", ready: false, restartCount: 0, ...given };
 }
 
 /** Makes a cluster `ns/demo` of nothing but its RheaCluster. */

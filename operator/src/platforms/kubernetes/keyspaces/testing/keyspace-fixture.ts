@@ -56,7 +56,7 @@ export class KeyspaceFixture {
   async start(spec: Partial<RheaKeyspaceSpec> = {}): Promise<this> {
     const status = {
       conditions: [{ type: "Ready", status: "True" }],
-      containerStatuses: [containerWith({ state: { running: {} } })],
+      containerStatuses: ["pd", "store"].map((name) => containerWith({ name, state: { running: {} } })),
     };
     const containers = [{ name: "store", ports: [{ containerPort: 2379 }] }];
     for (const name of ["demo-pd-0", "demo-store-0"])

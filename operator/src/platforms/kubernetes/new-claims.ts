@@ -1,0 +1,112 @@
+/** Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its correction. */
+import { RheaError } from "@rhea/common";
+import type { StorageDemand } from "../../api/index.js";
+import { quantityBytes } from "../../api/quantity.js";
+import { defined } from "../../defined.js";
+import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
+import type { Blocked } from "../../plan/index.js";
+import {
+  MADE_EMPTY_ANNOTATION,
+  REQUESTED_CLASS_ANNOTATION,
+  REQUESTED_SIZE_ANNOTATION,
+  buildVolumeClaim,
+  claimName,
+  type Component,
+} from "../../specs/index.js";
+import { boundClaims, grantedSize, requestOf } from "./claim-size.js";
+import { hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
+import type { Pass } from "./pass.js";
+import { attempt } from "./writer.js";
+
+/** How long a dead store's replacement waits for a volume of the specified size and class. */
+const PROVISION_TIMEOUT_MS = 180_000;
+const CLAIMS = RESOURCES.persistentVolumeClaims;
+
+type Context = Pick<Pass, "objects" | "observed" | "writer">;
+
+interface Member {
+  readonly component: Component;
+  readonly name: string;
+}
+
+/** Creates a claim. If a quota or LimitRange refuses its size, it gets that of the existing claims, and is expanded like them. */
+export async function createClaim(context: Context, member: Member, wanted: MemberVolume): Promise<void> {
+  const { identity, desired } = context.objects;
+  const { demand, fallbackSize } = demandOf(context, member, wanted);
+  const isOwned = desired.deletionPolicy === "Delete";
+  const create = (size: string) =>
+    context.writer.create(
+      CLAIMS,
+      buildVolumeClaim(identity, member.component, member.name, wanted.volume, { ...demand, size }, isOwned),
+    );
+  try {
+    await create(demand.size);
+  } catch (error) {
+    if (RheaError.from(error).code !== "KUBE_FORBIDDEN" || fallbackSize === demand.size) throw error;
+    await create(fallbackSize);
+  }
+}
+
+/**
+ * Deletes unbound claims whose size or class is no longer wanted, since they cannot be edited, and the pods that wait for them.
+ *
+ * @returns the members concerned, which must not be started in this pass, and the refused deletions
+ */
+export async function discardUnboundClaims(
+  context: Context,
+): Promise<{ readonly names: readonly string[]; readonly refused: readonly Blocked[] }> {
+  const { objects, observed, writer } = context;
+  const names: string[] = [];
+  const refused: Blocked[] = [];
+  for (const component of ["pd", "store"] as const) {
+    for (const { name, initialised } of component === "pd" ? observed.pds : observed.stores) {
+      const pod = objects.pods[component].get(name);
+      if (initialised || pod?.spec?.nodeName !== undefined) continue;
+      const claims = outdatedClaims(context, { component, name });
+      if (claims.length === 0) continue;
+      names.push(name);
+      const discard = async () => {
+        if (pod !== undefined && (await writer.remove(RESOURCES.pods, pod)) === "changed") return;
+        for (const claim of claims) await writer.remove(CLAIMS, claim);
+      };
+      refused.push(...(await attempt(name, discard)));
+    }
+  }
+  return { names, refused };
+}
+
+function outdatedClaims(context: Context, member: Member): readonly PersistentVolumeClaim[] {
+  const { objects } = context;
+  return volumesOf(objects, member.component, member.name).flatMap((wanted) => {
+    const claim = objects.claims[member.component].get(claimName(member.name, wanted.volume));
+    if (claim?.status?.phase !== "Pending" || claim.spec?.volumeName !== undefined) return [];
+    const { annotations = {} } = claim.metadata ?? {};
+    // Any other claim may be a restore in progress.
+    if (annotations[MADE_EMPTY_ANNOTATION] !== objects.identity.uid || claim.spec?.dataSource !== undefined) return [];
+    const { demand, fallbackSize } = demandOf(context, member, wanted);
+    const bytes = quantityBytes(annotations[REQUESTED_SIZE_ANNOTATION] ?? requestOf(claim));
+    const isSizeWanted = [demand.size, fallbackSize].some((size) => quantityBytes(size) === bytes);
+    const isClassWanted =
+      demand.className === undefined ? !(REQUESTED_CLASS_ANNOTATION in annotations) : hasClass(claim, demand.className);
+    return isSizeWanted && isClassWanted ? [] : [claim];
+  });
+}
+
+/** What to request now: the spec's volume, or one like the existing ones if a replacement is overdue. */
+function demandOf(
+  { objects, observed }: Context,
+  { component, name }: Member,
+  { volume, demand }: MemberVolume,
+): { readonly demand: StorageDemand; readonly fallbackSize: string } {
+  const bound = boundClaims(objects, component, volume);
+  const like = bound.find((claim) => hasClass(claim, demand.className)) ?? bound[0];
+  if (like === undefined) return { demand, fallbackSize: demand.size };
+  const size = quantityBytes(grantedSize(like)) < quantityBytes(demand.size) ? grantedSize(like) : demand.size;
+  const created = objects.records.get(name)?.metadata?.creationTimestamp;
+  const isOverdue =
+    created !== undefined &&
+    observed.wallMs - Date.parse(created) >= PROVISION_TIMEOUT_MS &&
+    objects.object.status?.stores?.some(({ state }) => state === "Dead") === true;
+  const className = hasClass(like, demand.className) ? demand.className : like.spec?.storageClassName;
+  return { demand: isOverdue ? { ...demand, size, ...defined({ className }) } : demand, fallbackSize: size };
+}

@@ -62,6 +62,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   podDeleted: to(pods, ({ server, random }, name) =>
     server.delete(RESOURCES.pods, keyOf(name), { ...KUBECTL, gracePeriodSeconds: random.chance(0.3) ? 0 : undefined }),
   ),
+  sidecarCrashes: to(pods, (world, name) => {
+    world.kubelets.setSidecarsCrashing(name, true);
+    world.lasts(10_000, 120_000, () => world.kubelets.setSidecarsCrashing(name, false));
+    return true;
+  }),
   slowDisk: to(members, (world, name) => {
     const disk = diskOf(world, name);
     if (disk === undefined) return false;

@@ -3,6 +3,7 @@ import type { RheaClusterSpec } from "@rhea/operator";
 import type { Pod } from "@rhea/operator/kube";
 import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";
 import { isSame } from "../kubernetes/api-server/json.js";
+import { mainContainer } from "../kubernetes/nodes/sidecars.js";
 import { checkWorld } from "../world/world-checks.js";
 import { hasQuorum, type Group, type Serving } from "./census.js";
 import { MANAGER, memberOf } from "./names.js";
@@ -150,7 +151,7 @@ export class Invariants {
 
   #judgeStart(name: string, pod: Pod): string | undefined {
     const { everMembers } = this.#world.census;
-    const args = pod.spec?.containers[0]?.args ?? [];
+    const args = mainContainer(pod)?.args ?? [];
     const mayBegin = ["new", "lost"].includes(pod.metadata?.annotations?.["rheakv.io/initial-state"] ?? "");
     const begins = mayBegin && !args.some((arg) => arg.startsWith("--join="));
     return begins && everMembers.size > 0 && !everMembers.has(name) ? `lets ${name} begin a second PD` : undefined;

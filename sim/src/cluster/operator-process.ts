@@ -6,7 +6,7 @@ import { createProcessTime, type ProcessTime } from "@rhea/testkit";
 import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
 import { createSimulatedClient, type SimulatedClient } from "../kubernetes/api-server/simulated-client.js";
 import type { Invariants } from "./invariants.js";
-import { IMAGES, MANAGER, SYSTEM } from "./names.js";
+import { MANAGER, SYSTEM } from "./names.js";
 import type { World } from "./world.js";
 
 /** The calls that change something in PD. */
@@ -60,7 +60,7 @@ export class OperatorProcess {
       logger: world.loggerOf(name),
       identity: name,
       connectPd: (target) => this.#connectPd(target),
-      settings: { defaultImage: IMAGES.first },
+      settings: { defaultImage: world.defaultImage },
       leaderElection: { namespace: SYSTEM, name: "rhea-operator" },
     });
   }

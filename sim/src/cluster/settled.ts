@@ -2,6 +2,7 @@
 import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES, type KubeObject } from "@rhea/operator/kube";
 import type { AnyResource } from "../kubernetes/api-server/requests.js";
+import { mainContainer } from "../kubernetes/nodes/sidecars.js";
 import { isConverged } from "../world/world-checks.js";
 import { CLUSTER, NAMESPACE } from "./names.js";
 import type { World } from "./world.js";
@@ -39,7 +40,7 @@ export function differences(world: World): string[] {
   expectObjects(RESOURCES.persistentVolumeClaims, [...names.map((name) => `data-${name}`), ...logs]);
   expectObjects(RESOURCES.rheaStores, storeNames);
   for (const pod of world.pods)
-    expect(`image of ${pod.metadata?.name ?? ""}`, pod.spec?.containers[0]?.image, spec.image);
+    expect(`image of ${pod.metadata?.name ?? ""}`, mainContainer(pod)?.image, spec.image ?? status?.image);
   expect("observedGeneration", status?.observedGeneration, cluster?.metadata?.generation);
   expect("Ready", status?.conditions?.find(({ type }) => type === "Ready")?.status, "True");
   expect("blocked", JSON.stringify(status?.blocked ?? []), "[]");

@@ -11,6 +11,7 @@ import { startControllers } from "../kubernetes/nodes/controllers.js";
 import { Kubelets, type Run } from "../kubernetes/nodes/kubelet.js";
 import { Machines } from "../kubernetes/nodes/machines.js";
 import { PodNetwork } from "../kubernetes/nodes/pod-network.js";
+import { injectSidecars, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
 import { Volumes } from "../kubernetes/nodes/volumes.js";
 import { timestampOf } from "../kubernetes/timestamp.js";
 import { ConsensusChecker } from "../world/consensus-checker.js";
@@ -45,6 +46,8 @@ export class World {
   readonly doomed = new Set<string>();
   /** Whether the scheduler finds room for another pod. */
   hasRoom = true;
+  /** The `--default-image` of operators that start from now on. */
+  defaultImage: string = IMAGES.first;
   /** Nodes that look free to the operator, but have no room for another pod. */
   readonly fullNodes = new Set<string>();
   /** Chance that the scheduler ignores a pod's soft constraints. */
@@ -56,6 +59,10 @@ export class World {
     const { queue, server } = this;
     const random = (this.random = createRandom(seed));
     this.#trace = trace;
+    const layout = SIDECAR_LAYOUTS[seed % SIDECAR_LAYOUTS.length] ?? "after";
+    server.webhooks.push((kind, object, operation) =>
+      kind === "Pod" && operation === "CREATE" ? { ...injectSidecars(object, layout) } : object,
+    );
     this.net = createSimNet(queue, random);
     this.net.faults.unreliable = [RaftMethods.Messages.path];
     const network = (this.network = new PodNetwork(server, this.net, random));

@@ -67,6 +67,8 @@ interface Entry {
 export class ApiServer {
   /** Version of the newest change. */
   version = 1;
+  /** Admission: each returns the object to store, or throws a refusal. */
+  readonly webhooks: ((kind: string, object: Fields, operation: "CREATE" | "UPDATE") => Fields)[] = [];
   readonly #timestamp: () => string;
   readonly #objects = new Map<string, Map<string, Entry>>();
   readonly #history = new Map<string, HistoryEntry[]>();
@@ -254,6 +256,7 @@ export class ApiServer {
     managers: Map<string, OwnedFields>,
     options: WriteOptions,
   ): StoredObject {
+    const admitted = this.webhooks.reduce((object, webhook) => webhook(resource.kind, object, "CREATE"), fields);
     const number = ++this.#uids;
     const metadata = {
       ...asFields(fields["metadata"]),
@@ -264,7 +267,7 @@ export class ApiServer {
       ...(resource.plural === "persistentvolumeclaims" ? { finalizers: ["kubernetes.io/pvc-protection"] } : {}),
     };
     const object = freeze(
-      copy({ ...withDefaults(resource.kind, { ...identityOf(resource), ...fields }, number), metadata }),
+      copy({ ...withDefaults(resource.kind, { ...identityOf(resource), ...admitted }, number), metadata }),
     ) as unknown as StoredObject;
     this.version++;
     let kind = this.#objects.get(resource.plural);
@@ -296,7 +299,8 @@ export class ApiServer {
   ): StoredObject {
     const entry = this.#require(resource, key, what);
     const old = entry.object;
-    const filled = withDefaults(resource.kind, wanted, 0);
+    const admitted = this.webhooks.reduce((object, webhook) => webhook(resource.kind, object, "UPDATE"), wanted);
+    const filled = withDefaults(resource.kind, admitted, 0);
     const { uid, creationTimestamp, generation, name, namespace } = old.metadata;
     const identity = {
       uid,

@@ -3,6 +3,7 @@ import { RheaError, type Clock, type Disk, type Net, type Scheduler } from "@rhe
 import type { Pod } from "@rhea/operator/kube";
 import { createProcessTime, pickPace, type EventQueue, type ProcessTime, type SimRandom } from "@rhea/testkit";
 import { addressOf, type PodNetwork } from "./pod-network.js";
+import { mainContainer } from "./sidecars.js";
 import type { Volume } from "./volumes.js";
 
 /** What a program is started with. */
@@ -43,14 +44,15 @@ export interface Container {
   end(how: "kill" | "powerLoss"): void;
 }
 
-/** Starts the first container of a pod. `volumes`: by their names in the pod. */
+/** Starts the main container of a pod. `volumes`: by their names in the pod. */
 export function startContainer(
   { queue, random, network, launch }: ContainerSetting,
   pod: Pod,
   volumes: ReadonlyMap<string, Volume>,
   exit: (code: number) => void,
 ): Container {
-  const { nodeName = "", containers: [spec] = [] } = pod.spec ?? {};
+  const { nodeName = "" } = pod.spec ?? {};
+  const spec = mainContainer(pod);
   const time = createProcessTime(queue, random, {
     rate: 0.99 + random.fraction() * 0.02,
     wallOffsetMs: random.between(-5_000, 5_000),

@@ -111,6 +111,7 @@ function chooseNode(
       return { node: undefined, why: `persistentvolumeclaim "${name}" is being deleted` };
     if (volumes.isLost(claim))
       return { node: undefined, why: `persistentvolumeclaim "${name}" bound to non-existent persistentvolume` };
+    if (!volumes.canBind(claim)) return { node: undefined, why: "pod has unbound PersistentVolumeClaims" };
     claims.push(claim);
     pinned = volumes.nodeOf(claim) ?? pinned;
   }

@@ -8,6 +8,7 @@ import { timestampOf } from "../timestamp.js";
 import { startContainer, type Container, type ContainerSetting } from "./container.js";
 import type { Machines } from "./machines.js";
 import { addressOf } from "./pod-network.js";
+import { containerStatuses, mainContainer } from "./sidecars.js";
 import type { Volume, Volumes } from "./volumes.js";
 
 const MANAGER = "kubelet";
@@ -30,6 +31,7 @@ export interface Run {
   restarts: number;
   backoffMs: number;
   isReady: boolean;
+  areSidecarsCrashing: boolean;
   isStopping: boolean;
   /** It is not started again. */
   hasFailed: boolean;
@@ -103,6 +105,15 @@ export class Kubelets {
     return run !== undefined;
   }
 
+  /** Starts or ends a crash loop of a pod's sidecars. Its program is unaffected. */
+  setSidecarsCrashing(name: string, areCrashing: boolean): void {
+    for (const run of this.runs.values()) {
+      if (run.name !== name) continue;
+      run.areSidecarsCrashing = areCrashing;
+      if (run.process !== undefined) this.#report(run);
+    }
+  }
+
   /** Ends a pod for good, as a kubelet does under memory pressure. Returns false if it does not run. */
   fail(name: string): boolean {
     const run = this.running(name);
@@ -141,6 +152,7 @@ export class Kubelets {
         restarts: 0,
         backoffMs: FIRST_BACKOFF_MS,
         isReady: false,
+        areSidecarsCrashing: false,
         isStopping: false,
         hasFailed: false,
         lastExit: undefined,
@@ -226,7 +238,7 @@ export class Kubelets {
         return { reason: "ContainerCreating", message: `secret "${name}" not found` };
       }
     }
-    const image = pod.spec?.containers[0]?.image ?? "";
+    const image = mainContainer(pod)?.image ?? "";
     if (badImages.has(image)) {
       return { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}": not found` };
     }
@@ -278,7 +290,7 @@ export class Kubelets {
     const waiting = obstacle ?? { reason: "CrashLoopBackOff", message: "back-off restarting failed container" };
     server.amend(RESOURCES.pods, run, MANAGER, (pod) => {
       const now = timestampOf(queue.nowMs);
-      const container = pod.spec?.containers[0];
+      const container = mainContainer(pod);
       const conditions = (pod.status?.conditions ?? []).filter(({ type }) => type === "PodScheduled");
       const condition = (type: string, value: boolean): object => {
         const status = value ? "True" : "False";
@@ -294,10 +306,11 @@ export class Kubelets {
           conditions: [
             ...conditions,
             condition("Initialized", true),
-            condition("ContainersReady", run.isReady),
-            condition("Ready", run.isReady),
+            condition("ContainersReady", run.isReady && !run.areSidecarsCrashing),
+            condition("Ready", run.isReady && !run.areSidecarsCrashing),
           ],
-          containerStatuses: [
+          ...containerStatuses(
+            pod,
             {
               name: container?.name ?? "",
               image: container?.image ?? "",
@@ -318,7 +331,8 @@ export class Kubelets {
                       },
                     },
             },
-          ],
+            run.areSidecarsCrashing,
+          ),
         },
       };
     });

@@ -107,7 +107,9 @@ export class PodNetwork {
       if (hostname !== undefined && (spec?.hostname !== hostname || spec.subdomain !== service)) return [];
       const labels = Object.entries(selector);
       const isSelected = labels.length > 0 && labels.every(([key, value]) => metadata?.labels?.[key] === value);
-      const isPublished = publishNotReadyAddresses === true || status?.containerStatuses?.[0]?.ready === true;
+      const isPublished =
+        publishNotReadyAddresses === true ||
+        status?.conditions?.find(({ type }) => type === "Ready")?.status === "True";
       return isSelected && isPublished ? (status?.podIP ?? []) : [];
     });
     const listening = addresses.filter((each) => this.#running.has(each));

@@ -74,6 +74,15 @@ export class Volumes {
     return name !== undefined && this.#server.find(RESOURCES.persistentVolumes, { name }) === undefined;
   }
 
+  /** Whether a claim has a volume or can get one. Provisioning needs an existing class, and fails for sizes in Ti. */
+  canBind({ spec }: PersistentVolumeClaim): boolean {
+    if (spec?.volumeName !== undefined) return true;
+    const storageClass = this.#server.find(RESOURCES.storageClasses, {
+      name: spec?.storageClassName ?? FLOATING_CLASS,
+    });
+    return storageClass !== undefined && spec?.resources?.requests?.["storage"]?.endsWith("Ti") !== true;
+  }
+
   /** Makes a volume for a claim whose pod goes to `node`. */
   bind(claim: PersistentVolumeClaim, node: string): void {
     if (claim.spec?.volumeName !== undefined) return;

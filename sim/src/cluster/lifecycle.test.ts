@@ -1,0 +1,211 @@
+import assert from "node:assert/strict";
+import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { refusal } from "../kubernetes/api-server/requests.js";
+import { mainContainer, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
+import { FLOATING_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
+import { createUntil } from "../world/progress.js";
+import { Fleet } from "./fleet.js";
+import { Invariants } from "./invariants.js";
+import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
+import { differences } from "./settled.js";
+import { drawSpec } from "./user.js";
+import { World } from "./world.js";
+
+type Stores = Partial<RheaClusterSpec["stores"]>;
+const CLAIMS = RESOURCES.persistentVolumeClaims;
+
+/** A cluster without faults or clients, which names no image. */
+function createCluster(stores: Stores = {}, seed = 1) {
+  const world = new World(seed);
+  world.misplacedRatio = 0;
+  for (let i = 0; i < (stores.replicas ?? 3); i++) world.machines.add(`node-${i}`, undefined);
+  const { image: _image, ...drawn } = drawSpec(world, 0, 0);
+  const failover = { deadAfterSeconds: 20 };
+  world.spec = { ...drawn, failover, pd: { replicas: 1 }, stores: { replicas: 3, ...stores } };
+  const fleet = new Fleet(world, new Invariants(world));
+  const pass = createUntil(world.queue, world.violations);
+  const status = () => (world.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
+  const blocked = () => JSON.stringify(status().blocked ?? []);
+  const until = async (holds: () => boolean) => {
+    await pass(480_000, String(holds), () => (holds() ? "" : blocked()));
+    assert.ifError(world.violations[0]);
+  };
+  const wait = (ms: number, endMs = world.queue.nowMs + ms) => until(() => world.queue.nowMs >= endMs);
+  return {
+    ...{ world, status, blocked, until, wait },
+    settle: () => wait(3_000).then(() => until(() => differences(world).length === 0)),
+    claims: () => world.server.list(CLAIMS).filter(({ metadata }) => metadata?.name?.includes("store")),
+    images: () => [...new Set(world.pods.map((pod) => mainContainer(pod)?.image))],
+    setStores: (change: Stores) => {
+      world.spec = { ...world.spec, stores: { ...world.spec.stores, ...change } };
+    },
+    upgradeOperator: (image: string) => {
+      world.defaultImage = image;
+      for (const operator of fleet.running) operator.kill();
+      return wait(30_000);
+    },
+    loseStore: (name: string) => {
+      world.doomed.add(name);
+      world.server.delete(CLAIMS, keyOf(`data-${name}`), KUBECTL);
+      world.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
+      return until(() => world.census.hasLeft(name));
+    },
+  };
+}
+
+async function readyCluster(stores?: Stores, seed?: number) {
+  const cluster = createCluster(stores, seed);
+  await cluster.settle();
+  return cluster;
+}
+
+describe("injected sidecars @slow", () => {
+  for (const [seed, layout] of SIDECAR_LAYOUTS.entries()) {
+    it(`do not hide a crashing store (${layout})`, async () => {
+      const { world, until } = await readyCluster({}, seed);
+      await until(() => !world.kubelets.crash("demo-store-1", 1) && world.census.hasLeft("demo-store-1"));
+    });
+
+    it(`cost no pod or volume when they crash (${layout})`, async () => {
+      const { world, wait, claims, blocked } = await readyCluster({}, seed);
+      const uids = () => [...world.pods, ...claims()].map(({ metadata }) => metadata?.uid);
+      const before = uids();
+      for (const name of world.census.names) world.kubelets.setSidecarsCrashing(name, true);
+      await wait(60_000);
+      assert.deepEqual(uids(), before);
+      assert.match(blocked(), /not ready.*mesh-proxy/);
+    });
+  }
+});
+
+describe("an operator upgrade @slow", () => {
+  it("leaves recreated and resumed pods on the cluster's image until the spec names another", async () => {
+    const { world, upgradeOperator, settle, until, images, status } = await readyCluster();
+    await upgradeOperator(IMAGES.next);
+    world.server.delete(RESOURCES.pods, keyOf("demo-store-1"), KUBECTL);
+    await settle();
+    assert.deepEqual([images(), status().image], [[IMAGES.first], IMAGES.first]);
+    world.spec = { ...world.spec, suspend: true };
+    await until(() => world.pods.length === 0);
+    world.spec = { ...world.spec, suspend: false };
+    await settle();
+    assert.deepEqual(images(), [IMAGES.first]);
+    world.spec = { ...world.spec, version: "1.1" };
+    await settle();
+    assert.deepEqual([images(), status().image], [[IMAGES.next], IMAGES.next]);
+  });
+
+  it("corrects the image of a cluster that has never started", async () => {
+    const { world, upgradeOperator, settle, images, blocked } = createCluster();
+    await upgradeOperator(IMAGES.missing);
+    assert.match(blocked(), /rhea:typo cannot be pulled/);
+    await upgradeOperator(IMAGES.next);
+    await settle();
+    assert.deepEqual(images(), [world.defaultImage]);
+  });
+
+  it("is undone by removing a mistyped version", async () => {
+    const { world, settle, until, images, blocked } = await readyCluster();
+    const { spec } = world;
+    world.spec = { ...spec, version: "typo" };
+    await until(() => blocked().includes("cannot be pulled"));
+    world.spec = spec;
+    await settle();
+    assert.deepEqual(images(), [IMAGES.first]);
+  });
+});
+
+describe("a mistyped size @slow", () => {
+  it("does not block a replacement under a quota, and can be corrected", async () => {
+    const { world, setStores, loseStore, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
+    world.server.webhooks.push((kind, object) => {
+      if (kind !== CLAIMS.kind || !JSON.stringify(object["spec"]).includes("20Ti")) return object;
+      throw refusal(kind, 403, "Forbidden", "exceeded quota");
+    });
+    setStores({ storage: { size: "20Ti" }, logStorage: { size: "20Ti" } });
+    await loseStore("demo-store-1");
+    assert.deepEqual(status().minVolumeSizes, { pd: "1Gi", data: "10Gi", log: "2Gi" });
+    setStores({ storage: { size: "20Gi" }, logStorage: { size: "20Gi" } });
+    await settle();
+    assert.deepEqual(
+      claims().map(({ spec }) => spec?.resources?.requests?.["storage"]),
+      Array(6).fill("20Gi"),
+    );
+  });
+
+  it("does not block a replacement when no such volume can be provisioned", async () => {
+    const { setStores, loseStore, settle, claims } = await readyCluster();
+    setStores({ storage: { size: "20Ti" } });
+    await loseStore("demo-store-1");
+    setStores({ storage: { size: "20Gi" } });
+    await settle();
+    assert.deepEqual(
+      claims().map(({ spec }) => spec?.resources?.requests?.["storage"]),
+      Array(3).fill("20Gi"),
+    );
+  });
+
+  it("can be corrected in a cluster that has never started", async () => {
+    const { world, wait, settle, status } = createCluster({ storage: { size: "20Ti" } });
+    world.spec = { ...world.spec, pd: { replicas: 1, storage: { size: "20Ti" } } };
+    await wait(20_000);
+    assert.deepEqual(status().minVolumeSizes, { pd: "0", data: "0", log: "0" });
+    world.spec = { ...world.spec, pd: { replicas: 1 }, stores: { replicas: 3 } };
+    await settle();
+  });
+});
+
+describe("a changed storage class @slow", () => {
+  const shapes: Stores[] = [{ replicas: 3 }, { replicas: 4, autoscale: { minReplicas: 3, maxReplicas: 4 } }];
+  for (const shape of shapes) {
+    it(`replaces one store at a time, the new one first: ${JSON.stringify(shape)}`, async () => {
+      const { world, setStores, until, settle, claims } = await readyCluster(shape);
+      const { length } = claims();
+      const counts = new Set<number>();
+      world.server.onChange(() => counts.add(claims().length));
+      setStores({ storage: { className: LOCAL_CLASS } });
+      await until(() => claims().every(({ spec }) => spec?.storageClassName === LOCAL_CLASS));
+      await settle();
+      assert.deepEqual([...counts], [length, length + 1]);
+      assert.equal(world.census.allStores.length, 2 * length);
+    });
+  }
+
+  it("drains no store if it is mistyped, and can be taken back", async () => {
+    const { setStores, wait, settle, claims, blocked, status } = await readyCluster({ replicas: 4 });
+    const before = claims();
+    setStores({ storage: { className: "typo" } });
+    await wait(40_000);
+    assert.match(blocked(), /StorageClass typo, which does not exist/);
+    assert.deepEqual(
+      status().stores?.map(({ state }) => state),
+      ["Up", "Up", "Up", "Up", "Pending"],
+    );
+    setStores({ storage: {} });
+    await settle();
+    assert.deepEqual(claims(), before);
+  });
+
+  it("does not block a replacement if it is mistyped, and can be corrected", async () => {
+    const { setStores, wait, loseStore, until, claims } = await readyCluster();
+    setStores({ storage: { className: "typo" } });
+    await wait(10_000);
+    await loseStore("demo-store-1");
+    await wait(20_000);
+    setStores({ storage: { className: LOCAL_CLASS } });
+    await until(() => claims().every(({ spec }) => spec?.storageClassName === LOCAL_CLASS));
+  });
+
+  it("can be taken back during a drain", async () => {
+    const { world, setStores, until, settle, claims } = await readyCluster();
+    setStores({ storage: { className: LOCAL_CLASS } });
+    await until(() => world.census.allStores.some(({ lifecycle }) => lifecycle === "draining"));
+    setStores({ storage: { className: FLOATING_CLASS } });
+    await settle();
+    assert.deepEqual(
+      claims().map(({ spec }) => spec?.storageClassName),
+      Array(3).fill(FLOATING_CLASS),
+    );
+  });
+});

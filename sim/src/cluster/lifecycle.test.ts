@@ -45,7 +45,7 @@ function createCluster(stores: Stores = {}, seed = 1) {
       for (const operator of fleet.running) operator.kill();
       return wait(30_000);
     },
-    loseStore: (name: string) => {
+    loseDisk: (name: string) => {
       world.doomed.add(name);
       world.server.delete(CLAIMS, keyOf(`data-${name}`), KUBECTL);
       world.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
@@ -118,13 +118,13 @@ describe("an operator upgrade @slow", () => {
 
 describe("a mistyped size @slow", () => {
   it("does not block a replacement under a quota, and can be corrected", async () => {
-    const { world, setStores, loseStore, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
+    const { world, setStores, loseDisk, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
     world.server.webhooks.push((kind, object) => {
       if (kind !== CLAIMS.kind || !JSON.stringify(object["spec"]).includes("20Ti")) return object;
       throw refusal(kind, 403, "Forbidden", "exceeded quota");
     });
     setStores({ storage: { size: "20Ti" }, logStorage: { size: "20Ti" } });
-    await loseStore("demo-store-1");
+    await loseDisk("demo-store-1");
     assert.deepEqual(status().minVolumeSizes, { pd: "1Gi", data: "10Gi", log: "2Gi" });
     setStores({ storage: { size: "20Gi" }, logStorage: { size: "20Gi" } });
     await settle();
@@ -135,15 +135,24 @@ describe("a mistyped size @slow", () => {
   });
 
   it("does not block a replacement when no such volume can be provisioned", async () => {
-    const { setStores, loseStore, settle, claims } = await readyCluster();
+    const { setStores, loseDisk, settle, claims } = await readyCluster();
     setStores({ storage: { size: "20Ti" } });
-    await loseStore("demo-store-1");
+    await loseDisk("demo-store-1");
     setStores({ storage: { size: "20Gi" } });
     await settle();
     assert.deepEqual(
       claims().map(({ spec }) => spec?.resources?.requests?.["storage"]),
       Array(3).fill("20Gi"),
     );
+  });
+
+  it("does not block the replacement of a PD member", async () => {
+    const { world, loseDisk, settle, until } = createCluster();
+    world.spec = { ...world.spec, pd: { replicas: 3 } };
+    await settle();
+    world.spec = { ...world.spec, pd: { replicas: 3, storage: { size: "20Ti" } } };
+    await loseDisk("demo-pd-1");
+    await until(() => world.census.members.filter(({ isVoter }) => isVoter).length === 3);
   });
 
   it("can be corrected in a cluster that has never started", async () => {
@@ -188,10 +197,10 @@ describe("a changed storage class @slow", () => {
   });
 
   it("does not block a replacement if it is mistyped, and can be corrected", async () => {
-    const { setStores, wait, loseStore, until, claims } = await readyCluster();
+    const { setStores, wait, loseDisk, until, claims } = await readyCluster();
     setStores({ storage: { className: "typo" } });
     await wait(10_000);
-    await loseStore("demo-store-1");
+    await loseDisk("demo-store-1");
     await wait(20_000);
     setStores({ storage: { className: LOCAL_CLASS } });
     await until(() => claims().every(({ spec }) => spec?.storageClassName === LOCAL_CLASS));

@@ -18,7 +18,7 @@ import { hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
 import type { Pass } from "./pass.js";
 import { attempt } from "./writer.js";
 
-/** How long a dead store's replacement waits for a volume of the specified size and class. */
+/** How long a replacement waits for a volume of the specified size and class. */
 const PROVISION_TIMEOUT_MS = 180_000;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
@@ -102,11 +102,16 @@ function demandOf(
   const like = bound.find((claim) => hasClass(claim, demand.className)) ?? bound[0];
   if (like === undefined) return { demand, fallbackSize: demand.size };
   const size = quantityBytes(grantedSize(like)) < quantityBytes(demand.size) ? grantedSize(like) : demand.size;
-  const created = objects.records.get(name)?.metadata?.creationTimestamp;
-  const isOverdue =
-    created !== undefined &&
-    observed.wallMs - Date.parse(created) >= PROVISION_TIMEOUT_MS &&
-    objects.object.status?.stores?.some(({ state }) => state === "Dead") === true;
+  const since = awaitedSince(objects, { component, name });
+  const isOverdue = since !== undefined && observed.wallMs - Date.parse(since) >= PROVISION_TIMEOUT_MS;
   const className = hasClass(like, demand.className) ? demand.className : like.spec?.storageClassName;
   return { demand: isOverdue ? { ...demand, size, ...defined({ className }) } : demand, fallbackSize: size };
+}
+
+/** Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so the Ready condition gives the time. */
+function awaitedSince({ object, records }: Context["objects"], { component, name }: Member): string | undefined {
+  const { conditions = [], stores = [] } = object.status ?? {};
+  if (component === "pd")
+    return conditions.find(({ type, status }) => type === "Ready" && status === "False")?.lastTransitionTime;
+  return stores.some(({ state }) => state === "Dead") ? records.get(name)?.metadata?.creationTimestamp : undefined;
 }

@@ -128,6 +128,10 @@ function flawOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settin
     return "client must be an object, such as { timeoutMs: 5000 }";
   if ((client as ConnectOptions | undefined)?.stores !== undefined)
     return "client.stores would be ignored: name the nodes in initialServerList";
+  // The client lets a wrong name pass beside the right one, and failoverRetries supplies a timeoutMs.
+  const timeout = Object.keys(client ?? {}).find((name) => /^timeout/i.test(name) && name !== "timeoutMs");
+  if (timeout !== undefined && client?.timeoutMs === undefined && settings.failoverRetries !== undefined)
+    return `client.${timeout} is not supported: use timeoutMs, in milliseconds`;
   if (logger !== undefined && typeof logger.log !== "function") return "logger has no method log";
   return onFatal === undefined || typeof onFatal === "function" ? undefined : "onFatal is no function";
 }

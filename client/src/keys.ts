@@ -118,7 +118,7 @@ export function keyAfter(key: string): string | undefined {
 }
 
 /** Returns the least key above all that begin with `key` (Latin-1), or undefined where there is none. */
-export function prefixEnd(key: string): string | undefined {
+function prefixEnd(key: string): string | undefined {
   let length = key.length;
   while (length > 0 && key.charCodeAt(length - 1) === 255) length--;
   return length === 0 ? undefined : key.slice(0, length - 1) + String.fromCharCode(key.charCodeAt(length - 1) + 1);

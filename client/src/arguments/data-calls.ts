@@ -82,12 +82,17 @@ export const checkBatchOperation: Check = (operation, path) => {
 };
 
 const deleteRange: Signature = (name, call) => {
-  const byRange = asyncCall({ range: options.DELETE_RANGE, options: options.DELETE_RANGE })(name, call);
+  const byRange = asyncCall({ range: options.RANGE_TO_DELETE, options: options.DELETE_RANGE })(name, call);
   const byBounds = asyncCall({ start: optional(bytes), end: optional(bytes), options: options.DELETE_RANGE })(
     name,
     call,
   );
-  return (...args) => (isObject(args[0]) ? byRange : byBounds)(...args);
+  return (...args) => {
+    if (isObject(args[0])) return byRange(...args);
+    if (args.length >= 2) return byBounds(...args);
+    const advice = "use { prefix }, or { start } to delete every key from there on";
+    return Promise.reject(new RheaError("INVALID_ARGUMENT", `${name}: end is missing: ${advice}`));
+  };
 };
 
 const read = asyncCall({ key, options: options.READ });

@@ -1,5 +1,6 @@
 /** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
-import { abortSignal, boolean, bytes, milliseconds, unchecked } from "./checks.js";
+import { RheaError } from "@rhea/common";
+import { abortSignal, boolean, bytes, milliseconds, unchecked, type Check } from "./checks.js";
 import { shape, type Refusal } from "./shape.js";
 
 export const CALL_FIELDS = {
@@ -7,7 +8,7 @@ export const CALL_FIELDS = {
   signal: [abortSignal, "abortSignal"],
 } as const;
 export const TTL_ALIASES =
-  "ex px expire expires expiry expiration expireIn expiresIn expireAfter expirationTtl timeToLive maxAge lease";
+  "tll ex px expire expires expiry expiration expireIn expiresIn expireAfter expirationTtl timeToLive maxAge lease";
 const TTL_NAMES = `ttl ttlMs ttlSeconds ${TTL_ALIASES}`;
 export const START_ALIASES =
   "start startKey from fromKey gt gte min begin after startAt startAfter lowerBound rangeStart cursor";
@@ -88,7 +89,9 @@ const SCANS: readonly Refusal[] = [
 ];
 
 const ORDER_NAMES = "reverse reversed desc descending backward backwards order sort sortOrder direction";
-const isDescending = (value: unknown): boolean => /^(?:true|-?1$|desc|rev|back|prev)/i.test(String(value));
+/** 1 is ascending as a sort order, but true as a flag. */
+const isDescending = (value: unknown, { reverse, desc }: Readonly<Record<string, unknown>>): boolean =>
+  (reverse ?? desc) === 1 || /^(?:true|-1$|desc|rev|back|prev)/i.test(String(value));
 
 /** Options with which etcd turns a call on one key into a call on a range. The options of a scan may be reused for its keys, so they pass. */
 export function rangeRefusals(call: string): Refusal[] {
@@ -126,6 +129,13 @@ export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
   OTHER_RANGE,
   { names: `limit ${LIMIT_ALIASES}`, advice: "scan with a limit and pass the keys to deleteAll" },
 ]);
+/** Refuses every unknown field, because ignoring one that narrows the range would delete too much. */
+export const RANGE_TO_DELETE: Check = (range, path) => {
+  DELETE_RANGE(range, path);
+  const unknown = Object.keys(range as object).find((name) => !(name in RANGE_FIELDS || name in CALL_FIELDS));
+  if (unknown !== undefined)
+    throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start and end`);
+};
 export const NO_SEQUENCE_TTL: Refusal = { names: TTL_NAMES, advice: "sequences never expire" };
 export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL]);
 export const RESET_SEQUENCE = shape(CALL_FIELDS, [
@@ -152,7 +162,7 @@ export const ITERATOR = shape(
     {
       names: ORDER_NAMES,
       advice: "use reverse: true",
-      when: (value, { reverse }) => isDescending(value) && reverse !== true,
+      when: (value, object) => isDescending(value, object) && object["reverse"] !== true,
     },
   ],
 );

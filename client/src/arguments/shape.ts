@@ -22,7 +22,7 @@ export interface Refusal {
 
 /** Bounds the memory for objects whose property names are data. */
 const MAX_CACHED_NAMES = 256;
-/** Shorter names are one edit away from too many ordinary words. */
+/** Shorter names are one edit away from too many ordinary words, so only swapped letters count in them. */
 const MIN_TYPO_LENGTH = 5;
 const UNIT = /^(?:in)?(?:[mnu]?s|m?secs?|(?:milli)?seconds?|millis|mins?|minutes|hours|days|bytes|size|[kmg]i?b)?$/;
 
@@ -31,13 +31,12 @@ const listed = (names: string): string[] => names.split(" ").map(normalize);
 
 /** Whether one letter is inserted, deleted, replaced or swapped with the next. `label` for `labels` is another word, not a typo. */
 function isTypo(given: string, name: string): boolean {
-  if (name.length < MIN_TYPO_LENGTH || `${given}s` === name) return false;
+  if (`${given}s` === name) return false;
   let at = 0;
   while (at < name.length && given[at] === name[at]) at++;
   const [a, b] = [given.slice(at), name.slice(at)];
-  return (
-    a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1) || a.charAt(1) + a.charAt(0) + a.slice(2) === b
-  );
+  if (a.charAt(1) + a.charAt(0) + a.slice(2) === b) return true;
+  return name.length >= MIN_TYPO_LENGTH && (a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1));
 }
 
 /** The refusal of `given` (normalized) if it stands for the field. It is harmless where the field is given as well. */
@@ -48,9 +47,10 @@ function misnaming(given: string, name: string, field: Field): Refusal[] {
   const isMisspelt = matches(normalize(stem)) || isTypo(given, normalize(name)) || isTypo(given, normalize(stem));
   if (!isMisspelt && (typeof field === "function" || !listed(field[1]).some(matches))) return [];
   const advice = `use ${name}${name.endsWith("Ms") ? ", in milliseconds" : ""}`;
-  return [
-    { names: given, advice, when: (value, object) => object[name] === undefined && (isMisspelt || value !== false) },
-  ];
+  // etcd's `lease: 0` and Redis's `ttl: -1` ask for no expiry, which is the default.
+  const isDefault = (value: unknown): boolean =>
+    (value === false && !isMisspelt) || (name === "ttlMs" && (value === 0 || value === "0" || value === -1));
+  return [{ names: given, advice, when: (value, object) => object[name] === undefined && !isDefault(value) }];
 }
 
 /** Makes the check of an object. `required` fields are checked also when they are absent. */

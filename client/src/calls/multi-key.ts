@@ -24,7 +24,7 @@ import { WriteRecord } from "./partial-write.js";
 export interface PutEntry {
   readonly key: Key;
   readonly value: Value;
-  /** Overrides the `ttlMs` of the call, so scanned entries keep their TTLs. Infinity: the key never expires. */
+  /** Applies unless the call has a `ttlMs`, so scanned entries keep their TTLs. Infinity: the key never expires. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface CompareAndPutEntry {
   readonly key: Key;
   readonly expect?: Value | undefined;
   readonly update: Value | undefined;
-  /** Overrides the `ttlMs` of the call. All values that one call writes must have the same TTL. */
+  /** Applies unless the call has a `ttlMs`. All values that one call writes must have the same TTL. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -75,7 +75,7 @@ function toPiece(entry: KeyValueInit & { readonly key: Buffer }, index: number, 
 
 /** Infinity is what `ttl` returns for a key that never expires. */
 function entryTtl(entry: Pick<PutEntry, "ttlMs">, callTtlMs: number | undefined): number | undefined {
-  return entry.ttlMs === Infinity ? undefined : ttlOf({ ttlMs: entry.ttlMs ?? callTtlMs });
+  return callTtlMs ?? (entry.ttlMs === Infinity ? undefined : ttlOf({ ttlMs: entry.ttlMs ?? undefined }));
 }
 
 /** A command has one TTL, and a comparison cannot be split into several commands. */

@@ -18,7 +18,7 @@ const keysOf = (entries: readonly Entry[]): string => entries.map(({ key }) => S
 const ENTRY = { key: "k", value: "v" };
 
 const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advice: string])[] = [
-  ...["ttl", "TTL", "ttl_ms", "ttlMS", "ttlSeconds", "tllMs", "EX", "px", "expiresIn", "expireMs", "lease"].map(
+  ...["ttl", "TTL", "ttl_ms", "ttlMS", "ttlSeconds", "tllMs", "tll", "EX", "px", "expiresIn", "expireMs", "lease"].map(
     (name) => ["put", ["k", "v", { [name]: 60 }], "use ttlMs, in milliseconds"] as const,
   ),
   ["put", ["k", "v", 60], "{ ttlMs,"],
@@ -54,6 +54,12 @@ const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advi
   ["deleteRange", [{ start: "a", endKey: "b" }], "use end"],
   ["deleteRange", ["a", { prefix: true }], "end: an Object"],
   ["deleteRange", ["a", "b", { limit: 1 }], "deleteAll"],
+  ["deleteRange", [{ start: "a", upper: "b" }], "range.upper"],
+  ["deleteRange", [{ prefix: "u/", match: "*.tmp" }], "range.match"],
+  ["scan", [{ start: "a", edn: "b" }], "use end"],
+  ["deleteRange", ["session/"], "use { prefix }"],
+  ["deleteRange", [], "end is missing"],
+  ["connect", [{ pd: [], namespace: "app/" }], "into each key"],
   ["multiGet", ["a", "b"], "an array"],
   ["putAll", [new Map([["k", "v"]])], "an array"],
   ["putAll", [[["k", "v"]]], "{ key, value"],
@@ -126,9 +132,10 @@ describe("arguments from plain JavaScript", () => {
       traceId: "t",
       startMs: 1,
       reverse: false,
+      sort: 1,
       nx: undefined,
     };
-    const row = { ...ENTRY, id: 7, type: "user", title: "x", expiresAt: 0 };
+    const row = { ...ENTRY, id: 7, type: "user", title: "x", expiresAt: 0, lease: 0, ttl: -1 };
     await time.finish(client.putAll([row], shared));
     assert.equal(await time.finish(client.ttl("k", shared)), 1_000);
     assert.equal(keysOf(await time.finish(client.scan(shared))), "k");

@@ -35,7 +35,7 @@ describe("a list that does not fit into one command", () => {
     );
   });
 
-  it("gives each key the value and TTL of its last entry, over retries and a split", async () => {
+  it("gives each key the value and TTL of its last entry, or the call's TTL, over retries and a split", async () => {
     const entry = fc.record({
       key: fc.constantFrom("a", "b", "h", "x"),
       ttlMs: fc.constantFrom(undefined, 1e6, 2e6, Infinity),
@@ -43,21 +43,22 @@ describe("a list that does not fit into one command", () => {
     const property = fc.asyncProperty(
       fc.array(entry, { maxLength: 20 }),
       fc.array(fc.boolean()),
-      async (list, drops) => {
+      fc.constantFrom(undefined, undefined, 3e6),
+      async (list, drops, callTtlMs) => {
         const { client, front, stores, time } = await makeWorld(["m"], { maxOutstanding: 8 });
         await time.finish(client.ready());
         await stores.split(10, "g", 30, 1);
         let attempts = 0;
         front.intercept = () => (drops[attempts++] === true ? wireError("PROPOSAL_DROPPED") : "serve");
         const entries = list.map((one, i) => ({ ...one, value: `${i}` }));
-        await time.finish(client.putAll(entries, { ttlMs: 3e6 }));
+        await time.finish(client.putAll(entries, { ttlMs: callTtlMs }));
         front.intercept = () => "serve";
         const found = await time.finish(client.scan());
         assert.deepEqual(
           new Map(
             found.map(({ key, value, ttlMs = Infinity }) => [String(key), [String(value), Math.round(ttlMs / 1e6)]]),
           ),
-          new Map(entries.map(({ key, value, ttlMs = 3e6 }) => [key, [value, ttlMs / 1e6]])),
+          new Map(entries.map(({ key, value, ttlMs = Infinity }) => [key, [value, (callTtlMs ?? ttlMs) / 1e6]])),
         );
       },
     );

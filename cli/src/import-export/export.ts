@@ -61,15 +61,16 @@ async function* readRecords(
   options: ExportOptions,
   counts: Counts,
 ): AsyncGenerator<object> {
-  const isBase64 = options.base64 === true;
+  const field = (name: string, bytes: Buffer): object =>
+    options.base64 === true ? { [`${name}Base64`]: bytes.toString("base64") } : jsonBytes(name, bytes, false);
   for await (const { key, value, ttlMs } of client.iterator({ ...range, bufSize: 1_000 })) {
     counts.keys++;
-    yield { ...jsonBytes("key", key, isBase64), ...jsonBytes("value", value, isBase64), ttlMs };
+    yield { ...field("key", key), ...field("value", value), ttlMs };
   }
   if (!options.sequences) return;
   for await (const { key, next } of listSequences(client, range)) {
     counts.sequences++;
-    yield { ...jsonBytes("sequence", key, isBase64), next };
+    yield { ...field("sequence", key), next };
   }
 }
 

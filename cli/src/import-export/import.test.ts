@@ -87,6 +87,17 @@ describe("rheactl import", () => {
     assert.match(err, /3 of 3 records failed.*may still take effect/);
   });
 
+  it("stops reading when the cluster no longer answers", async () => {
+    const { client } = reorderingClient();
+    client.put = () => Promise.reject(new RheaError("DEADLINE_EXCEEDED", "no answer"));
+    const { code, err } = await importRows(
+      client,
+      Array.from({ length: 5_000 }, (_, i) => ({ key: `${i}`, value: "" })),
+    );
+    assert.notEqual(code, 0);
+    assert.match(err, /stopped before line \d{2,3}, /);
+  });
+
   it("names an unknown field once, and imports its lines", async () => {
     const { client, state } = reorderingClient();
     const { code, err } = await importRows(

@@ -12,6 +12,8 @@ import { WriteQueue } from "./write-queue.js";
 
 /** How many failed lines, and how many unknown field names, are shown one by one. */
 const MAX_SHOWN = 20;
+/** After this many timeouts the import stops reading: a long file would otherwise take hours to fail. */
+const MAX_TIMEOUTS = 20;
 
 interface ImportOptions extends BytesOptions {
   /** Writes in flight; default 256. */
@@ -24,6 +26,7 @@ interface ImportOptions extends BytesOptions {
 class ImportReport {
   imported = 0;
   failed = 0;
+  timeouts = 0;
   readonly progress: Progress;
   readonly #ignoredNames = new Set<string>();
   #firstError: RheaError | undefined;
@@ -37,6 +40,7 @@ class ImportReport {
     const { code, message, details } = error;
     if (this.failed < MAX_SHOWN) this.progress.warn(`line ${line}: ${code}: ${message}`, { line, code });
     this.failed += lineCount;
+    if (code === "DEADLINE_EXCEEDED") this.timeouts++;
     this.#firstError ??= error;
     this.#maybeApplied ||= details.maybeApplied === true;
   }
@@ -105,6 +109,11 @@ async function queueLines(
   for await (const lines of chunks) {
     for (const line of lines) {
       lineNumber++;
+      if (report.timeouts >= MAX_TIMEOUTS) {
+        const message = `stopped before line ${lineNumber}, because the cluster does not answer: run the import again`;
+        report.progress.warn(message, { line: lineNumber });
+        return;
+      }
       try {
         if (typeof line !== "string") throw line;
         if (line.trim() === "") continue;

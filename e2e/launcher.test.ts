@@ -64,6 +64,9 @@ describe("rhea", function () {
   it("leaves servers running after --once, and none of them after SIGKILL of the launcher that adopted them", async () => {
     const base = await freeBase();
     const pids = pidsIn((await rhea(file, "--once", `--port-base=${base}`)).out);
+    const again = launch(PROGRAMS.rhea, ["--data-dir", dataDir, "--once"]);
+    await again.says(/already running/, WAIT_MS);
+    await again.stop("SIGKILL"); // a second --once does not own them
     const { out } = await (await foreground(base)).stop("SIGKILL");
     assert.deepEqual(pidsIn(out), pids);
     await untilEnded(pids);

@@ -3,7 +3,9 @@
  * without an API server needs beside them: reading a file, checking it as the API server would, filling in defaults. Called by the
  * process platform and by tools that check a file. It changes nothing and knows nothing of a running cluster.
  */
-export { parseClusterFile, parseManifests, type ClusterManifests } from "./cluster-file.js";
+/** @public Released. */
+export { parseClusterFile } from "./cluster-file.js";
+export { parseManifests, type ClusterManifests } from "./cluster-file.js";
 export { fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
 export {
   asFlags,

@@ -41,7 +41,7 @@ export async function runCluster(
     portBase,
     programs,
     commands,
-    killOnExit: true,
+    killOnExit: once ? "unless-adopted" : true,
     onEvent: (line) => screen.event(line),
     ...(isLive ? { onStatus: (status) => screen.draw(render(status, screen.columns())) } : {}),
   });

@@ -24,8 +24,11 @@ export interface LocalClusterOptions {
    * refused for one that runs with another base.
    */
   readonly portBase?: number | undefined;
-  /** Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them. */
-  readonly killOnExit?: boolean;
+  /**
+   * Kills the servers if this process ends, in whatever way, before `stop()` or `detach()`. Default false: the next operator adopts them.
+   * `unless-adopted` spares a cluster that was already running.
+   */
+  readonly killOnExit?: boolean | "unless-adopted";
   /** The commands that messages suggest. Default: those of a checkout. */
   readonly commands?: CommandNames;
   /** Default: the built programs of this project. */

@@ -33,7 +33,7 @@ export interface PlatformOptions {
   /** Called when a process ended. */
   readonly onEnd: () => void;
   /** Kills the processes if this one ends before `close()`. Default false. */
-  readonly killOnExit?: boolean | undefined;
+  readonly killOnExit?: boolean | "unless-adopted" | undefined;
   /** Writes nothing, for a look from another process. Default false. */
   readonly isReadOnly?: boolean;
 }

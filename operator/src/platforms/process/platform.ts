@@ -22,7 +22,7 @@ import { describeDifference, pdConfig, storeConfig, startedWith } from "./proces
 import { findProcess, type ProcessIdentity } from "./process-identity.js";
 import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type StoreEntry } from "./state-file.js";
 import { Supervisor } from "./supervisor.js";
-import { startWatchdog } from "./watchdog.js";
+import { startWatchdog, type Watchdog } from "./watchdog.js";
 
 /** SIGTERM lets a store hand its leaders over; after this it is killed. */
 const STOP_GRACE_MS = 15_000;
@@ -35,6 +35,7 @@ export class Platform {
   /** Adopted processes that run another build, each with the difference in words. The plan restarts them as it does for changed settings. */
   readonly #otherBuilds = new Map<ProcessIdentity, string>();
   #autoscale: AutoscaleMemory | undefined;
+  readonly #watchdog: Watchdog | undefined;
   readonly supervisor: Supervisor;
 
   constructor(options: PlatformOptions) {
@@ -47,8 +48,8 @@ export class Platform {
     };
     const onWatchdogError = ({ message }: Error) =>
       options.onEvent(`the watchdog failed, so killing this process would leave the servers running: ${message}`);
-    const watchdog = options.killOnExit === true ? startWatchdog(onWatchdogError) : undefined;
-    this.supervisor = new Supervisor(nodeClock, onEnd, watchdog);
+    this.#watchdog = options.killOnExit ? startWatchdog(onWatchdogError) : undefined;
+    this.supervisor = new Supervisor(nodeClock, onEnd, this.#watchdog);
   }
 
   get state(): OperatorState {
@@ -69,6 +70,7 @@ export class Platform {
     ]) {
       const found = findProcess(program, layout.configFile(name));
       if (found === undefined) continue;
+      if (this.#options.killOnExit === "unless-adopted") this.#watchdog?.close();
       const isKnown = process?.pid === found.pid && process.startToken === found.startToken;
       if (!this.supervisor.adopt(name, found, isKnown ? nodeClock.wallMs() - process.startedAt : 0)) continue;
       onEvent(`${name} is already running as process ${found.pid}`);

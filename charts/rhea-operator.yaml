@@ -641,8 +641,8 @@ spec:
                                 && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
                         type: object
                       size:
-                        description: Volume size, as a quantity. Can only be increased.
-                          Defaults to 1Gi.
+                        description: Volume size, as a quantity. Cannot be lowered
+                          below status.minVolumeSizes.pd. Defaults to 1Gi.
                         maxLength: 20
                         pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
@@ -937,8 +937,9 @@ spec:
                       log is kept on the data volume.
                     properties:
                       className:
-                        description: StorageClass of the volume. Immutable. If unset,
-                          the default StorageClass is used.
+                        description: StorageClass of the volume. Changing it replaces
+                          the stores one at a time. If unset, existing volumes stay
+                          and new ones use the default StorageClass.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -976,8 +977,8 @@ spec:
                                 && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
                         type: object
                       size:
-                        description: Volume size, as a quantity. Can only be increased.
-                          Defaults to 10Gi.
+                        description: Volume size, as a quantity. Cannot be lowered
+                          below status.minVolumeSizes.log. Defaults to 10Gi.
                         maxLength: 20
                         pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
@@ -1178,8 +1179,9 @@ spec:
                       full.
                     properties:
                       className:
-                        description: StorageClass of the volume. Immutable. If unset,
-                          the default StorageClass is used.
+                        description: StorageClass of the volume. Changing it replaces
+                          the stores one at a time. If unset, existing volumes stay
+                          and new ones use the default StorageClass.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1217,9 +1219,10 @@ spec:
                                 && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
                         type: object
                       size:
-                        description: Volume size, as a quantity. Can only be increased.
-                          Defaults to 10Gi. With npm start, the disk space a store
-                          may use. Usage is only monitored if this field is set.
+                        description: Volume size, as a quantity. Cannot be lowered
+                          below status.minVolumeSizes.data. Defaults to 10Gi. With
+                          npm start, the disk space a store may use. Usage is only
+                          monitored if this field is set.
                         maxLength: 20
                         pattern: ^([1-9][0-9]*|([1-9][0-9]*([.][0-9]+)?|0[.]0*[1-9][0-9]*)(Ki|Mi|Gi|Ti|k|M|G|T))$
                         type: string
@@ -1292,36 +1295,10 @@ spec:
                     or remove autoscale first'
                   rule: '!has(self.autoscale) || !has(oldSelf.autoscale) || self.replicas
                     == oldSelf.replicas'
-                - fieldPath: .storage.size
-                  message: 'stores.storage.size can only be increased (default 10Gi):
-                    a volume cannot shrink'
-                  rule: 'quantity(has(self.storage) && has(self.storage.size) ? self.storage.size
-                    : ''10Gi'').compareTo(quantity(has(oldSelf.storage) && has(oldSelf.storage.size)
-                    ? oldSelf.storage.size : ''10Gi'')) >= 0'
-                - fieldPath: .storage.className
-                  message: 'stores.storage.className is immutable: a volume cannot
-                    change its StorageClass'
-                  rule: '(has(self.storage) && has(self.storage.className) ? self.storage.className
-                    : '''') == (has(oldSelf.storage) && has(oldSelf.storage.className)
-                    ? oldSelf.storage.className : '''')'
                 - fieldPath: .logStorage
                   message: 'stores.logStorage cannot be added or removed: a store''s
                     log cannot be moved; create another cluster and copy the data'
                   rule: has(self.logStorage) == has(oldSelf.logStorage)
-                - fieldPath: .logStorage.size
-                  message: 'stores.logStorage.size can only be increased (default
-                    10Gi): a volume cannot shrink'
-                  rule: 'quantity(has(self.logStorage) && has(self.logStorage.size)
-                    ? self.logStorage.size : ''10Gi'').compareTo(quantity(has(oldSelf.logStorage)
-                    && has(oldSelf.logStorage.size) ? oldSelf.logStorage.size : ''10Gi''))
-                    >= 0'
-                - fieldPath: .logStorage.className
-                  message: 'stores.logStorage.className is immutable: a volume cannot
-                    change its StorageClass'
-                  rule: '(has(self.logStorage) && has(self.logStorage.className) ?
-                    self.logStorage.className : '''') == (has(oldSelf.logStorage)
-                    && has(oldSelf.logStorage.className) ? oldSelf.logStorage.className
-                    : '''')'
               suspend:
                 description: If true, stops all processes but keeps their data. Set
                   to false to resume. Defaults to false.
@@ -1411,8 +1388,8 @@ spec:
                 x-kubernetes-list-type: map
               version:
                 description: Tag of the operator's image to run. Mutually exclusive
-                  with image. If neither is set, existing pods keep their image and
-                  new pods use the operator's.
+                  with image. If neither is set, a new cluster takes the operator's
+                  image and keeps it when the operator is upgraded.
                 maxLength: 128
                 pattern: ^[A-Za-z0-9_][A-Za-z0-9._-]*$
                 type: string
@@ -1464,13 +1441,6 @@ spec:
               rule: '(has(self.tls) && has(self.tls.enabled) ? self.tls.enabled :
                 true) == (has(oldSelf.tls) && has(oldSelf.tls.enabled) ? oldSelf.tls.enabled
                 : true)'
-            - fieldPath: .pd.storage.size
-              message: 'pd.storage.size can only be increased (default 1Gi): a volume
-                cannot shrink'
-              rule: 'quantity(has(self.pd) && has(self.pd.storage) && has(self.pd.storage.size)
-                ? self.pd.storage.size : ''1Gi'').compareTo(quantity(has(oldSelf.pd)
-                && has(oldSelf.pd.storage) && has(oldSelf.pd.storage.size) ? oldSelf.pd.storage.size
-                : ''1Gi'')) >= 0'
             - fieldPath: .pd.storage.className
               message: 'pd.storage.className is immutable: a volume cannot change
                 its StorageClass'
@@ -1624,8 +1594,31 @@ spec:
                     type: string
                 type: object
               image:
-                description: Image assigned to pods. Empty until known.
+                description: Image that the cluster runs. During a rollout, the previous
+                  one. New pods get it if the spec names no version or image.
                 type: string
+              minVolumeSizes:
+                description: MinVolumeSizes has the size of the smallest bound volume
+                  of each kind, or 0 if there is none. The spec's sizes can be lowered
+                  this far.
+                properties:
+                  data:
+                    description: Lower bound of stores.storage.size.
+                    maxLength: 32
+                    type: string
+                  log:
+                    description: Lower bound of stores.logStorage.size.
+                    maxLength: 32
+                    type: string
+                  pd:
+                    description: Lower bound of pd.storage.size.
+                    maxLength: 32
+                    type: string
+                required:
+                - pd
+                - data
+                - log
+                type: object
               observedGeneration:
                 description: The metadata.generation that this status reflects; -1
                   until the operator has seen the cluster.
@@ -1856,6 +1849,38 @@ spec:
         - message: 'metadata.name must be lower-case letters, digits and dashes and
             begin with a letter: Services and host names are named after it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+        - fieldPath: .spec.pd.storage.size
+          message: 'pd.storage.size can only be increased (default 1Gi), or on Kubernetes
+            lowered as far as status.minVolumeSizes.pd: a volume cannot shrink'
+          rule: 'quantity(has(self.spec.pd) && has(self.spec.pd.storage) && has(self.spec.pd.storage.size)
+            ? self.spec.pd.storage.size : ''1Gi'').compareTo(quantity(has(oldSelf.spec.pd)
+            && has(oldSelf.spec.pd.storage) && has(oldSelf.spec.pd.storage.size) ?
+            oldSelf.spec.pd.storage.size : ''1Gi'')) >= 0 || (has(oldSelf.status)
+            && has(oldSelf.status.minVolumeSizes) && quantity(has(self.spec.pd) &&
+            has(self.spec.pd.storage) && has(self.spec.pd.storage.size) ? self.spec.pd.storage.size
+            : ''1Gi'').compareTo(quantity(oldSelf.status.minVolumeSizes.pd)) >= 0)'
+        - fieldPath: .spec.stores.storage.size
+          message: 'stores.storage.size can only be increased (default 10Gi), or on
+            Kubernetes lowered as far as status.minVolumeSizes.data: a volume cannot
+            shrink'
+          rule: 'quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size)
+            ? self.spec.stores.storage.size : ''10Gi'').compareTo(quantity(has(oldSelf.spec.stores.storage)
+            && has(oldSelf.spec.stores.storage.size) ? oldSelf.spec.stores.storage.size
+            : ''10Gi'')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes)
+            && quantity(has(self.spec.stores.storage) && has(self.spec.stores.storage.size)
+            ? self.spec.stores.storage.size : ''10Gi'').compareTo(quantity(oldSelf.status.minVolumeSizes.data))
+            >= 0)'
+        - fieldPath: .spec.stores.logStorage.size
+          message: 'stores.logStorage.size can only be increased (default 10Gi), or
+            on Kubernetes lowered as far as status.minVolumeSizes.log: a volume cannot
+            shrink'
+          rule: 'quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size)
+            ? self.spec.stores.logStorage.size : ''10Gi'').compareTo(quantity(has(oldSelf.spec.stores.logStorage)
+            && has(oldSelf.spec.stores.logStorage.size) ? oldSelf.spec.stores.logStorage.size
+            : ''10Gi'')) >= 0 || (has(oldSelf.status) && has(oldSelf.status.minVolumeSizes)
+            && quantity(has(self.spec.stores.logStorage) && has(self.spec.stores.logStorage.size)
+            ? self.spec.stores.logStorage.size : ''10Gi'').compareTo(quantity(oldSelf.status.minVolumeSizes.log))
+            >= 0)'
     served: true
     storage: true
     subresources:
@@ -2564,4 +2589,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 91396d4b4125fa788a9cad6261789814c6758943304bffdb0055de29b6d31071
+# checksum: b59bf35f9ecfc99d6c658a87a46fbbe92ebf40bc9fc50190b8f537c0a322404a

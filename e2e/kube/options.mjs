@@ -11,7 +11,7 @@ const USAGE = `usage: npm run test:kube -- [options]
   --no-build       take the build as it is
   --keep           leave the cluster of this run up, and what a failed story made
 With KUBECONFIG set, that cluster is used, with the image RHEA_IMAGE, which its nodes must have or can pull.
-Upgrades begin at the commit RHEA_UPGRADE_FROM (default: the one before this).
+Upgrades begin at the commit RHEA_UPGRADE_FROM (default: the previous release).
 `;
 
 /**

@@ -19,6 +19,8 @@ const CLUSTERS = join(
 );
 const STORY_LIMIT_MS = 20 * 60_000;
 const TEST_LIMIT_MS = 5 * 60_000;
+/** The previous release. One story rolls back to it, so it must support the current feature level. */
+const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "656cb410";
 const OWN_NAME = /^rhea(\d+)$/;
 
 const options = readOptions();
@@ -131,7 +133,7 @@ async function removeKept() {
 }
 
 /**
- * The image of this commit, and of the one before where a story upgrades; both on every node.
+ * The image of this commit, and of the previous release where a story upgrades; both on every node.
  *
  * @param {readonly string[]} files
  * @returns {Promise<NodeJS.ProcessEnv>} what tells the specs
@@ -149,16 +151,17 @@ async function images(files) {
   const operators = ["exec", "kubectl", "delete", "pods", "--all", "--namespace", "rhea-system"];
   await step("operators of an earlier run", [CLUSTER, ...operators, "--ignore-not-found"]);
   if (!files.some((file) => file.includes("upgrade"))) return { RHEA_IMAGE: "rhea:e2e" };
-  const hasParent = spawnSync("git", ["-C", ROOT, "rev-parse", "--verify", "--quiet", "HEAD~1"]).status === 0;
-  if (!hasParent) {
-    say("no commit before this one (a shallow clone?): upgrades are skipped");
+  if (spawnSync("git", ["-C", ROOT, "cat-file", "-e", UPGRADE_FROM]).status !== 0) {
+    say(`no commit ${UPGRADE_FROM} (a shallow clone?): upgrades are skipped`);
     return { RHEA_IMAGE: "rhea:e2e" };
   }
-  const before = build("before", "--rev", process.env["RHEA_UPGRADE_FROM"] ?? "HEAD~1");
-  await step("image of the commit before", before.command);
+  const chart = join(scratch, "before.tgz");
+  await step(`chart of ${UPGRADE_FROM}`, ["git", "archive", `--output=${chart}`, `${UPGRADE_FROM}:charts`, "rhea"]);
+  const before = build("before", "--rev", UPGRADE_FROM);
+  await step(`image of ${UPGRADE_FROM}`, before.command);
   await step("load it", [CLUSTER, "load", before.out]);
   rmSync(before.out);
-  return { RHEA_IMAGE: "rhea:e2e", RHEA_PREVIOUS_IMAGE: "rhea:before" };
+  return { RHEA_IMAGE: "rhea:e2e", RHEA_PREVIOUS_IMAGE: "rhea:before", RHEA_PREVIOUS_CHART: chart };
 }
 
 /** @typedef {{ title: string, passed: number, failed: number, skipped: number, ms: number, notes: { what: string, value: string }[] }} Result */

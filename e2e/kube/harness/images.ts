@@ -12,13 +12,22 @@ export function image(): string {
   return variable("RHEA_IMAGE");
 }
 
-/** The image of the commit before; skips the test, or the story in its `before`, where there is none (a shallow clone). */
-export function previousImage(context: Mocha.Context): string {
-  if (process.env["RHEA_PREVIOUS_IMAGE"] === undefined) {
-    note("skipped", "there is no image of the commit before: RHEA_PREVIOUS_IMAGE is not set");
+function variableOrSkip(context: Mocha.Context, name: string): string {
+  if (process.env[name] === undefined) {
+    note("skipped", `the previous release is missing: ${name} is not set`);
     context.skip();
   }
-  return variable("RHEA_PREVIOUS_IMAGE");
+  return variable(name);
+}
+
+/** The previous release's image; skips the test, or the story in its `before`, where there is none (a shallow clone). */
+export function previousImage(context: Mocha.Context): string {
+  return variableOrSkip(context, "RHEA_PREVIOUS_IMAGE");
+}
+
+/** The path of the previous release's chart. Skips as {@link previousImage} does. */
+export function previousChart(context: Mocha.Context): string {
+  return variableOrSkip(context, "RHEA_PREVIOUS_CHART");
 }
 
 /** An image that nobody has, so that it can never be pulled. */

@@ -33,5 +33,6 @@ export {
   scaleOperator,
   startOperatorKiller,
 } from "./operator.js";
-export { brokenImage, image, previousImage } from "./images.js";
+export { brokenImage, image, previousChart, previousImage } from "./images.js";
+export { enforcePlatformAdmission, FIRST_UID, SIDECAR } from "./admission.js";
 export { note } from "./notes.js";

@@ -80,6 +80,7 @@ const KINDS = {
   PersistentVolume: core("persistentvolumes", false),
   PersistentVolumeClaim: core("persistentvolumeclaims"),
   Pod: core("pods"),
+  ResourceQuota: core("resourcequotas"),
   Secret: core("secrets"),
   Service: core("services"),
   ServiceAccount: core("serviceaccounts"),

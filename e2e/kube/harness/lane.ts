@@ -15,7 +15,7 @@ const REMOVAL_MS = 90_000;
 /** By this the runner finds namespaces that an earlier run kept. */
 const STORY = { "rheakv.io/e2e": "story" };
 /** What Kubernetes' restricted profile asks of a container. */
-const RESTRICTED = {
+export const RESTRICTED = {
   allowPrivilegeEscalation: false,
   readOnlyRootFilesystem: true,
   runAsNonRoot: true,

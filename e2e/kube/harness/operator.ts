@@ -17,24 +17,29 @@ const INSTALL_MS = 150_000;
 const CHART = fileURLToPath(new URL("../../../charts/rhea", import.meta.url));
 
 /** Installs the operator of the image under test with the chart, or brings it back to that state. Resolves when it is available. */
-export async function installOperator(values: Readonly<Record<string, string>> = {}): Promise<void> {
+export async function installOperator(
+  values: Readonly<Record<string, string>> = {},
+  { chart = CHART, image: wanted = image(), reusesValues = false } = {},
+): Promise<void> {
   if (!existsSync(CHART)) throw new Error(`${CHART} does not exist: this version cannot be installed on Kubernetes`);
-  const [, repository = "", tag = ""] = /^(.+):([^:/]+)$/.exec(image()) ?? [];
+  const [, repository = "", tag = ""] = /^(.+):([^:/]+)$/.exec(wanted) ?? [];
   const settings = Object.entries({ "image.repository": repository, "image.tag": tag, ...values });
   const command = [
-    ...["upgrade", "--install", RELEASE, CHART, "--namespace", OPERATOR_NAMESPACE, "--create-namespace"],
-    ...["--wait", "--timeout", "120s"],
+    ...["upgrade", "--install", RELEASE, chart, "--namespace", OPERATOR_NAMESPACE, "--create-namespace"],
+    ...["--wait", "--timeout", "120s", ...(reusesValues ? ["--reuse-values"] : [])],
     ...settings.flatMap(([key, value]) => ["--set-string", `${key}=${value}`]),
   ];
   const started = performance.now();
   for (;;) {
     const ended = await runProgram("helm", command, { timeoutMs: 150_000 });
-    if (ended.code === 0) return;
+    if (ended.code === 0) break;
     // A story beside this one is at it.
     const isBusy = /another operation|already exists/.test(ended.err);
     if (!isBusy || performance.now() - started > INSTALL_MS) throw new CommandError("helm upgrade --install", ended);
     await sleep(1_000);
   }
+  const isReplaced = async () => (await operatorPods()).every(({ spec }) => spec.containers[0]?.image === wanted);
+  await until("no operator of another image is left", isReplaced, 60_000);
 }
 
 export function operatorPods(): Promise<Pod[]> {

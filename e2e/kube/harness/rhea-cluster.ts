@@ -8,7 +8,7 @@ import type { TlsFiles } from "@rhea/common";
 import type { ApplyOptions } from "./api.js";
 import { glance } from "./dump.js";
 import type { Condition, Kind, KubeObject, Manifest, Pod, Secret } from "./kinds.js";
-import { until } from "./wait.js";
+import { sleep, until } from "./wait.js";
 
 const SECRET_LOOK_MS = 2_000;
 const TLS_FILES = ["ca.crt", "tls.crt", "tls.key"] as const;
@@ -157,6 +157,20 @@ export class RheaClusterHandle {
       "Pod",
       component === undefined ? labels : `${labels},app.kubernetes.io/component=${component}`,
     );
+  }
+
+  /** Returns the names of the pods created while `action` runs, in order. A pod that is recreated twice appears twice. */
+  async podsCreatedDuring(action: () => Promise<void>): Promise<string[]> {
+    const names = new Map<string | undefined, string>();
+    const poll = async () => {
+      for (const { metadata } of await this.pods()) names.set(metadata.uid, metadata.name);
+    };
+    await poll();
+    const existing = names.size;
+    const done = action().then(() => true);
+    while ((await Promise.race([done, sleep(500)])) !== true) await poll();
+    await poll();
+    return [...names.values()].slice(existing);
   }
 
   /** The address of its placement driver for clients. */

@@ -59,6 +59,8 @@ describe("chart", () => {
     await mustRun(process.execPath, [`${CHARTS}render-manifest.mjs`, "--check"]);
     const command = ["apply", "--dry-run=server", "--force-conflicts", "--server-side"];
     await mustRun("kubectl", [...command, "-f", `${CHARTS}rhea-operator.yaml`]);
+    // Client-side apply copies each CRD into an annotation of limited size.
+    await mustRun("kubectl", ["apply", "--dry-run=server", "-f", `${CHARTS}rhea-operator.yaml`]);
   });
 
   it("takes the image from registry, tag and digest, for clusters too unless another is given", async () => {

@@ -22,6 +22,7 @@ describe("pods", () => {
     stores: { replicas: 3, storage: { size: "1Gi" } },
     failover: { deadAfterSeconds: 20 },
   };
+  const nodesWithStores = async () => new Set((await demo().pods("store")).map((pod) => pod.spec.nodeName)).size;
   const uidOf = async (kind: "Pod" | "PersistentVolumeClaim", name: string) =>
     (await lane.get<KubeObject>(kind, name))?.metadata.uid;
 
@@ -155,6 +156,7 @@ describe("pods", () => {
   });
 
   it("kubectl rhea drain empties a store and replaces it", async () => {
+    const nodes = await nodesWithStores();
     const [victim] = (await demo().stores()).map(({ metadata }) => metadata.name);
     await lane.patch("RheaStore", victim ?? "", { spec: { drain: true } });
     await demo().until(
@@ -166,10 +168,37 @@ describe("pods", () => {
       120_000,
     );
     await demo().untilReady(60_000);
+    assert.equal(await nodesWithStores(), nodes);
+  });
+
+  it("a mistyped storage class can be corrected, and the new class replaces every store", async function () {
+    needsNodes(this); // for the class "shared"
+    const client = await demo().connect();
+    const before = await checksum(client);
+    const setClass = (className: string) =>
+      demo().apply({ ...spec, stores: { ...spec.stores, storage: { ...spec.stores.storage, className } } });
+    const classes = () =>
+      lane.kubectl([
+        "get",
+        "pvc",
+        "-l",
+        "app.kubernetes.io/component=store",
+        "-o",
+        "jsonpath={.items[*].spec.storageClassName}",
+      ]);
+    await setClass("shraed");
+    await until("a claim asks for it", async () => (await classes()).includes("shraed"), 30_000, { everyMs: 1_000 });
+    await setClass("shared");
+    await until("all claims have it", async () => (await classes()) === "shared shared shared", 200_000, {
+      everyMs: 1_000,
+    });
+    await demo().untilReady(60_000);
+    assert.equal(await nodesWithStores(), 3);
+    assert.deepEqual(await checksum(client), before);
   });
 
   it("three members of PD become one", async () => {
-    await demo().apply({ ...spec, pd: { ...spec.pd, replicas: 1 } });
+    await lane.patch("RheaCluster", "demo", { spec: { pd: { replicas: 1 } } });
     await until(
       "one member is left",
       async () => {

@@ -38,7 +38,7 @@ describe("rolling changes", () => {
     assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
   };
 
-  it("an upgrade from the commit before: no operation fails", async function () {
+  it("an upgrade from the previous release: no operation fails", async function () {
     const before = previousImage(this);
     await startsFrom({ image: before });
     const { seconds } = await timed(async () => {

@@ -54,20 +54,21 @@ function assertRefused(files: Files): Promise<void> {
 describe("keyspaces", () => {
   const lane = useLane({ operator: true });
   const demo = () => lane.rheaCluster("demo");
+  const tenant = useLane();
   let a: Files, b: Files;
 
-  async function keyspace(name: string, spec: object = {}): Promise<Files> {
-    await lane.apply({
+  async function keyspace(name: string, spec: object = {}, home = lane): Promise<Files> {
+    await home.apply({
       apiVersion: "rheakv.io/v1alpha1",
       kind: "RheaKeyspace",
       metadata: { name },
       spec: { clusterName: "demo", ...spec },
     });
-    const ready = async () => conditionOf(await lane.get<RheaClusterObject>("RheaKeyspace", name), "Ready");
+    const ready = async () => conditionOf(await home.get<RheaClusterObject>("RheaKeyspace", name), "Ready");
     await until(`${name} is Ready`, async () => (await ready())?.status === "True", 60_000, {
       describe: async () => JSON.stringify(await ready()),
     });
-    const { data = {} } = (await lane.get<Secret>("Secret", `${name}-etcd`)) ?? {};
+    const { data = {} } = (await home.get<Secret>("Secret", `${name}-etcd`)) ?? {};
     const files = Object.fromEntries(
       Object.entries(data).map(([file, text]) => [file, Buffer.from(text, "base64").toString()]),
     );
@@ -113,6 +114,34 @@ describe("keyspaces", () => {
     const { certPem, keyPem } = await issue({ ...made, ca, commonName: "root", dnsNames: [], usages: "client" });
     await assertRefused({ ...a, "tls.crt": certPem, "tls.key": keyPem });
     assert.deepEqual(await get(b), ["of b"]);
+  });
+
+  it("a keyspace in an allowed namespace shares no data with one of the same name", async () => {
+    const allow = (allowedNamespaces: readonly string[]) =>
+      lane.patch("RheaCluster", "demo", { spec: { etcd: { allowedNamespaces } } });
+    await allow([tenant.namespace]);
+    const other = await keyspace("a", { clusterNamespace: lane.namespace, deletionPolicy: "Delete" }, tenant);
+    assert.deepEqual(await get(other), []);
+    await put(other, "of the tenant");
+    assert.deepEqual([await get(a), await get(other)], [["of a"], ["of the tenant"]]);
+    await allow([]);
+    const reason = async () => conditionOf(await tenant.get<RheaClusterObject>("RheaKeyspace", "a"), "Ready")?.reason;
+    await until("access is withdrawn", async () => (await reason()) === "NamespaceNotAllowed", 30_000);
+    await assertRefused(other);
+    await allow([tenant.namespace]);
+    assert.deepEqual(await until("access is restored", () => get(other), 30_000), ["of the tenant"]);
+    await tenant.remove("Namespace", tenant.namespace, { waitMs: 60_000 });
+    await assertRefused(other);
+    assert.deepEqual(await get(a), ["of a"]);
+  });
+
+  it("the Service becomes a NodePort and a ClusterIP again", async () => {
+    const actual = () => lane.kubectl(["get", "service", "demo-etcd", "-o", "jsonpath={.spec.type}"]);
+    for (const type of ["NodePort", null]) {
+      await lane.patch("RheaCluster", "demo", { spec: { etcd: { service: { type } } } });
+      await until("the type has changed", async () => (await actual()) === (type ?? "ClusterIP"), 30_000);
+      assert.deepEqual(await get(a), ["of a"]);
+    }
   });
 
   it("Retain locks the certificate out, and the next object adopts the data", async () => {

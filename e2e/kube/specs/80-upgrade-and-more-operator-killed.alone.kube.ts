@@ -68,7 +68,7 @@ describe("operator killed every 30 s", () => {
     assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
   });
 
-  it("back to the commit before, and the rolling upgrade to this one under load: no operation fails", async function () {
+  it("back to the previous release, and the rolling upgrade to this one under load: no operation fails", async function () {
     const before = previousImage(this);
     const runs = async (wanted: string) =>
       (await demo().pods()).every(({ spec: { containers } }) => containers[0]?.image === wanted);

@@ -70,7 +70,7 @@ describe("public API", () => {
   const fileOf = (declaration: ts.Declaration | undefined): string =>
     declaration?.getSourceFile().fileName.replace(/^.*\/raft\/src\//, "") ?? "?";
 
-  it("has every method of a node that the README names", () => {
+  it("has every method of a node that the README names @slow", () => {
     const readme = readFileSync(new URL("../README.md", import.meta.url), "utf8");
     const table = /^\| JRaft `Node`.*?\n\n/ms.exec(readme)?.[0] ?? "";
     const ours = table

@@ -12,7 +12,7 @@ import { settingItems } from "./settings.mjs";
 
 /** @import { Report } from "./reports.mjs" */
 
-describe("the check of the public surface", () => {
+describe("the check of the public surface @slow", () => {
   let folder = "";
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "rhea-surface-"));

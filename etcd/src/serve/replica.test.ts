@@ -38,7 +38,7 @@ describe("a replica of a large keyspace", function () {
     assert.match(String(error), /is stopping/);
   });
 
-  it("finishes a large deletion in time beside a quiet neighbour, and further ones if their keys pay for them", async () => {
+  it("finishes a large deletion in time beside a quiet neighbour, and further ones if their keys pay for them @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     rig.peer(2).isStalled = rig.peer(3).isStalled = true;

@@ -22,7 +22,7 @@ function countWalks({ index }: KeyspaceState): { walks: number } {
 describe("the trail of a watcher that is behind", function () {
   this.timeout(60_000);
 
-  it("has each change once, in bounded strides of one walk, whatever is applied meanwhile", () => {
+  it("has each change once, in bounded strides of one walk, whatever is applied meanwhile @slow", () => {
     const state = emptyState();
     const [expected, counts] = [[] as Change[], countWalks(state)];
     let trail: Trail | undefined;

@@ -86,7 +86,7 @@ function assertWhole(world: VirtualCluster, learners: number): void {
 }
 
 describe("virtual cluster under disturbance", () => {
-  it("never loses a majority, and settles into full health and rest", async function () {
+  it("never loses a majority, and settles into full health and rest @slow", async function () {
     this.timeout(60_000);
     const event = fc.tuple(fc.constantFrom(...EVENTS), fc.nat(1000), fc.integer({ min: 10, max: 20_000 }));
     const zones = fc.array(fc.constantFrom("", "a", "b", "c", "d"), { minLength: STORES, maxLength: STORES });

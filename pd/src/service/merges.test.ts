@@ -237,7 +237,7 @@ describe("a region that was merged away", () => {
 });
 
 describe("merges by PD", () => {
-  it("bring 1,000 emptied regions on five stores back to one within the hour, and then rest", async function () {
+  it("bring 1,000 emptied regions on five stores back to one within the hour, and then rest @slow", async function () {
     this.timeout(300_000);
     const { world } = await VirtualCluster.of(3, { mergeAfterMs: 10_000 });
     await world.time.advance(2000);

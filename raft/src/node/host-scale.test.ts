@@ -4,7 +4,7 @@ import { TestWorld } from "./testing/test-store.js";
 const COUNT = 1_000;
 
 describe("raft host: a thousand groups in one process", () => {
-  it("elect, write, survive the restart of a process and of all, and rest", async () => {
+  it("elect, write, survive the restart of a process and of all, and rest @slow", async () => {
     const world = new TestWorld();
     const groups = Array.from({ length: COUNT }, (_, i) => 1_000 + i);
     await world.start(3, groups);

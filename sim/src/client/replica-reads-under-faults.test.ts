@@ -117,7 +117,7 @@ class Run {
 }
 
 describe("reads from replicas under cuts, changes of leaders and splits", () => {
-  it("are linearizable, or no older than their bound", async () => {
+  it("are linearizable, or no older than their bound @slow", async () => {
     let [behind, atLearner] = [0, 0];
     const holds = async (seed: number): Promise<void> => {
       const world = await makeWorld(["m"], {}, 4);

@@ -547,7 +547,7 @@ describe("a merge", function () {
     assert.deepEqual(check.kind === "lost" && [...check.regions], [2, 1]);
   });
 
-  it("finds no odd replica in comparisons that it overtakes", async () => {
+  it("finds no odd replica in comparisons that it overtakes @slow", async () => {
     for (let afterMs = 0; afterMs <= 40; afterMs += 10) {
       const stores = await twoRegions(afterMs);
       await stores.put(2, "o", "brief", { ttlMs: 60_000 });

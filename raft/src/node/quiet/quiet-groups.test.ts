@@ -140,7 +140,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
-  it("wake a few at a time when a store is silent: a short pause leaves most at rest, and a long one none", async function () {
+  it("wake a few at a time when a store is silent: a short pause leaves most at rest, and a long one none @slow", async function () {
     this.timeout(60_000);
     const groups = Array.from({ length: 1_280 }, (_, i) => 100 + i);
     for (let count = 0; count < 3; count++) await world.addStore();

@@ -145,7 +145,7 @@ describe("a managed platform", () => {
 
   it("replaces a store that crashes beside its running sidecar", async () => {
     const victim = await firstStore();
-    await evaluate(victim, "fs.writeFileSync('/var/lib/rhea/data/leveldb/CURRENT', 'damaged', { flag: 'r+' })");
+    await evaluate(victim, "fs.writeFileSync('/var/lib/rhea/data/data/leveldb/CURRENT', 'damaged', { flag: 'r+' })");
     await lane.remove("Pod", victim);
     await settles(3, victim);
   });

@@ -169,3 +169,31 @@ describe("store placement", () => {
     fc.assert(property, { numRuns: 300 });
   });
 });
+
+describe("a change of storage class", () => {
+  const old = { outdatedStorage: "its class differs" };
+  const seen = (...stores: StoreRecord[]) => {
+    const known = stores.filter(({ initialised }) => initialised).map(({ ordinal }) => pdStore(ordinal));
+    return observed({ stores, nextOrdinal: stores.length, view: view({ stores: known }) });
+  };
+
+  it("puts no majority on one host, unless it was so before or the user drains the store", () => {
+    const beside = [on(1, "b"), on(2, "c"), on(3, "b")];
+    const { actions, blocked } = plan(seen(on(0, "a", old), ...beside), wanted(), NOW);
+    assert.deepEqual(actions, []);
+    assert.match(blocked[0]!.reason, /majority.*make room on a.*drain demo-store-3/);
+    const drained = ["drain demo-store-0"];
+    assert.deepEqual(actionsOf(seen(on(0, "a", { ...old, wantsDrain: true }), ...beside)), drained);
+    assert.deepEqual(actionsOf(seen(on(0, "a", old), on(1, "b"), on(2, "c"), on(3, "a"))), drained);
+    assert.deepEqual(actionsOf(seen(on(0, "a", old), on(1, "b"), on(2, "b"), on(3, "c"))), drained);
+    const retry = seen(on(0, "a", old), on(1, "b"), on(2, "c"), on(3, "b", { wantsDrain: true }));
+    assert.deepEqual(actionsOf(retry), ["drain demo-store-3"]);
+  });
+
+  it("gives up an unschedulable replacement when replicas are lowered", () => {
+    const stores = [on(0, "a", old), on(1, "b"), on(2, "c")];
+    const spare = record(4, { initialised: false, process: UNSCHEDULABLE });
+    assert.deepEqual(actionsOf(seen(...stores, on(3, "d"), spare)), ["delete the data of demo-store-4"]);
+    assert.match(JSON.stringify(plan(seen(...stores, spare), wanted(), NOW).blocked), /revert className/);
+  });
+});

@@ -56,6 +56,28 @@ export function decideCrowding(context: Context, wanted: number): Crowding {
   return { extra, attempt: { ordinal, startedMs: now, count: (attempt?.count ?? 0) + 1 } };
 }
 
+/** Says why `leaving` must stay, if the newest store in its place would force a majority of voters into one domain. */
+export function crowdingByReplacement(leaving: JudgedStore, { stores, desired }: Context): string | undefined {
+  const members = stores.filter(isMember).sort((a, b) => b.record.ordinal - a.record.ordinal);
+  const [newest, ...others] = members;
+  const voters = desired.regionReplicas;
+  const canSpread = (among: readonly JudgedStore[], key: string): boolean => {
+    const domains = among.map(({ record }) => record.host?.labels[key]);
+    const room = (domain: string | undefined) =>
+      Math.min(domains.filter((each) => each === domain).length, Math.floor(voters / 2));
+    return [...new Set(domains)].reduce((sum, domain) => sum + room(domain), 0) >= voters;
+  };
+  const lost = desired.storePod.topologyKeys.find(
+    (key) => canSpread([leaving, ...others], key) && !canSpread(members, key),
+  );
+  if (lost === undefined || newest === undefined) return undefined;
+  const { name, host } = leaving.record;
+  return (
+    `without it, a majority of replicas would share one ${lost}: make room on ${host?.name ?? "its node"} or add a node, ` +
+    `then drain ${newest.record.name}; to accept the risk, drain ${name}`
+  );
+}
+
 /** An attempt is forgotten once its store, or a later one, has joined and was not chosen for scale-in. */
 function openAttempt(
   attempt: SpreadAttempt | undefined,

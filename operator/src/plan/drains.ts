@@ -1,4 +1,5 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { crowdingByReplacement } from "./crowding.js";
 import {
   isInTransit,
   isMember,
@@ -98,7 +99,10 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const proof = `${live} live stores without it, regions.replicas is ${desired.regionReplicas}`;
   if (missing > 0) return wait(`${missing} more stores must be added first`);
   const awaited = mustLeave(record) ? undefined : stores.find((store) => isMember(store) && !isServing(store));
-  if (awaited !== undefined) return wait(`it is drained once ${awaited.record.name} is serving`);
+  if (awaited !== undefined)
+    return wait(`it is drained once ${awaited.record.name} is serving; to cancel, revert className`);
+  const crowding = mustLeave(record) ? undefined : crowdingByReplacement(next, context);
+  if (crowding !== undefined) return blocked(record.name, `${why}: ${crowding}; to cancel, revert className`);
   if (live < desired.regionReplicas) {
     const isWaiting = stores.some(isInTransit);
     return blocked(record.name, `${why}: it is not drained: ${proof}`, isWaiting ? { isWaiting } : {});

@@ -30,6 +30,10 @@ export function planScale(context: Context, wanted: number, { extra, abandoned }
   const bare = members.filter((store) => store.record.process.kind === "stopped" && neverRegistered(store, context));
   if (missing < 0 && bare.length > 0)
     return joinParts(...bare.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
+  // A leaving store waits for its replacement, and scale-in waits for the leaving store.
+  const spare = members.find((store) => isEmpty(store, context));
+  if (missing < 0 && spare !== undefined && context.stores.some(({ isLeaving }) => isLeaving))
+    return deleteUnregistered(spare, goal);
   const { returning, part: drains } = planDrains(context, view, missing);
   if (missing - returning > 0) return joinParts(drains, scaleOut(context, members, missing - returning, goal));
   if (drains !== NOTHING) return drains;

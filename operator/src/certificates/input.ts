@@ -29,6 +29,8 @@ export interface WantedLeaf extends CertificateRequest {
   readonly name: string;
   /** CAs of another cluster, in PEM, that its ca.crt holds beside this one's. Only for who never serves. */
   readonly alsoTrusts?: string | undefined;
+  /** Addresses that an existing certificate may keep, though a new one does not get them. */
+  readonly toleratedAddresses?: readonly string[];
 }
 
 /** Everything the decision needs. */

@@ -66,7 +66,9 @@ function reasonToIssue(
   if (!isSignedBy(crt, active.certificates[0] ?? ""))
     return `it was issued by ${facts.issuer}, not by ${active.facts.subject}`;
   if (!isSameSet(facts.dnsNames, wanted.dnsNames)) return `its names are ${facts.dnsNames.join(", ")}`;
-  if (!isSameSet(facts.ipAddresses, (wanted.ipAddresses ?? []).map(canonicalAddress))) {
+  const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
+  const addresses = facts.ipAddresses.filter((address) => !tolerated.includes(address));
+  if (!isSameSet(addresses, (wanted.ipAddresses ?? []).map(canonicalAddress))) {
     return `its addresses are ${facts.ipAddresses.join(", ")}`;
   }
   if (!isSameSet(facts.uris, [wanted.uri])) return `it names ${facts.uris.join(", ") || "no role"}, not ${wanted.uri}`;

@@ -119,6 +119,8 @@ describe("tls.issuerSecret (needs go and openssl) @slow", function () {
     "OpenSSL, RSA": () => openssl("ca", "-newkey rsa:2048"),
     "OpenSSL, an ECDSA intermediate": () => intermediate("-newkey rsa:2048"),
     "OpenSSL, an RSA intermediate": () => intermediate(EC, "-newkey rsa:2048"),
+    "OpenSSL, constrained to IPv4": () =>
+      intermediate(`${EC} -addext nameConstraints=permitted;IP:127.0.0.0/255.0.0.0`),
     "OpenSSL, no key ID": () =>
       openssl("ca", `${EC} -addext subjectKeyIdentifier=none -addext authorityKeyIdentifier=none`),
     "OpenSSL, the root in tls.crt": () => ({

@@ -96,9 +96,10 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
     const leaves = new Map([...contents].filter(([name]) => name !== caName));
     return planCertificates({ ...asked, ...env, given, givenError, ca: contents.get(caName), leaves });
   };
-  const isChangingCa = decide().actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
+  let plan = decide();
+  const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
   const trialError = isChangingCa ? await trialGivenCa({ given, wanted }, env) : undefined;
-  let plan = decide(trialError);
+  if (trialError !== undefined) plan = decide(trialError);
   if (!mayWrite) return outcome(plan, objects);
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {

@@ -14,14 +14,14 @@ import {
 import type { ClusterObjects } from "./cluster-objects.js";
 
 /** Whoever runs a tool inside the pod, or through a port-forward, comes by these. */
-const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1", "::1"] };
+const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
 
 /**
  * Lists the certificates that a cluster needs: of all members, those that are about to be made among them, and of clients. A member that
  * leaves for good needs none any more.
  */
 export function wantedLeaves(
-  { identity, desired }: ClusterObjects,
+  { identity, desired, heldRollout }: ClusterObjects,
   { pds, stores, view }: Observed,
   actions: readonly Action[],
   hasSecret: (name: string) => boolean,
@@ -36,14 +36,22 @@ export function wantedLeaves(
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
   // A version without users takes any certificate for an administrator's: a user's first one waits until PD has the user and all run the same.
-  const isRolledOut = [...pds, ...stores].every(({ process }) => !("outdated" in process));
+  const isRolledOut = heldRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =
     desired.etcd === undefined ? [] : [...withDomain([etcdHost(identity)], domain), ...desired.etcd.dnsNames];
+  // The name constraints of a user's CA may permit only IPv4.
+  const addresses =
+    desired.tls.issuerSecret === undefined
+      ? { ipAddresses: [...LOCAL.ipAddresses, "::1"] }
+      : { ipAddresses: LOCAL.ipAddresses, toleratedAddresses: ["::1"] };
   return [
-    ...namesOf(pds, "addPd").map((name) => memberLeaf(identity, domain, "pd", name)),
-    ...namesOf(stores, "addStore").map((name) => memberLeaf(identity, domain, "store", name, ofEtcd)),
+    ...namesOf(pds, "addPd").map((name) => ({ ...memberLeaf(identity, domain, "pd", name), ...addresses })),
+    ...namesOf(stores, "addStore").map((name) => ({
+      ...memberLeaf(identity, domain, "store", name, ofEtcd),
+      ...addresses,
+    })),
     clientLeaf(identity, clientSecretName(identity), "admin", clientSecretName(identity)),
     ...users.map(({ name }) => clientLeaf(identity, userSecretName(identity, name), "client", name)),
   ];
@@ -76,7 +84,6 @@ function memberLeaf(
     name: tlsSecretName(name),
     commonName: name,
     dnsNames: [...withDomain(hosts, domain), ...LOCAL.dnsNames, ...more],
-    ipAddresses: LOCAL.ipAddresses,
     uri: callerUri({ clusterId: cluster.clusterId, role: component, name }),
     usages: "both",
   };

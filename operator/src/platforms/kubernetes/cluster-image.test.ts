@@ -33,6 +33,11 @@ describe("the image of a cluster", () => {
     assert.match(reportMixedImages(objects)[0]?.reason ?? "", /rhea:0, rhea:1.*spec\.version/);
   });
 
+  it("is PD's if the version is removed during a rollout", () => {
+    const objects = clusterOf({ pd: "rhea:2", store: "rhea:0" }, { status: { image: "rhea:0" } });
+    assert.deepEqual([imageForPods(objects), currentImage(objects)], ["rhea:2", "rhea:2"]);
+  });
+
   it("stays in the status until a rollout has reached every pod", () => {
     const objects = clusterOf(
       { pd: "rhea:2", store: "rhea:0" },

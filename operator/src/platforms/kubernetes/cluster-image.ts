@@ -21,9 +21,12 @@ export function imageForPods(objects: ClusterObjects): string {
 
 /**
  * The value of `status.image`, which keeps it while there are no pods. A rollout changes it once no pod has the previous image. Without a status,
- * PD's image takes precedence.
+ * or if the spec no longer names an image, PD's image takes precedence.
  */
 export function currentImage(objects: ClusterObjects): string | undefined {
+  const pds = [...objects.pods.pd.values()];
+  const ofPd = imagesOf(pds);
+  if (objects.desired.image === undefined && ofPd.length === 1 && pds.some(isRheaReady)) return ofPd[0];
   const pods = podsOf(objects);
   const images = imagesOf(pods);
   const recorded = objects.object.status?.image;

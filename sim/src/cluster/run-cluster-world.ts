@@ -139,7 +139,7 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
     await until(BIRTH_MS, "no regions", () => (census.regions.size >= regions ? "" : `split at ${split(world)}`));
     await settle(stage, "a new cluster", BIRTH_MS, 0);
   }
-  if (plot === "idleHour") return rest(stage, 3_600_000);
+  if (plot === "idleHour") return rest(stage, 3_600_000, 0);
   const before = isBornInChaos ? undefined : picture(world);
   clients.start();
   if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
@@ -156,7 +156,7 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
     await until(SETTLE_MS, "back at the first spec, objects differ", () => comparePictures(before, picture(world)));
   clients.stop();
   await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
-  await rest(stage, 45_000);
+  await rest(stage, 45_000, 2);
   await until(SETTLE_MS, "replicas lag", () => isConverged(census.engines, "still", first.regions));
   await until(SETTLE_MS, "replicas differ", () => compareReplicas(census.engines).then(() => ""));
   const wrong = clients.judge();
@@ -276,7 +276,7 @@ async function settle({ world, until }: Stage, when: string, limitMs: number, st
 }
 
 /** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
-async function rest(stage: Stage, durationMs: number, lateMoves = 0): Promise<void> {
+async function rest(stage: Stage, durationMs: number, allowedMoves: number): Promise<void> {
   const { fleet } = stage;
   const countSilent = (): number => fleet.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
   const silentWatches = countSilent();
@@ -293,11 +293,11 @@ async function rest(stage: Stage, durationMs: number, lateMoves = 0): Promise<vo
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: fleet.calls(kind) }));
   await wait(stage, durationMs);
   // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch up with.
-  if (countSilent() < silentWatches) return rest(stage, durationMs, lateMoves);
+  if (countSilent() < silentWatches) return rest(stage, durationMs, allowedMoves);
   // A move that the invariant does not need may be due only now: after a backoff, or five minutes after a node's return.
-  if (hasMoved() && lateMoves < 2) {
+  if (hasMoved() && allowedMoves > 0) {
     await settle(stage, "after a late move", SETTLE_MS, 12_000);
-    return rest(stage, durationMs, lateMoves + 1);
+    return rest(stage, durationMs, allowedMoves - 1);
   }
   for (const { kind, limit, before } of bounds) {
     const made = fleet.calls(kind) - before;

@@ -66,7 +66,7 @@ export function picture(world: World): string[] {
         (key, value: unknown): unknown => {
           if (["nodeName", "volumeName", "ordinal", "rheakv.io/next-ordinal", "clusterIP", "clusterIPs"].includes(key))
             return undefined;
-          if (key === "nodeAffinity" || key === "matchExpressions") return undefined;
+          if (kind.kind === "Pod" && (key === "nodeAffinity" || key === "matchExpressions")) return undefined;
           if (key === "args" && Array.isArray(value)) return value.filter((arg) => !String(arg).startsWith("--join"));
           return value;
         },

@@ -53,6 +53,8 @@ export const MADE_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
 /** Annotations of volume claims: the size and class that the operator requested, whatever a webhook or a user made of them. */
 export const REQUESTED_SIZE_ANNOTATION = "rheakv.io/requested-size";
 export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
+/** Its value if the spec named no class. No StorageClass can have this name. */
+export const DEFAULT_CLASS = "(default)";
 /** Annotation of a store's claims: it began with a volume for its log, so without that its data are lost. */
 export const LOG_VOLUME_ANNOTATION = "rheakv.io/log-volume";
 /** Annotation of volume claims: the cluster whose data they hold. On a RheaCluster a user names the id that it is to begin with. */

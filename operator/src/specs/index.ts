@@ -16,6 +16,7 @@ export {
   NEXT_ORDINAL_ANNOTATION,
   PLACE_ANNOTATION,
   PORTS,
+  DEFAULT_CLASS,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
   caSecretName,
@@ -65,3 +66,4 @@ export { buildEtcdService, buildService } from "./services.js";
 export { buildStorePod } from "./store-pod.js";
 export { USER_KEYS_ANNOTATION, metadataPatch } from "./user-metadata.js";
 export { buildVolumeClaim, extraClaimMetadata } from "./volume-claim.js";
+export { mergeTemplate } from "./pod-template.js";

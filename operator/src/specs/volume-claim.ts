@@ -1,6 +1,7 @@
 import type { MetadataSpec, StorageDemand } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {
+  DEFAULT_CLASS,
   MADE_EMPTY_ANNOTATION,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
@@ -52,7 +53,7 @@ export function buildVolumeClaim(
         ...claimAnnotations(cluster),
         [MADE_EMPTY_ANNOTATION]: cluster.uid,
         [REQUESTED_SIZE_ANNOTATION]: size,
-        ...(className === undefined ? {} : { [REQUESTED_CLASS_ANNOTATION]: className }),
+        [REQUESTED_CLASS_ANNOTATION]: className ?? DEFAULT_CLASS,
       },
       ...(isOwned ? { ownerReferences: ownedBy(cluster) } : {}),
     },

@@ -20,7 +20,7 @@ import type { Pass } from "./pass.js";
 import { imageForPods } from "./cluster-image.js";
 import { createClaim } from "./new-claims.js";
 
-export interface ExecuteContext extends Pick<Pass, "objects" | "observed" | "writer"> {
+export interface ExecuteContext extends Pick<Pass, "objects" | "observed" | "writer" | "memory"> {
   readonly deps: Pick<PlatformDeps, "caches" | "kube">;
   /** Calls to PD; made when the first is needed. */
   readonly pd: () => Admin;

@@ -51,6 +51,11 @@ export function claimsOf(
   );
 }
 
+/** Whether a bound claim lacks the requested class, as one from an earlier release or a restore does. It is taken to match the spec. */
+export function lacksRequestedClass({ status, metadata }: PersistentVolumeClaim): boolean {
+  return status?.phase === "Bound" && metadata?.annotations?.[REQUESTED_CLASS_ANNOTATION] === undefined;
+}
+
 /** Whether a claim has this class, or was requested with it before a webhook mapped it to another. Any class satisfies undefined. */
 export function hasClass({ spec, metadata }: PersistentVolumeClaim, className: string | undefined): boolean {
   return [undefined, spec?.storageClassName, metadata?.annotations?.[REQUESTED_CLASS_ANNOTATION]].includes(className);
@@ -60,7 +65,7 @@ export function hasClass({ spec, metadata }: PersistentVolumeClaim, className: s
 export function outdatedStorageOf(objects: ClusterObjects, name: string): string | undefined {
   for (const { volume, demand } of volumesOf(objects, "store", name)) {
     const claim = objects.claims.store.get(claimName(name, volume));
-    if (claim?.status?.phase === "Bound" && !hasClass(claim, demand.className))
+    if (claim?.status?.phase === "Bound" && !lacksRequestedClass(claim) && !hasClass(claim, demand.className))
       return `its ${volume} volume does not have StorageClass ${demand.className ?? ""}`;
   }
   return undefined;

@@ -6,6 +6,7 @@ import { defined } from "../../defined.js";
 import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import {
+  DEFAULT_CLASS,
   MADE_EMPTY_ANNOTATION,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
@@ -22,7 +23,7 @@ import { attempt } from "./writer.js";
 const PROVISION_TIMEOUT_MS = 180_000;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
-type Context = Pick<Pass, "objects" | "observed" | "writer">;
+type Context = Pick<Pass, "objects" | "observed" | "writer" | "memory">;
 
 interface Member {
   readonly component: Component;
@@ -87,31 +88,51 @@ function outdatedClaims(context: Context, member: Member): readonly PersistentVo
     const bytes = quantityBytes(annotations[REQUESTED_SIZE_ANNOTATION] ?? requestOf(claim));
     const isSizeWanted = [demand.size, fallbackSize].some((size) => quantityBytes(size) === bytes);
     const isClassWanted =
-      demand.className === undefined ? !(REQUESTED_CLASS_ANNOTATION in annotations) : hasClass(claim, demand.className);
+      demand.className === undefined
+        ? [undefined, DEFAULT_CLASS].includes(annotations[REQUESTED_CLASS_ANNOTATION])
+        : hasClass(claim, demand.className);
     return isSizeWanted && isClassWanted ? [] : [claim];
   });
 }
 
 /** What to request now: the spec's volume, or one like the existing ones if a replacement is overdue. */
 function demandOf(
-  { objects, observed }: Context,
+  context: Context,
   { component, name }: Member,
   { volume, demand }: MemberVolume,
 ): { readonly demand: StorageDemand; readonly fallbackSize: string } {
+  const { objects, observed } = context;
   const bound = boundClaims(objects, component, volume);
   const like = bound.find((claim) => hasClass(claim, demand.className)) ?? bound[0];
   if (like === undefined) return { demand, fallbackSize: demand.size };
-  const size = quantityBytes(grantedSize(like)) < quantityBytes(demand.size) ? grantedSize(like) : demand.size;
-  const since = awaitedSince(objects, { component, name });
+  const smaller = bound.map(grantedSize).findLast((each) => quantityBytes(each) < quantityBytes(demand.size));
+  const neededBytes = component === "store" && volume === "data" ? deadStoreBytes(context) : 0;
+  const size = smaller !== undefined && quantityBytes(smaller) > neededBytes ? smaller : demand.size;
+  const since = awaitedSince(context, { component, name });
   const isOverdue = since !== undefined && observed.wallMs - Date.parse(since) >= PROVISION_TIMEOUT_MS;
   const className = hasClass(like, demand.className) ? demand.className : like.spec?.storageClassName;
   return { demand: isOverdue ? { ...demand, size, ...defined({ className }) } : demand, fallbackSize: size };
 }
 
-/** Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so the Ready condition gives the time. */
-function awaitedSince({ object, records }: Context["objects"], { component, name }: Member): string | undefined {
-  const { conditions = [], stores = [] } = object.status ?? {};
-  if (component === "pd")
-    return conditions.find(({ type, status }) => type === "Ready" && status === "False")?.lastTransitionTime;
+/** The most that a dead store held, as far as PD knows. */
+function deadStoreBytes({ objects, observed }: Context): number {
+  const dead = (objects.object.status?.stores ?? []).filter(({ state }) => state === "Dead").map(({ name }) => name);
+  return Math.max(
+    0,
+    ...(observed.view?.stores ?? []).map(({ name, usedBytes }) => (dead.includes(name) ? usedBytes : 0)),
+  );
+}
+
+/** Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so that claim's time is remembered. */
+function awaitedSince(
+  { objects: { object, records, claims }, memory }: Context,
+  { component, name }: Member,
+): string | undefined {
+  const { stores = [] } = object.status ?? {};
+  if (component === "pd") {
+    const created = claims.pd.get(claimName(name, "data"))?.metadata?.creationTimestamp;
+    if (created !== undefined) memory.pdClaimsCreated.set(name, created);
+    return memory.pdClaimsCreated.get(name);
+  }
   return stores.some(({ state }) => state === "Dead") ? records.get(name)?.metadata?.creationTimestamp : undefined;
 }

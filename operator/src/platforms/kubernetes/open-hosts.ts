@@ -1,6 +1,7 @@
 import type { PodDemand } from "../../api/index.js";
 import type { Node, Pod } from "../../kube/index.js";
 import type { OpenHost } from "../../plan/index.js";
+import { mergeTemplate } from "../../specs/index.js";
 import type { Times } from "./times.js";
 
 type PodSpec = NonNullable<Pod["spec"]>;
@@ -13,16 +14,15 @@ interface Requirement {
 
 /** The nodes that a new pod could be put on, as far as labels and taints tell: whether it fits there only the scheduler knows. */
 export function openHosts(nodes: Iterable<Node>, demand: PodDemand, times: Times): OpenHost[] {
-  const template = (demand.template?.spec ?? {}) as Partial<PodSpec>;
-  const nodeSelector = { ...demand.nodeSelector, ...template.nodeSelector };
-  const tolerations = [...demand.tolerations, ...listOf(template.tolerations)];
+  const pod = schedulingOf(demand);
+  const { nodeSelector = {}, tolerations = [] } = pod;
   return [...nodes].flatMap(({ metadata, spec, status }) => {
     const labels = metadata?.labels ?? {};
     const ready = status?.conditions?.find(({ type }) => type === "Ready");
     const readySinceMs = ready?.status === "True" ? times.since(ready.lastTransitionTime) : undefined;
     const isSelected =
       Object.entries(nodeSelector).every(([key, value]) => labels[key] === value) &&
-      matchesAffinity(template, metadata?.name ?? "", labels);
+      matchesAffinity(pod, metadata?.name ?? "", labels);
     const isTolerated = (spec?.taints ?? []).every(
       (taint) =>
         taint.effect === "PreferNoSchedule" ||
@@ -36,6 +36,15 @@ export function openHosts(nodes: Iterable<Node>, demand: PodDemand, times: Times
     if (readySinceMs === undefined || spec?.unschedulable === true || !isSelected || !isTolerated) return [];
     return [{ host: { name: metadata?.name ?? "", state: "ready", isCordoned: false, labels }, readySinceMs }];
   });
+}
+
+function schedulingOf({ nodeSelector, tolerations, template = {} }: PodDemand): PodSpec {
+  const spec = { containers: [], nodeSelector: { ...nodeSelector }, tolerations: [...tolerations] };
+  try {
+    return mergeTemplate({ spec }, template, "podTemplate").spec;
+  } catch {
+    return spec; // A malformed template is reported when a pod is made.
+  }
 }
 
 function matchesAffinity(

@@ -2,9 +2,11 @@
 import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
+  DEFAULT_CLASS,
   INITIALISED_ANNOTATION,
   INITIAL_STATE_ANNOTATION,
   LOG_VOLUME_ANNOTATION,
+  REQUESTED_CLASS_ANNOTATION,
   buildRheaStore,
   claimAnnotations,
   claimName,
@@ -17,7 +19,7 @@ import {
 } from "../../specs/index.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import { STORES, type Caches } from "./deps.js";
-import { hasLogVolume, volumesOf } from "./member-volumes.js";
+import { hasLogVolume, lacksRequestedClass, volumesOf } from "./member-volumes.js";
 import { isSubset } from "./subset.js";
 import { keep } from "./sync-objects.js";
 import { attempt, type Writer } from "./writer.js";
@@ -51,7 +53,7 @@ export async function syncMembers(
         if (claim === undefined || claim.metadata?.deletionTimestamp !== undefined) continue;
         const patch = (change: object) =>
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
-        const metadata = claimMetadata(objects, component, name, claim, initialised);
+        const metadata = claimMetadata(objects, component, { name, initialised }, claim, demand.className);
         const extra = metadataPatch(extraClaimMetadata(demand.metadata), claim.metadata);
         const resize = resizeOf(claim, demand.size, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
@@ -108,9 +110,9 @@ async function syncPod(
 function claimMetadata(
   objects: ClusterObjects,
   component: Component,
-  name: string,
+  { name, initialised: isInitialised }: Pick<MemberRecord, "name" | "initialised">,
   claim: PersistentVolumeClaim,
-  isInitialised: boolean,
+  className = DEFAULT_CLASS,
 ): object | undefined {
   const { identity, desired } = objects;
   const labels = labelsOf(identity, component, name);
@@ -124,6 +126,7 @@ function claimMetadata(
   const isOurs = [undefined, identity.clusterId, ...(identity.copyOf ?? [])].includes(namedClusterId(claim));
   const wanted = {
     ...(isOurs ? claimAnnotations(identity) : {}),
+    ...(lacksRequestedClass(claim) ? { [REQUESTED_CLASS_ANNOTATION]: className } : {}),
     ...(isInitialised ? { [INITIALISED_ANNOTATION]: "true" } : {}),
     ...(isInitialised && component === "store" && hasLogVolume(objects, name)
       ? { [LOG_VOLUME_ANNOTATION]: "true" }

@@ -18,6 +18,8 @@ import { INTENT_ANNOTATION, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
 import { wantedLeaves } from "./leaves.js";
+import { outdatedStorageOf } from "./member-volumes.js";
+import { ClusterMemory } from "./memory.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";
@@ -42,7 +44,10 @@ function run(fixture: Fixture, action: Parameters<typeof execute>[1], seen: Obse
   const pd = () => assert.fail("PD is not asked");
   const deps = { caches: fixture.caches, kube: fixture.kube, settings: { defaultImage: "rhea:1" } };
   const { writer } = fixture;
-  return execute({ deps, objects: fixture.objects(), observed: seen, writer, pd }, action);
+  return execute(
+    { deps, objects: fixture.objects(), observed: seen, writer, pd, memory: new ClusterMemory("") },
+    action,
+  );
 }
 
 const claimOf = (member: string): PersistentVolumeClaim => ({ metadata: metadataOf(`data-${member}`) });
@@ -473,6 +478,28 @@ describe("objects of members", () => {
       const seen = observed({ stores: [store(0, { initialised: true, directory })] });
       assert.equal(await findHiddenClaims(fixture, objects, seen, fixture.writer), true);
       assert.equal(fixture.objects().claims.store.has("data-demo-store-0"), true);
+    }
+  });
+});
+
+describe("a bound claim that does not record its requested class", () => {
+  it("is current until className changes", async () => {
+    for (const storage of [{}, { className: "fast" }]) {
+      const fixture = makeFixture({ stores: { replicas: 3, storage } });
+      fixture.put(CLAIMS, {
+        ...claimOf("demo-store-0"),
+        spec: { storageClassName: "mapped" },
+        status: { phase: "Bound" },
+      });
+      const outdated = () => outdatedStorageOf(fixture.objects(), "demo-store-0") ?? "";
+      const sync = () =>
+        syncMembers(fixture.caches, fixture.objects(), observed({ stores: [record(0)] }), fixture.writer);
+      assert.equal(outdated(), "");
+      await sync();
+      assert.equal(outdated(), "");
+      fixture.edit(CLUSTERS, "demo", { spec: { stores: { storage: { className: "faster" } } } });
+      await sync();
+      assert.match(outdated(), /StorageClass faster/);
     }
   });
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import {
   checksum,
+  conditionOf,
   hasNodeControl,
   healNode,
   needsNodes,
@@ -59,6 +60,23 @@ describe("nodes", () => {
     }
     const client = await demo().connect();
     for (let at = 0; at < 100; at++) await client.put(`data/${at}`, `${at}`);
+  });
+
+  it("reports two stores on one node, and moves one when a node is uncordoned", async () => {
+    const [pod] = await demo().pods("store");
+    const node = `node-${nodeOf(pod)}`;
+    const hasThreeStores = (reason: string) => (c: RheaClusterObject) =>
+      c.status?.stores?.length === 3 && conditionOf(c, "ReplicasSpread")?.reason === reason;
+    await lane.kubectl(["cordon", node]);
+    try {
+      await lane.patch("RheaStore", pod?.metadata.name ?? "", { spec: { drain: true } });
+      await demo().until("one node holds a majority", hasThreeStores("MajorityOnOneNode"), 120_000);
+    } finally {
+      await lane.kubectl(["uncordon", node]);
+    }
+    await demo().until("the replicas are spread again", hasThreeStores("Spread"), 120_000);
+    await demo().untilReady(60_000);
+    assert.equal(new Set((await demo().pods("store")).map(nodeOf)).size, 3);
   });
 
   it("a dead node: a replacement heals every region; the node comes back: three stores and members, all well", async () => {

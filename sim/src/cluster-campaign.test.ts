@@ -36,7 +36,7 @@ describe("cluster worlds", function () {
     abort.abort();
   });
 
-  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, and clusters whose claims are all deleted`, async () => {
+  it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, lost volumes, and clusters whose claims are all deleted`, async () => {
     const reports: WorldReport[] = [];
     const findings: string[] = [];
     const run = (plot: Plot, from: number, count: number) =>
@@ -54,6 +54,7 @@ describe("cluster worlds", function () {
         "nodeReturns",
         "storeDrained",
         "nodeFull",
+        "twoVolumesLost",
       ] as const)
         await run(plot, 1, 1);
     };

@@ -33,7 +33,11 @@ function createCluster(stores: Stores = {}, seed = 1) {
   };
   const wait = (ms: number, endMs = world.queue.nowMs + ms) => until(() => world.queue.nowMs >= endMs);
   return {
-    ...{ world, status, blocked, until, wait },
+    world,
+    status,
+    blocked,
+    until,
+    wait,
     settle: () => wait(3_000).then(() => until(() => differences(world).length === 0)),
     claims: () => world.server.list(CLAIMS).filter(({ metadata }) => metadata?.name?.includes("store")),
     images: () => [...new Set(world.pods.map((pod) => mainContainer(pod)?.image))],

@@ -28,7 +28,7 @@ const PERSON_COMES_MS = 5 * 60_000;
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
  * all claims of the running cluster, and suspends it to look into that; `claimsRemoved`: their finalizers too. `learners`: each region has one.
  * `nodeReturns`: a node comes back after its store was replaced beside another. `storeDrained`: one of three stores on three nodes is
- * replaced; `nodeFull`: its node also has no room for a while.
+ * replaced; `nodeFull`: its node also has no room for a while. `twoVolumesLost`: two of five replicas go at once, with `maxReplacements` 1.
  */
 export const PLOTS = [
   "chaos",
@@ -41,6 +41,7 @@ export const PLOTS = [
   "nodeReturns",
   "storeDrained",
   "nodeFull",
+  "twoVolumesLost",
 ] as const;
 export type Plot = (typeof PLOTS)[number];
 
@@ -129,7 +130,11 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   const hasZones = random.chance(0.7);
   for (let i = isDrain ? 3 : random.between(3, 5); i > 0; i--)
     machines.add(`node-${i}`, hasZones ? `zone-${i % 3}` : undefined);
-  const drawn = drawSpec(world, plot === "losses" ? 0.5 : 0.15, plot === "learners" ? 1 : 0);
+  const drawn = drawSpec(
+    world,
+    plot === "twoVolumesLost" ? 1 : plot === "losses" ? 0.5 : 0.15,
+    plot === "learners" ? 1 : 0,
+  );
   const first = plot === "nodeReturns" ? onePerNode(world, drawn) : isDrain ? threeStores(world, drawn) : drawn;
   world.spec = plot === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
@@ -144,6 +149,7 @@ async function live(stage: Stage, plot: Plot): Promise<void> {
   clients.start();
   if (plot === "claimsMarked" || plot === "claimsRemoved") await loseClaims(stage, plot === "claimsRemoved");
   else if (plot === "nodeReturns") await loseNodeForLong(stage);
+  else if (plot === "twoVolumesLost") await loseTwoVolumes(stage);
   else if (isDrain) await replaceStore(stage, plot === "nodeFull");
   else await disturb(stage, COMMON[plot] ?? []);
   await settle(stage, "after healing", SETTLE_MS, 12_000);
@@ -226,6 +232,23 @@ async function replaceStore(stage: Stage, isNodeFull: boolean): Promise<void> {
   // The replacement, and one attempt to use the full node.
   if (added.size !== (isNodeFull ? 2 : 1)) throw new Error(`added ${[...added].join(", ")} to replace ${name}`);
   world.fullNodes.clear();
+}
+
+async function loseTwoVolumes({ world, until }: Stage): Promise<void> {
+  const names = world.census.stores.slice(0, 2).map(({ name }) => name);
+  if (!world.mayDestroy(names)) throw new Error(`a region cannot survive the loss of ${names.join(" and ")}`);
+  let added = 0;
+  world.server.onChange(({ plural, type }) => {
+    if (plural !== "rheastores" || type !== "ADDED" || ++added !== 2) return;
+    const { groups } = world.census.look();
+    if (names.every((name) => groups.some(({ peers }) => peers.includes(name))))
+      world.violation("a second replacement begins before the first has ended, but failover.maxReplacements is 1");
+  });
+  for (const name of names) {
+    world.volumes.lose(keyOf(`data-${name}`));
+    world.kubelets.crash(name, 8);
+  }
+  await until(SETTLE_MS, "not replaced", () => names.filter((name) => !world.census.hasLeft(name)).join());
 }
 
 async function loseNodeForLong(stage: Stage): Promise<void> {

@@ -78,8 +78,8 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "failover.maxReplacements ?? 3",
     replace: "100",
     breaks: "failover.maxReplacements is ignored",
-    flavour: "losses",
-    caughtWithin: 80,
+    flavour: "twoVolumesLost",
+    caughtWithin: 10,
   },
   {
     name: "blindToQuorum",
@@ -87,7 +87,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "heartbeatMsAgo: info.lastHeartbeatMsAgo",
     replace: "heartbeatMsAgo: Math.min(info.lastHeartbeatMsAgo, 1_000)",
     breaks: "every store counts as heard, so that dead ones are never replaced",
-    flavour: "losses",
-    caughtWithin: 30,
+    flavour: "nodeReturns",
+    caughtWithin: 5,
   },
 ];

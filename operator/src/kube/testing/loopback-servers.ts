@@ -5,7 +5,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 import * as net from "node:net";
 import type { Duplex } from "node:stream";
-import type { PeerCertificate, TLSSocket } from "node:tls";
+import { TLSSocket, type PeerCertificate } from "node:tls";
 import { nodeRng } from "@rhea/common/env-node";
 import { createCa, issue } from "../../certificates/index.js";
 
@@ -24,9 +24,9 @@ function acceptForward({ headers }: http.IncomingMessage, socket: Duplex): void 
 }
 
 function callerOf({ headers, socket }: http.IncomingMessage): string {
-  const { subject }: Partial<PeerCertificate> = (socket as TLSSocket).getPeerCertificate();
+  const certificate: Partial<PeerCertificate> = socket instanceof TLSSocket ? socket.getPeerCertificate() : {};
   const names = Object.keys(headers).filter((name) => /^(authorization|impersonate-)/.test(name));
-  return [subject?.CN, ...names.sort().map((name) => headers[name])].filter(Boolean).join(" ");
+  return [certificate.subject?.CN, ...names.sort().map((name) => headers[name])].filter(Boolean).join(" ");
 }
 
 export async function startLoopbackServers() {

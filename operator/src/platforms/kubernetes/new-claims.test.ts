@@ -27,7 +27,9 @@ function repairing(component: "pd" | "store", usedBytes = 0) {
   const memory = new ClusterMemory("");
   const pds = [record(3, { name: "demo-pd-3", initialised: false })];
   const context = (afterMs: number) => ({
-    ...{ objects: fixture.objects(), writer: fixture.writer, memory },
+    objects: fixture.objects(),
+    writer: fixture.writer,
+    memory,
     observed: observed({ pds, wallMs: HOUR_MS + afterMs, view: view({ stores: [pdStore(2, { usedBytes })] }) }),
   });
   const create = async (afterMs = 0) => {

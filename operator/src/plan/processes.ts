@@ -140,7 +140,7 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
   if (oomKill !== undefined && process.failingSinceMs !== undefined) return blocked(name, oomKill);
   if (process.unreadySidecars === undefined || now - process.sinceMs < START_GRACE_MS) return NOTHING;
   const why = `it runs, but its pod is not ready because of ${process.unreadySidecars}: see kubectl describe pod ${name}`;
-  return blocked(name, why, { isWaiting: true });
+  return blocked(name, why);
 }
 
 /**

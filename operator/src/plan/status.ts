@@ -95,6 +95,10 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
   const wantedPds = context.observed.host === undefined ? desired.pdReplicas : 0;
   const isComplete =
     live === wanted && leaving === 0 && livePds === wantedPds && pds.length === livePds && outdated === 0;
+  // Services send no client to such a pod.
+  const areAllUnready =
+    members.length > 0 &&
+    members.every(({ record: { process } }) => process.kind === "running" && process.unreadySidecars !== undefined);
   const quorum = view && pdQuorum(view);
   return {
     generation: desired.generation,
@@ -107,6 +111,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
     isPdHealthy: quorum === undefined ? undefined : quorum.healthy >= quorum.needed,
     isSettled:
       isComplete &&
+      !areAllUnready &&
       isConfigured &&
       acting.length === 0 &&
       regions !== undefined &&
@@ -116,6 +121,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
     blocked: part.blocked,
     counts: [
       `${live} of ${wanted} stores serving${leaving > 0 ? `, ${leaving} leaving` : ""}`,
+      ...(areAllUnready ? ["no store pod is ready"] : []),
       ...(wantedPds <= 1 && pds.length <= 1 ? [] : [`${livePds} of ${desired.pdReplicas} PD members serving`]),
       ...(outdated === 0 ? [] : [`${outdated} pending a restart for changed settings`]),
       ...(regions === undefined

@@ -81,6 +81,62 @@ describe("injected sidecars @slow", () => {
       assert.match(blocked(), /not ready.*mesh-proxy/);
     });
   }
+
+  it("show in the conditions while they crash", async () => {
+    const { world, wait, status } = await readyCluster();
+    const condition = (name: string) => status().conditions?.find(({ type }) => type === name);
+    const withCrashing = async (count: number) => {
+      for (const i of [0, 1, 2]) world.kubelets.setSidecarsCrashing(`demo-store-${i}`, i < count);
+      await wait(40_000);
+      return ["Ready", "Blocked", "Stalled"].filter((name) => condition(name)?.status === "True");
+    };
+    assert.deepEqual(await withCrashing(1), ["Ready", "Blocked"]);
+    assert.deepEqual(await withCrashing(3), ["Blocked", "Stalled"]);
+    assert.match(condition("Blocked")?.message ?? "", /mesh-proxy/);
+    assert.deepEqual(await withCrashing(0), ["Ready"]);
+  });
+});
+
+describe("a cluster created with a mistyped class @slow", () => {
+  async function mistyped() {
+    const cluster = createCluster();
+    const { world, wait } = cluster;
+    const { spec } = world;
+    const withClass = (className: string): RheaClusterSpec => {
+      const members = { replicas: 3, storage: { className } } as const;
+      return { ...spec, deletionPolicy: "Retain", pd: members, stores: members };
+    };
+    world.spec = withClass("locl");
+    await wait(20_000);
+    const recreate = async () => {
+      world.server.delete(RESOURCES.rheaClusters, CLUSTER, KUBECTL);
+      world.spec = withClass(LOCAL_CLASS);
+      await wait(20_000);
+    };
+    return { ...cluster, recreate };
+  }
+
+  it("starts once it is recreated, as its status advises", async () => {
+    const { blocked, recreate, settle } = await mistyped();
+    const advice = blocked();
+    await recreate();
+    assert.doesNotMatch(blocked(), /locl/);
+    await settle();
+    assert.match(advice, /delete the RheaCluster and create it again/);
+  });
+
+  it("keeps claims that may hold data, and starts once the user deletes them", async () => {
+    const { world, recreate, settle } = await mistyped();
+    const all = () =>
+      world.server.list(CLAIMS).map(({ metadata }) => ({ name: metadata?.name ?? "", uid: metadata?.uid }));
+    const before = all();
+    const annotations = { "pv.kubernetes.io/bind-completed": "yes" };
+    for (const { name } of before) world.server.apply(CLAIMS, { metadata: { ...keyOf(name), annotations } }, KUBECTL);
+    await recreate();
+    assert.deepEqual(all(), before);
+    for (const { name } of before) world.server.delete(CLAIMS, keyOf(name), KUBECTL);
+    await settle();
+  });
 });
 
 describe("an operator upgrade @slow", () => {

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { StorageDemand } from "../../api/index.js";
 import { quantityBytes } from "../../api/quantity.js";
 import { defined } from "../../defined.js";
-import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
+import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import {
   DEFAULT_CLASS,
@@ -15,7 +15,7 @@ import {
   type Component,
 } from "../../specs/index.js";
 import { boundClaims, grantedSize, requestOf } from "./claim-size.js";
-import { hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
+import { claimsOf, hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
 import type { Pass } from "./pass.js";
 import { attempt } from "./writer.js";
 
@@ -50,6 +50,7 @@ export async function createClaim(context: Context, member: Member, wanted: Memb
 
 /**
  * Deletes unbound claims whose size or class is no longer wanted, since they cannot be edited, and the pods that wait for them.
+ * A pod that waits for a deleted claim goes too: claims are created with the pod.
  *
  * @returns the members concerned, which must not be started in this pass, and the refused deletions
  */
@@ -64,7 +65,7 @@ export async function discardUnboundClaims(
       const pod = objects.pods[component].get(name);
       if (initialised || pod?.spec?.nodeName !== undefined) continue;
       const claims = outdatedClaims(context, { component, name });
-      if (claims.length === 0) continue;
+      if (claims.length === 0 && !awaitsMissingClaim(context, { component, name }, pod)) continue;
       names.push(name);
       const discard = async () => {
         if (pod !== undefined && (await writer.remove(RESOURCES.pods, pod)) === "changed") return;
@@ -76,14 +77,35 @@ export async function discardUnboundClaims(
   return { names, refused };
 }
 
+function awaitsMissingClaim({ objects }: Context, { component, name }: Member, pod: Pod | undefined): boolean {
+  const scheduled = pod?.status?.conditions?.find(({ type }) => type === "PodScheduled");
+  return (
+    scheduled?.status === "False" &&
+    claimsOf(objects, component, name).length < volumesOf(objects, component, name).length
+  );
+}
+
+/** Whether the operator created the claim empty and it was never bound. Any other claim may be a restore in progress. */
+function isUnused({ metadata, spec, status }: PersistentVolumeClaim): boolean {
+  const { annotations = {} } = metadata ?? {};
+  const sources = [
+    spec?.volumeName,
+    spec?.dataSource,
+    spec?.dataSourceRef,
+    spec?.selector,
+    annotations["pv.kubernetes.io/bind-completed"],
+  ];
+  return (
+    status?.phase === "Pending" && MADE_EMPTY_ANNOTATION in annotations && sources.every((each) => each === undefined)
+  );
+}
+
 function outdatedClaims(context: Context, member: Member): readonly PersistentVolumeClaim[] {
   const { objects } = context;
   return volumesOf(objects, member.component, member.name).flatMap((wanted) => {
     const claim = objects.claims[member.component].get(claimName(member.name, wanted.volume));
-    if (claim?.status?.phase !== "Pending" || claim.spec?.volumeName !== undefined) return [];
+    if (claim === undefined || !isUnused(claim)) return [];
     const { annotations = {} } = claim.metadata ?? {};
-    // Any other claim may be a restore in progress.
-    if (annotations[MADE_EMPTY_ANNOTATION] !== objects.identity.uid || claim.spec?.dataSource !== undefined) return [];
     const { demand, fallbackSize } = demandOf(context, member, wanted);
     const bytes = quantityBytes(annotations[REQUESTED_SIZE_ANNOTATION] ?? requestOf(claim));
     const isSizeWanted = [demand.size, fallbackSize].some((size) => quantityBytes(size) === bytes);
@@ -91,7 +113,8 @@ function outdatedClaims(context: Context, member: Member): readonly PersistentVo
       demand.className === undefined
         ? [undefined, DEFAULT_CLASS].includes(annotations[REQUESTED_CLASS_ANNOTATION])
         : hasClass(claim, demand.className);
-    return isSizeWanted && isClassWanted ? [] : [claim];
+    const isAdopted = annotations[MADE_EMPTY_ANNOTATION] !== objects.identity.uid;
+    return (isSizeWanted || isAdopted) && isClassWanted ? [] : [claim];
   });
 }
 

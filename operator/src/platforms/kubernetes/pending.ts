@@ -110,9 +110,12 @@ function volumeProblem(claim: PersistentVolumeClaim, classes: readonly StorageCl
     };
   }
   if (className !== undefined && className !== "" && !classes.some(({ metadata }) => metadata?.name === className)) {
+    const remedy = /-pd-\d+$/.test(name)
+      ? "if the cluster has never run, delete the RheaCluster and create it again with the right pd.storage.className"
+      : "correct className";
     return {
       cause: "volume",
-      why: `the claim ${name} asks for StorageClass ${className}, which does not exist: create it, or correct className`,
+      why: `the claim ${name} asks for StorageClass ${className}, which does not exist: create it, or ${remedy}`,
     };
   }
   return undefined;

@@ -86,7 +86,7 @@ describe("rheactl without a cluster", () => {
     assert.equal(code, 2);
     assert.match(
       err,
-      /^error INVALID_ARGUMENT: --data-dir: there is no .*cluster\.json: start .* npm start, or check the path\n$/,
+      /^error INVALID_ARGUMENT: --data-dir: there is no .*cluster\.json: start .* npm start\), or check the path\n$/,
     );
   });
 

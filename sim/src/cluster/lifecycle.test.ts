@@ -64,7 +64,9 @@ async function readyCluster(stores?: Stores, seed?: number) {
   return cluster;
 }
 
-describe("injected sidecars @slow", () => {
+describe("injected sidecars @slow", function () {
+  this.timeout(120_000);
+
   for (const [seed, layout] of SIDECAR_LAYOUTS.entries()) {
     it(`do not hide a crashing store (${layout})`, async () => {
       const { world, until } = await readyCluster({}, seed);
@@ -97,7 +99,9 @@ describe("injected sidecars @slow", () => {
   });
 });
 
-describe("a cluster created with a mistyped class @slow", () => {
+describe("a cluster created with a mistyped class @slow", function () {
+  this.timeout(120_000);
+
   async function mistyped() {
     const cluster = createCluster();
     const { world, wait } = cluster;
@@ -139,7 +143,9 @@ describe("a cluster created with a mistyped class @slow", () => {
   });
 });
 
-describe("an operator upgrade @slow", () => {
+describe("an operator upgrade @slow", function () {
+  this.timeout(120_000);
+
   it("leaves recreated and resumed pods on the cluster's image until the spec names another", async () => {
     const { world, upgradeOperator, settle, until, images, status } = await readyCluster();
     await upgradeOperator(IMAGES.next);
@@ -176,7 +182,9 @@ describe("an operator upgrade @slow", () => {
   });
 });
 
-describe("a mistyped size @slow", () => {
+describe("a mistyped size @slow", function () {
+  this.timeout(120_000);
+
   it("does not block a replacement under a quota, and can be corrected", async () => {
     const { world, setStores, loseDisk, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
     world.server.webhooks.push((kind, object) => {
@@ -225,7 +233,9 @@ describe("a mistyped size @slow", () => {
   });
 });
 
-describe("a changed storage class @slow", () => {
+describe("a changed storage class @slow", function () {
+  this.timeout(120_000);
+
   const shapes: Stores[] = [{ replicas: 3 }, { replicas: 4, autoscale: { minReplicas: 3, maxReplicas: 4 } }];
   for (const shape of shapes) {
     it(`replaces one store at a time, the new one first: ${JSON.stringify(shape)}`, async () => {

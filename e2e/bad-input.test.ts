@@ -234,7 +234,10 @@ describe("a running cluster", function () {
     const { code, out, err } = await ctl(["import"], input);
     assert.equal(code, 2);
     assert.match(out, /^imported 2 records, 2 failed/);
-    assert.match(err, /^line 2: INVALID_ARGUMENT: it is not JSON\nline 3: INVALID_ARGUMENT: "key" is not a string\n/);
+    assert.match(
+      err,
+      /^line 2: INVALID_ARGUMENT: it is not JSON\nline 3: INVALID_ARGUMENT: "key" is a number, expected a string\n/,
+    );
     assert.equal(await ok("scan", "--prefix", "i/"), "i/1\ta\ni/2\tc\n");
   });
 

@@ -7,8 +7,9 @@
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
  * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
+ * 8: what backup, restore and recovery need.
  */
-export const FEATURE_LEVEL = 7;
+export const FEATURE_LEVEL = 8;
 
 /** From this level on regions merge. */
 export const MERGE_LEVEL = 6;
@@ -18,3 +19,5 @@ export const SEVERAL_CHILDREN_LEVEL = 6;
 export const GUESTS_LEVEL = 6;
 /** From this level on regions may hold keyspaces. */
 export const KEYSPACES_LEVEL = 7;
+/** From this level on a keyspace can be loaded with users and roles, and stores bcrypt hashes. */
+export const KEYSPACE_AUTH_LEVEL = 8;

@@ -13,7 +13,14 @@ export {
 } from "./methods.js";
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
-export { FEATURE_LEVEL, GUESTS_LEVEL, KEYSPACES_LEVEL, MERGE_LEVEL, SEVERAL_CHILDREN_LEVEL } from "./feature-level.js";
+export {
+  FEATURE_LEVEL,
+  GUESTS_LEVEL,
+  KEYSPACE_AUTH_LEVEL,
+  KEYSPACES_LEVEL,
+  MERGE_LEVEL,
+  SEVERAL_CHILDREN_LEVEL,
+} from "./feature-level.js";
 export {
   ALL_KEYSPACES,
   DEFAULT_KEYSPACE,

@@ -94,7 +94,7 @@ describe("an upgrade from the feature level before", function () {
       );
       this.skip();
     }
-    const built = await run(join(ROOT, "images/check-out.mjs"), [commit, checkout, "pd"], { timeoutMs: 500_000 });
+    const built = await run(join(ROOT, "images/check-out.mjs"), [commit, checkout], { timeoutMs: 500_000 });
     assert.equal(built.code, 0, built.err);
     assert(existsSync(old.store));
     writeFileSync(keyFile, "of this cluster alone");

@@ -8,7 +8,7 @@ import { SetupError } from "../scripts/setup/setup-error.mjs";
 import { appLayers } from "./app-layers.mjs";
 import { writeArchive } from "./archive.mjs";
 import { nodeLayer, USER } from "./node-layer.mjs";
-import { git, withRevision } from "./revision.mjs";
+import { builtRevision, git } from "./revision.mjs";
 import { billOfMaterials } from "./sbom.mjs";
 
 const USAGE = `usage: npm run image -- [options]
@@ -113,7 +113,7 @@ try {
     build(ROOT);
   } else {
     await setupOrExit({ build: false });
-    withRevision(ROOT, commit, build);
+    build(builtRevision(ROOT, commit));
   }
 } catch (error) {
   process.stderr.write(

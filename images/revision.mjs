@@ -1,10 +1,9 @@
 // Another commit of this repository as a built checkout of its own: what an upgrade comes from.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { runInstall } from "../scripts/setup/install.mjs";
-import { workspaces } from "../scripts/setup/workspaces.mjs";
 
 /**
  * Asks git; undefined where it has no answer (no git, no repository, no such commit).
@@ -19,46 +18,27 @@ export function git(root, args) {
 }
 
 /**
- * Checks a commit out into `checkout`, which is made, and builds it there: all of it, or `projects` and what they need. The installed packages
- * of `root` serve where the lock file wants the same ones.
+ * Builds a commit once, into `rhea-revisions` in the user's cache directory.
  *
  * @param {string} root
- * @param {string} commit a full hash
- * @param {string} checkout
- * @param {readonly string[]} projects
+ * @param {string} revision any name that git knows the commit by
+ * @returns {string} the built checkout, which callers must not change
  */
-export function checkOut(root, commit, checkout, projects = []) {
-  mkdirSync(checkout, { recursive: true });
-  unpack(root, commit, checkout);
-  if (foreignPackages(root) === foreignPackages(checkout)) linkPackages(root, checkout);
-  else runInstall(checkout, `the lock file of ${commit.slice(0, 10)} is another one`);
-  build(checkout, projects);
-}
-
-/**
- * What a lock file says of packages that are not this repository's own.
- *
- * @param {string} folder
- */
-function foreignPackages(folder) {
-  const { packages } = JSON.parse(readFileSync(join(folder, "package-lock.json"), "utf8"));
-  return JSON.stringify(Object.entries(packages).filter(([path, { link }]) => path.includes("node_modules/") && !link));
-}
-
-/**
- * Checks a commit out into a temporary directory, builds it there and gives it to `use`; then removes it.
- *
- * @template T
- * @param {string} root
- * @param {string} commit a full hash
- * @param {(checkout: string) => T} use
- * @returns {T}
- */
-export function withRevision(root, commit, use) {
-  const checkout = mkdtempSync(join(tmpdir(), "rhea-revision-"));
+export function builtRevision(root, revision) {
+  const commit = git(root, ["rev-parse", "--verify", "--quiet", `${revision}^{commit}`]);
+  if (commit === undefined) throw new Error(`this repository has no commit ${revision}`);
+  const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "rhea-revisions");
+  const built = join(cache, commit);
+  if (existsSync(built)) return built;
+  mkdirSync(cache, { recursive: true });
+  const checkout = mkdtempSync(`${built}-`);
   try {
-    checkOut(root, commit, checkout);
-    return use(checkout);
+    unpack(root, commit, checkout);
+    runInstall(checkout, `for commit ${commit.slice(0, 10)}`);
+    build(checkout);
+    // Another process may have built it meanwhile.
+    if (!existsSync(built)) renameSync(checkout, built);
+    return built;
   } finally {
     rmSync(checkout, { recursive: true, force: true });
   }
@@ -80,9 +60,8 @@ function unpack(root, commit, checkout) {
  * Compiles without checking types, in half the time: they were checked when the commit was made.
  *
  * @param {string} checkout
- * @param {readonly string[]} projects
  */
-function build(checkout, projects) {
+function build(checkout) {
   // Commits without this file are compiled by tsc.
   if (existsSync(join(checkout, "scripts/setup/compile.mjs"))) {
     const script = 'import("./scripts/setup/build.mjs").then(({ runBuild }) => runBuild(process.cwd(), "product"))';
@@ -90,7 +69,7 @@ function build(checkout, projects) {
     return;
   }
   const tsc = join("node_modules", "typescript", "bin", "tsc");
-  mustRun([process.execPath, tsc, "-b", "--noCheck", ...projects], checkout);
+  mustRun([process.execPath, tsc, "-b", "--noCheck"], checkout);
 }
 
 /**
@@ -101,27 +80,4 @@ function mustRun([program = "", ...args], cwd) {
   const { status, stdout, stderr, error } = spawnSync(program, args, { cwd, encoding: "utf8", maxBuffer: 64 << 20 });
   if (status === 0) return;
   throw new Error(`${program} ${args.join(" ")} failed: ${error?.message ?? `${stdout}${stderr}`}`);
-}
-
-/**
- * Gives a checkout the installed packages of another one: a link for each, but those of our own to its own folders.
- *
- * @param {string} root
- * @param {string} checkout
- */
-function linkPackages(root, checkout) {
-  const link = (/** @type {string} */ from, /** @type {string} */ to) => {
-    mkdirSync(dirname(to), { recursive: true });
-    symlinkSync(from, to);
-  };
-  const modules = join(root, "node_modules");
-  for (const name of readdirSync(modules)) {
-    if (name === "@rhea" || name.startsWith(".")) continue;
-    link(join(modules, name), join(checkout, "node_modules", name));
-  }
-  for (const folder of workspaces(checkout)) {
-    link(join(checkout, folder), join(checkout, "node_modules", "@rhea", folder));
-    const own = join(root, folder, "node_modules");
-    if (existsSync(own)) link(own, join(checkout, folder, "node_modules"));
-  }
 }

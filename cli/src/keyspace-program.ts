@@ -12,7 +12,10 @@ function withSettings(command: Command, isNew = true): Command {
 }
 
 function withLoading(command: Command): Command {
-  return withSettings(command).option("--bump-revision <n>", "begin this far above the source's revision", "1");
+  return withSettings(command)
+    .option("--bump-revision <n>", "begin this far above the source's revision", "1")
+    .option("--passwords-file <file>", "set these passwords before it serves; one user:password per line")
+    .option("--without-auth", "copy no users or roles and leave auth off: every client has full access");
 }
 
 export function addKeyspaceCommands(program: Command, run: Runner): void {
@@ -34,6 +37,10 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
     .option("--yes", "do not ask for confirmation")
     .action(run(lazy(async () => (await manage()).deleteKeyspace)));
   keyspace
+    .command("passwd <name> <user>")
+    .description("set the password of an etcd user; prompts for it, or reads a line from standard input")
+    .action(run(lazy(async () => (await import("./keyspaces/passwd.js")).setPassword)));
+  keyspace
     .command("proxy <name>")
     .description("without TLS: serve a keyspace on a port of its own and print its URL, until Ctrl-C")
     .option("--listen <address>", "host:port; port 0 is any free one", "127.0.0.1:0")
@@ -47,7 +54,7 @@ export function addKeyspaceCommands(program: Command, run: Runner): void {
     .option("--from-cacert <file>", "CA bundle to verify it with")
     .option("--from-cert <file>", "your certificate for it")
     .option("--from-key <file>", "that certificate's private key")
-    .option("--from-user <name[:password]>", "a user who may read all keys; default password: RHEA_FROM_PASSWORD")
+    .option("--from-user <name[:password]>", "a user with the root role; default password: RHEA_FROM_PASSWORD")
     .option("--force", "open the keyspace even if the source was written to meanwhile; those writes are missing")
     .action(run(lazy(async () => (await import("./keyspaces/import.js")).importKeyspace)));
 }

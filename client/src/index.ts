@@ -45,6 +45,7 @@ export type { StoreKept } from "./admin/store-kept.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
 export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState } from "@rhea/proto";
 export type { ClientCas, ClientCasInit, KeyspaceInfo, KeyspaceSettings, KeyspaceSettingsInit } from "@rhea/proto";
+export type { KeyspaceAuthInit } from "@rhea/proto";
 export { keyspaceAt } from "@rhea/proto";
 export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";
 export type {

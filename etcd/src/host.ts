@@ -1,5 +1,6 @@
 /** What a store gives its keyspaces. */
 import type { Environment, RheaError } from "@rhea/common";
+import type { Bcrypt } from "./password-hash.js";
 
 /** Keys are Latin-1. */
 export interface Row {
@@ -55,6 +56,8 @@ export interface Group {
   readonly term: number;
   readonly appliedIndex: number;
   readonly members: readonly GroupMember[];
+  /** The cluster's active feature level. It decides what may be proposed, never how a command is applied. */
+  readonly featureLevel: number;
   /** Whether the disks have no room for more. */
   readonly isShortOfSpace: boolean;
   /** The group's time, ms: it never runs faster than real time, and no wall clock moves it. */
@@ -88,6 +91,8 @@ export interface Host extends Omit<Environment, "disk"> {
   readonly storeId: number;
   /** What the JavaScript heap may grow to. */
   readonly heapLimitBytes: number;
+  /** Default: computed on the store's own thread. */
+  readonly bcrypt?: Bcrypt | undefined;
   /** All that are known, this one too. */
   stores(): readonly KnownStore[];
   /** Resolves to true only if this store can prove that a keyspace has no region now. */

@@ -1,4 +1,5 @@
 /** All that a keyspace holds at one revision, as etcd's snapshot files have it. */
+import type { StoredRole, StoredUser } from "@rhea/proto/etcd";
 
 /** One put or deletion. */
 export interface ImageVersion {
@@ -15,7 +16,18 @@ export interface ImageLease {
   readonly ttlSeconds: number;
 }
 
+/** Users, roles and the auth switch. */
+export interface ImageAuth {
+  readonly isEnabled: boolean;
+  /** etcd's auth revision, which counts the changes of users and roles. */
+  readonly revision: number;
+  readonly users: readonly StoredUser[];
+  readonly roles: readonly StoredRole[];
+}
+
 export interface Image {
+  /** Undefined: not recorded, which etcd reads as auth off. */
+  readonly auth?: ImageAuth | undefined;
   readonly revision: number;
   /** 0: nothing was ever compacted. Versions that this has made obsolete may still be among `versions`. */
   readonly compactedRevision: number;

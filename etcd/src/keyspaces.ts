@@ -55,7 +55,7 @@ export class Keyspaces implements Door, Front {
     this.links = new Links(host);
     this.locator = new Locator(host, this.links, (name) => this.#locate(name));
     this.#turns = new Turns(host);
-    this.#passwords = new Passwords(host.rng);
+    this.#passwords = new Passwords(host.rng, host.bcrypt);
     this.#heap = new HeapGuard(host);
     this.#management = new Management(
       host,

@@ -543,6 +543,28 @@ export interface UserAddOptionsInit {
   readonly noPassword?: boolean | undefined;
 }
 export declare const UserAddOptions: MessageCodec<UserAddOptions, UserAddOptionsInit>;
+export interface StoredUser {
+  name: string;
+  password: Uint8Array;
+  roles: string[];
+  options: UserAddOptions | null;
+}
+export interface StoredUserInit {
+  readonly name?: string | undefined;
+  readonly password?: Uint8Array | undefined;
+  readonly roles?: readonly string[] | undefined;
+  readonly options?: UserAddOptionsInit | null | undefined;
+}
+export declare const StoredUser: MessageCodec<StoredUser, StoredUserInit>;
+export interface StoredRole {
+  name: string;
+  permissions: Permission[];
+}
+export interface StoredRoleInit {
+  readonly name?: string | undefined;
+  readonly permissions?: readonly PermissionInit[] | undefined;
+}
+export declare const StoredRole: MessageCodec<StoredRole, StoredRoleInit>;
 export interface AuthNameRequest {
   name: string;
 }

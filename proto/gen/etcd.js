@@ -1045,6 +1045,52 @@ function writeUserAddOptions({ noPassword: $noPassword }, w = new Writer()) {
 }
 export const UserAddOptions = { encode: writeUserAddOptions, decode: (bytes) => readUserAddOptions(readerOf(bytes)) };
 
+function readStoredUser(r) {
+  let $name = "";
+  let $password = NO_BYTES;
+  let $roles = [];
+  let $options = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.stringVerify(); break;
+      case 18: $password = r.bytes(); break;
+      case 26: $roles.push(r.stringVerify()); break;
+      case 34: { const end = r.enter(); $options = readUserAddOptions(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, password: $password, roles: $roles, options: $options };
+}
+function writeStoredUser({ name: $name, password: $password, roles: $roles, options: $options }, w = new Writer()) {
+  if ($name != null && $name !== "") w.uint32(10).string($name);
+  if ($password != null && $password.length > 0) w.uint32(18).bytes($password);
+  if ($roles != null) for (let i = 0; i < $roles.length; i++) w.uint32(26).string($roles[i]);
+  if ($options != null) writeUserAddOptions($options, w.uint32(34).fork()).ldelim();
+  return w;
+}
+export const StoredUser = { encode: writeStoredUser, decode: (bytes) => readStoredUser(readerOf(bytes)) };
+
+function readStoredRole(r) {
+  let $name = "";
+  let $permissions = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.stringVerify(); break;
+      case 18: { const end = r.enter(); $permissions.push(readPermission(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, permissions: $permissions };
+}
+function writeStoredRole({ name: $name, permissions: $permissions }, w = new Writer()) {
+  if ($name != null && $name !== "") w.uint32(10).string($name);
+  if ($permissions != null) for (let i = 0; i < $permissions.length; i++) writePermission($permissions[i], w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const StoredRole = { encode: writeStoredRole, decode: (bytes) => readStoredRole(readerOf(bytes)) };
+
 function readAuthNameRequest(r) {
   let $name = "";
   while (r.pos < r.len) {

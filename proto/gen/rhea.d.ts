@@ -70,10 +70,25 @@ export declare const KeyspaceAction: {
   readonly KEYSPACE_CREATE: 1;
   readonly KEYSPACE_CONFIGURE: 2;
   readonly KEYSPACE_DELETE: 3;
+  readonly KEYSPACE_LOAD_AUTH: 10;
+  readonly KEYSPACE_SET_PASSWORD: 11;
   readonly KEYSPACE_LOAD: 4;
   readonly KEYSPACE_OPEN: 5;
 };
 export type KeyspaceAction = (typeof KeyspaceAction)[keyof typeof KeyspaceAction];
+export interface KeyspaceAuth {
+  isEnabled: boolean;
+  revision: number;
+  users: Uint8Array[];
+  roles: Uint8Array[];
+}
+export interface KeyspaceAuthInit {
+  readonly isEnabled?: boolean | undefined;
+  readonly revision?: number | undefined;
+  readonly users?: readonly Uint8Array[] | undefined;
+  readonly roles?: readonly Uint8Array[] | undefined;
+}
+export declare const KeyspaceAuth: MessageCodec<KeyspaceAuth, KeyspaceAuthInit>;
 export interface ManageKeyspaceRequest {
   clusterId: number;
   name: string;
@@ -82,6 +97,9 @@ export interface ManageKeyspaceRequest {
   settings: KeyspaceSettings | null;
   owner: string | null;
   forLoading: boolean;
+  auth: KeyspaceAuth | null;
+  user: string;
+  passwordHash: string;
   leases: Uint8Array[];
   keys: Uint8Array[];
   revision: number;
@@ -94,6 +112,9 @@ export interface ManageKeyspaceRequestInit {
   readonly settings?: KeyspaceSettingsInit | null | undefined;
   readonly owner?: string | null | undefined;
   readonly forLoading?: boolean | undefined;
+  readonly auth?: KeyspaceAuthInit | null | undefined;
+  readonly user?: string | undefined;
+  readonly passwordHash?: string | undefined;
   readonly leases?: readonly Uint8Array[] | undefined;
   readonly keys?: readonly Uint8Array[] | undefined;
   readonly revision?: number | undefined;
@@ -241,11 +262,13 @@ export interface KeyspaceUser {
   password: Uint8Array;
   roles: string[];
   refusesPassword: boolean;
+  bcryptHash: Uint8Array | null;
 }
 export interface KeyspaceUserInit {
   readonly password?: Uint8Array | undefined;
   readonly roles?: readonly string[] | undefined;
   readonly refusesPassword?: boolean | undefined;
+  readonly bcryptHash?: Uint8Array | null | undefined;
 }
 export declare const KeyspaceUser: MessageCodec<KeyspaceUser, KeyspaceUserInit>;
 export interface KeyspaceRole {

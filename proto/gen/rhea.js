@@ -102,7 +102,33 @@ function writeKeyspaceInfo({ name: $name, state: $state, id: $id, regionId: $reg
 }
 export const KeyspaceInfo = { encode: writeKeyspaceInfo, decode: (bytes) => readKeyspaceInfo(readerOf(bytes)) };
 
-export const KeyspaceAction = {"KEYSPACE_DESCRIBE":0,"KEYSPACE_CREATE":1,"KEYSPACE_CONFIGURE":2,"KEYSPACE_DELETE":3,"KEYSPACE_LOAD":4,"KEYSPACE_OPEN":5};
+export const KeyspaceAction = {"KEYSPACE_DESCRIBE":0,"KEYSPACE_CREATE":1,"KEYSPACE_CONFIGURE":2,"KEYSPACE_DELETE":3,"KEYSPACE_LOAD_AUTH":10,"KEYSPACE_SET_PASSWORD":11,"KEYSPACE_LOAD":4,"KEYSPACE_OPEN":5};
+
+function readKeyspaceAuth(r) {
+  let $isEnabled = false;
+  let $revision = 0;
+  let $users = [];
+  let $roles = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $isEnabled = r.bool(); break;
+      case 16: $revision = r.uint64(); break;
+      case 26: $users.push(r.bytes()); break;
+      case 34: $roles.push(r.bytes()); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { isEnabled: $isEnabled, revision: $revision, users: $users, roles: $roles };
+}
+function writeKeyspaceAuth({ isEnabled: $isEnabled, revision: $revision, users: $users, roles: $roles }, w = new Writer()) {
+  if ($isEnabled != null && $isEnabled !== false) w.uint32(8).bool($isEnabled);
+  if ($revision != null && $revision !== 0) w.uint32(16).uint64($revision);
+  if ($users != null) for (let i = 0; i < $users.length; i++) w.uint32(26).bytes($users[i]);
+  if ($roles != null) for (let i = 0; i < $roles.length; i++) w.uint32(34).bytes($roles[i]);
+  return w;
+}
+export const KeyspaceAuth = { encode: writeKeyspaceAuth, decode: (bytes) => readKeyspaceAuth(readerOf(bytes)) };
 
 function readManageKeyspaceRequest(r) {
   let $clusterId = 0;
@@ -115,6 +141,9 @@ function readManageKeyspaceRequest(r) {
   let $leases = [];
   let $keys = [];
   let $revision = 0;
+  let $auth = null;
+  let $user = "";
+  let $passwordHash = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -128,12 +157,15 @@ function readManageKeyspaceRequest(r) {
       case 66: $leases.push(r.bytes()); break;
       case 74: $keys.push(r.bytes()); break;
       case 80: $revision = r.uint64(); break;
+      case 162: { const end = r.enter(); $auth = readKeyspaceAuth(r); r.leave(end); break; }
+      case 170: $user = r.stringVerify(); break;
+      case 178: $passwordHash = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision };
+  return { clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, auth: $auth, user: $user, passwordHash: $passwordHash, leases: $leases, keys: $keys, revision: $revision };
 }
-function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision }, w = new Writer()) {
+function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action: $action, id: $id, settings: $settings, owner: $owner, forLoading: $forLoading, leases: $leases, keys: $keys, revision: $revision, auth: $auth, user: $user, passwordHash: $passwordHash }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($name != null && $name !== "") w.uint32(18).string($name);
   if ($action != null && $action !== 0) w.uint32(24).int32($action);
@@ -144,6 +176,9 @@ function writeManageKeyspaceRequest({ clusterId: $clusterId, name: $name, action
   if ($leases != null) for (let i = 0; i < $leases.length; i++) w.uint32(66).bytes($leases[i]);
   if ($keys != null) for (let i = 0; i < $keys.length; i++) w.uint32(74).bytes($keys[i]);
   if ($revision != null && $revision !== 0) w.uint32(80).uint64($revision);
+  if ($auth != null) writeKeyspaceAuth($auth, w.uint32(162).fork()).ldelim();
+  if ($user != null && $user !== "") w.uint32(170).string($user);
+  if ($passwordHash != null && $passwordHash !== "") w.uint32(178).string($passwordHash);
   return w;
 }
 export const ManageKeyspaceRequest = { encode: writeManageKeyspaceRequest, decode: (bytes) => readManageKeyspaceRequest(readerOf(bytes)) };
@@ -424,21 +459,24 @@ function readKeyspaceUser(r) {
   let $password = NO_BYTES;
   let $roles = [];
   let $refusesPassword = false;
+  let $bcryptHash = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $password = r.bytes(); break;
       case 18: $roles.push(r.stringVerify()); break;
       case 24: $refusesPassword = r.bool(); break;
+      case 34: $bcryptHash = r.bytes(); break;
       default: r.skipField(tag);
     }
   }
-  return { password: $password, roles: $roles, refusesPassword: $refusesPassword };
+  return { password: $password, roles: $roles, refusesPassword: $refusesPassword, bcryptHash: $bcryptHash };
 }
-function writeKeyspaceUser({ password: $password, roles: $roles, refusesPassword: $refusesPassword }, w = new Writer()) {
+function writeKeyspaceUser({ password: $password, roles: $roles, refusesPassword: $refusesPassword, bcryptHash: $bcryptHash }, w = new Writer()) {
   if ($password != null && $password.length > 0) w.uint32(10).bytes($password);
   if ($roles != null) for (let i = 0; i < $roles.length; i++) w.uint32(18).string($roles[i]);
   if ($refusesPassword != null && $refusesPassword !== false) w.uint32(24).bool($refusesPassword);
+  if ($bcryptHash != null) w.uint32(34).bytes($bcryptHash);
   return w;
 }
 export const KeyspaceUser = { encode: writeKeyspaceUser, decode: (bytes) => readKeyspaceUser(readerOf(bytes)) };

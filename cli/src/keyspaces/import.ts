@@ -1,5 +1,7 @@
 /** `keyspace import`: a running etcd, read at one revision, as the source of a new keyspace. */
+import { isDeepStrictEqual } from "node:util";
 import { RheaError } from "@rhea/common";
+import type { LoadSource } from "@rhea/etcd/files";
 import {
   Empty,
   EventType,
@@ -14,7 +16,8 @@ import {
 import type { CommandContext } from "../commands/context.js";
 import type { Progress } from "../notes.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
-import { loadKeyspace, type LoadOptions, type Source } from "./load.js";
+import { readAccounts } from "./import-auth.js";
+import { runLoad, type LoadOptions } from "./load.js";
 
 interface ImportOptions extends LoadOptions, FromOptions {
   readonly force?: boolean;
@@ -29,7 +32,7 @@ const LEASES_AT_ONCE = 32;
 export async function importKeyspace(context: CommandContext, name: string, options: ImportOptions): Promise<void> {
   const etcd = new EtcdClient(context, options);
   try {
-    await loadKeyspace(context, name, options, (progress) => openSource(etcd, progress, options.force === true));
+    await runLoad(context, name, options, (progress) => openSource(etcd, progress, options));
   } finally {
     etcd.close();
   }
@@ -38,33 +41,36 @@ export async function importKeyspace(context: CommandContext, name: string, opti
 const range = (etcd: EtcdClient, request: RangeRequestInit) =>
   etcd.call("KV/Range", RangeRequest.encode(request), RangeResponse);
 
-async function openSource(etcd: EtcdClient, progress: Progress, isForced: boolean): Promise<Source> {
-  const isAuthEnabled = await etcd.logIn();
+async function openSource(etcd: EtcdClient, progress: Progress, options: ImportOptions): Promise<LoadSource> {
+  const isEnabled = await etcd.logIn();
   const { header, count } = await range(etcd, { ...ALL_KEYS, countOnly: true });
   const { revision } = header;
+  const readAuth = async () => (options.withoutAuth === true ? { users: [], roles: [] } : readAccounts(etcd));
+  const accounts = await readAuth();
   progress.show("reading the leases");
   // After the revision is fixed: a key's lease is then in the list, or gone.
   const listed = await etcd.call("Lease/LeaseLeases", Empty.encode({}), LeaseLeasesResponse);
   const ids = listed.leases.map(({ id }) => id);
   return {
     keyCount: count,
-    isAuthEnabled,
+    auth: { isEnabled, revision: 1, ...accounts },
     leases: await livingLeases(etcd, ids),
     keys: () => keysAt(etcd, revision),
     async finish() {
       const newest = (await range(etcd, { key: ZERO, countOnly: true })).header.revision;
-      if (newest <= revision) return revision;
-      const finding = await writesBetween(etcd, revision, newest);
-      if (finding === undefined) return newest;
+      let finding = newest > revision ? await writesBetween(etcd, revision, newest) : undefined;
+      if (!isDeepStrictEqual(await readAuth(), accounts)) finding ??= "the source's users or roles changed meanwhile";
+      if (finding === undefined) return Math.max(revision, newest);
       const what = `${finding}: it was read at revision ${revision} and is now at ${newest}`;
-      if (!isForced) throw new RheaError("OPERATION_REFUSED", `${what}: stop its writers first, or add --force`);
+      if (options.force !== true)
+        throw new RheaError("OPERATION_REFUSED", `${what}: stop its writers first, or add --force`);
       progress.warn(`WARNING: ${what}; the keyspace lacks those writes`, { revision, newest });
-      return newest;
+      return Math.max(revision, newest);
     },
   };
 }
 
-async function livingLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<Source["leases"]> {
+async function livingLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<LoadSource["leases"]> {
   const leases = [];
   for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
     const ask = (id: bigint) =>

@@ -125,7 +125,8 @@ describe("rheactl keyspace", () => {
     const interrupting: KeyspaceAdmin["load"] = (...args) =>
       keyspaces.load(...args).finally(() => keyboard.interrupt());
     assert.equal((await run(line, { onInterrupt: keyboard.onInterrupt }, { load: interrupting })).code, 130);
-    const losing: KeyspaceAdmin["load"] = (to, rows) => keyspaces.load(to, { ...rows, keys: rows.keys!.slice(1) });
+    const losing: KeyspaceAdmin["load"] = (to, rows) =>
+      keyspaces.load(to, { ...rows, keys: rows.keys?.slice(1) ?? [] });
     assert.match((await run(line, {}, { load: losing })).err, /do not add up.*never served and is removed/);
     assert.equal(held.size, 0);
     assert.match((await run(line, {}, { load: away, delete: away })).err, /begin anew after rheactl keyspace delete a/);

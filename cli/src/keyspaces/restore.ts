@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { readSnapshot } from "@rhea/etcd/files";
 import type { CommandContext } from "../commands/context.js";
-import { loadKeyspace, type LoadOptions } from "./load.js";
+import { runLoad, type LoadOptions } from "./load.js";
 
 export async function restore(context: CommandContext, name: string, file: string, options: LoadOptions) {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `${file}: ${why}`);
@@ -25,7 +25,7 @@ export async function restore(context: CommandContext, name: string, file: strin
   try {
     const before = fstatSync(fd);
     if (!before.isFile()) throw refuse("it is no plain file: give a snapshot, or a stopped member's member/snap/db");
-    await loadKeyspace(context, name, options, async (progress) => {
+    await runLoad(context, name, options, async (progress) => {
       progress.show(`checking ${file}`);
       const snapshot = readSnapshot({ name: file, size: before.size, read });
       if (!snapshot.hasHash)

@@ -43,6 +43,8 @@ export function mapKeyspaces(): { readonly held: Map<string, Held>; readonly key
       }
       return change(one, { keys: one.keys.length, leases: one.leases.length });
     },
+    loadAuth: async (keyspace, { isEnabled }) => change(find(keyspace), { isAuthEnabled: isEnabled }),
+    setPasswordHash: async (keyspace) => find(keyspace).info,
     open: async (keyspace, revision) => change(find(keyspace), { state: KeyspaceState.KEYSPACE_SERVING, revision }),
   };
   return { held, keyspaces };

@@ -9,6 +9,7 @@ import {
   StoreState,
   flawOfKeyspaceName,
   keyspaceAt,
+  type KeyspaceAuthInit,
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
   type ManageKeyspaceRequestInit,
@@ -58,6 +59,10 @@ export interface KeyspaceAdmin {
     rows: { readonly leases?: readonly Uint8Array[]; readonly keys?: readonly Uint8Array[] },
     options?: CallOptions,
   ): Promise<KeyspaceInfo>;
+  /** Gives a loading keyspace all its users and roles and its auth switch, once. Needs feature level 8. Rejects with NOT_FOUND, OPERATION_REFUSED. */
+  loadAuth(keyspace: KeyspaceRef, auth: KeyspaceAuthInit, options?: CallOptions): Promise<KeyspaceInfo>;
+  /** Sets the password of an etcd user from its bcrypt hash, which ends that user's tokens. Needs feature level 8. Rejects with NOT_FOUND. */
+  setPasswordHash(keyspace: KeyspaceRef, user: string, hash: string, options?: CallOptions): Promise<KeyspaceInfo>;
   /** Ends the loading. It serves from `revision` on, which is above that of every key; all before counts as compacted. */
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
@@ -88,6 +93,10 @@ export function keyspaceCalls(pd: PdClient, within: Within, means: Means): Keysp
       await manage({ name, id, action: KeyspaceAction.KEYSPACE_DELETE }, options);
     },
     load: ({ name, id }, rows, options) => manage({ ...rows, name, id, action: KeyspaceAction.KEYSPACE_LOAD }, options),
+    loadAuth: ({ name, id }, auth, options) =>
+      manage({ name, id, action: KeyspaceAction.KEYSPACE_LOAD_AUTH, auth }, options),
+    setPasswordHash: ({ name, id }, user, passwordHash, options) =>
+      manage({ name, id, action: KeyspaceAction.KEYSPACE_SET_PASSWORD, user, passwordHash }, options),
     open: ({ name, id }, revision, options) =>
       manage({ name, id, action: KeyspaceAction.KEYSPACE_OPEN, revision }, options),
   };

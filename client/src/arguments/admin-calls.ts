@@ -148,6 +148,7 @@ const KEYSPACE_CHANGE = shape({ ...SETTINGS, owner: string }, [
   { names: "settings", advice: "give the settings directly, such as { quotaBytes }" },
 ]);
 const ROWS = shape({ leases: arrayOf(bytes), keys: [arrayOf(bytes), "kvs entries"] }, MISPLACED);
+const AUTH = shape({ isEnabled: flag, revision: unsigned, users: arrayOf(bytes), roles: arrayOf(bytes) }, MISPLACED);
 const keyspace = shape({ name: string, id: unsigned }, [], ["name", "id"]);
 
 export const KEYSPACE_CALLS = {
@@ -157,5 +158,7 @@ export const KEYSPACE_CALLS = {
   configure: asyncCall({ keyspace, change: KEYSPACE_CHANGE, options: REQUEST }),
   delete: asyncCall({ keyspace, options: REQUEST }),
   load: asyncCall({ keyspace, rows: ROWS, options: REQUEST }),
+  loadAuth: asyncCall({ keyspace, auth: AUTH, options: REQUEST }),
+  setPasswordHash: asyncCall({ keyspace, user: string, hash: string, options: REQUEST }),
   open: asyncCall({ keyspace, revision: unsigned, options: REQUEST }),
 };

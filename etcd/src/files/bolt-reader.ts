@@ -150,3 +150,12 @@ export class BoltReader {
     }
   }
 }
+
+/** Decodes the message in a row. Throws CORRUPTION. */
+export function decodeRow<T>(file: FileBytes, codec: { decode(bytes: Uint8Array): T }, bytes: Buffer, what: string): T {
+  try {
+    return codec.decode(bytes);
+  } catch (thrown) {
+    throw damaged(file, `${what} cannot be read (${RheaError.from(thrown).message})`);
+  }
+}

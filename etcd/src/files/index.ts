@@ -1,8 +1,12 @@
 /**
  * files: etcd's snapshot files, which are bbolt databases with a hash at the end. A store streams one of a keyspace, and `rheactl` reads one to restore it.
+ * A keyspace's stored rows can be read in the same way, and either can be loaded into a new keyspace.
  * Nothing here touches a disk, and nothing is changed in place.
  */
 export type { FileBytes } from "./bolt-reader.js";
 export { readSnapshot, type Snapshot } from "./read-snapshot.js";
-export type { Image, ImageLease, ImageVersion } from "../image.js";
+export type { Image, ImageAuth, ImageLease, ImageVersion } from "../image.js";
 export { snapshotFile } from "./write-snapshot.js";
+export { loadKeyspace, type LoadOptions, type LoadResult, type LoadSource, type LoadTarget } from "./load-keyspace.js";
+export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
+export { fitsBcrypt, newBcryptHash } from "../password-hash.js";

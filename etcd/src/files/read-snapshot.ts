@@ -1,9 +1,11 @@
-/** The present keys and leases of a snapshot file, or of a member's database, of etcd 3.4 or later. */
+/** The present keys, leases, users and roles of a snapshot file, or of a member's database, of etcd 3.4 or later. */
 import { createHash } from "node:crypto";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { KeyValue, StoredLease } from "@rhea/proto/etcd";
-import type { ImageLease } from "../image.js";
-import { BoltReader, damaged, type FileBytes } from "./bolt-reader.js";
+import type { ImageAuth, ImageLease } from "../image.js";
+import { readAuth } from "./auth-buckets.js";
+import { BoltReader, damaged, decodeRow, type FileBytes } from "./bolt-reader.js";
+import { LiveRows } from "./live-rows.js";
 import { parseRevisionKey } from "./revision-key.js";
 
 export interface Snapshot {
@@ -11,6 +13,8 @@ export interface Snapshot {
   /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
   readonly hasHash: boolean;
   readonly isAuthEnabled: boolean;
+  /** Undefined: the file does not say whether its source had auth on. */
+  readonly auth: ImageAuth | undefined;
   /** With the time that they were granted, which each renewal gives again. */
   readonly leases: readonly ImageLease[];
   readonly keyCount: number;
@@ -29,24 +33,22 @@ export function readSnapshot(file: FileBytes): Snapshot {
   const bolt = new BoltReader(file);
   const hasHash = checkHash(file);
   let revision = compactedRevision(file, bolt);
-  // For each key, which row of the bucket has its value.
-  const newest = new Map<string, number>();
-  let rows = 0;
+  const live = new LiveRows();
   for (const row of versionRows(file, bolt)) {
     const version = parseVersion(file, row);
     revision = Math.max(revision, version.revision);
     const { key } = version.keyValue;
     // A row with the empty key only holds a revision.
-    if (version.isDeletion || key.length === 0) newest.delete(shortName(key));
-    else checkCount(file, newest.set(shortName(key), rows).size, "keys");
-    rows++;
+    live.add(key, version.isDeletion || key.length === 0);
+    checkCount(file, live.keyCount, "keys");
   }
-  const present = Float64Array.from(newest.values()).sort();
-  newest.clear();
+  const present = live.finish();
+  const auth = readAuth(file, bolt);
   return {
     revision,
     hasHash,
-    isAuthEnabled: isAuthEnabled(bolt),
+    isAuthEnabled: auth?.isEnabled === true,
+    auth,
     leases: readLeases(file, bolt),
     keyCount: present.length,
     *keys() {
@@ -56,7 +58,7 @@ export function readSnapshot(file: FileBytes): Snapshot {
         found++;
         yield parseVersion(file, row).keyValue;
       }
-      if (index !== rows) throw damaged(file, "it has changed while it was read");
+      if (index !== live.rowCount) throw damaged(file, "it has changed while it was read");
     },
   };
 }
@@ -84,11 +86,6 @@ function compactedRevision(file: FileBytes, bolt: BoltReader): number {
   return revision;
 }
 
-function isAuthEnabled(bolt: BoltReader): boolean {
-  for (const { key, value } of bolt.bucket("auth") ?? []) if (toLatin1(key) === "authEnabled") return value[0] === 1;
-  return false;
-}
-
 function versionRows(file: FileBytes, bolt: BoltReader) {
   const rows = bolt.bucket("key");
   if (rows !== undefined) return rows;
@@ -99,7 +96,7 @@ function parseVersion(file: FileBytes, row: { readonly key: Buffer; readonly val
   const place = parseRevisionKey(row.key);
   if (place === undefined) throw damaged(file, `0x${row.key.toString("hex", 0, 32)} is no revision below 2^53`);
   const { revision, isDeletion } = place;
-  const keyValue = decode(file, KeyValue, row.value, "a key");
+  const keyValue = decodeRow(file, KeyValue, row.value, "a key");
   const { key, createRevision, modRevision, version } = keyValue;
   const isSound = modRevision === revision && createRevision >= 1 && createRevision <= revision && version >= 1;
   if (!isSound && !isDeletion && row.value.length > 0)
@@ -111,25 +108,12 @@ function parseVersion(file: FileBytes, row: { readonly key: Buffer; readonly val
 function readLeases(file: FileBytes, bolt: BoltReader): ImageLease[] {
   const leases: ImageLease[] = [];
   for (const { key, value } of bolt.bucket("lease") ?? []) {
-    const { id, ttl } = decode(file, StoredLease, value, "a lease");
+    const { id, ttl } = decodeRow(file, StoredLease, value, "a lease");
     if (key.length !== 8 || key.readBigInt64BE() !== id || id === 0n)
       throw damaged(file, `lease ${id.toString(16)} stands under another id`);
     checkCount(file, leases.push({ id, ttlSeconds: Math.max(1, ttl) }), "leases");
   }
   return leases;
-}
-
-function decode<T>(file: FileBytes, codec: { decode(bytes: Uint8Array): T }, bytes: Buffer, what: string): T {
-  try {
-    return codec.decode(bytes);
-  } catch (thrown) {
-    throw damaged(file, `${what} cannot be read (${RheaError.from(thrown).message})`);
-  }
-}
-
-/** Tells keys apart in bounded memory: a digest is longer than any key that stands for itself. */
-function shortName(key: Uint8Array): string {
-  return toLatin1(key.length < HASH_BYTES ? key : createHash("sha256").update(key).digest());
 }
 
 function checkCount(file: FileBytes, count: number, what: string): void {

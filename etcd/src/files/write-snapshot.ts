@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { EMPTY_BYTES, firstWhere, invariant } from "@rhea/common";
 import { StoredLease } from "@rhea/proto/etcd";
 import type { Image } from "../image.js";
+import { writeAuth } from "./auth-buckets.js";
 import { BoltWriter, PAGE_BYTES, firstPages } from "./bolt-writer.js";
 import { revisionKey } from "./revision-key.js";
 
@@ -73,7 +74,9 @@ async function inKeyOrder(image: Image, pause?: () => Promise<void>): Promise<So
 
 /** Gives the writer etcd's buckets, and stops after each slice and at the end. No storage version is named, so every etcd from 3.4 on takes the file. */
 async function* build(writer: BoltWriter, image: Image, { ids, ttls }: SortedLeases): AsyncGenerator<void> {
-  for (const name of ["alarm", "auth", "authRoles", "authUsers", "cluster"]) writer.endBucket(name);
+  writer.endBucket("alarm");
+  yield* writeAuth(writer, image.auth);
+  writer.endBucket("cluster");
 
   let newest = 1;
   for await (const slice of image.versions()) {

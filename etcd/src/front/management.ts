@@ -22,6 +22,7 @@ const LOOKUPS = { atOnce: 1_024, keptMs: 500 } as const;
 const RHEA_CODES: Readonly<Record<number, ErrorCode>> = {
   [CODE.invalidArgument]: "INVALID_ARGUMENT",
   [CODE.internal]: "INVALID_ARGUMENT",
+  [CODE.unimplemented]: "VERSION_UNSUPPORTED",
   [CODE.notFound]: "NOT_FOUND",
   [CODE.alreadyExists]: "ALREADY_EXISTS",
   [CODE.failedPrecondition]: "OPERATION_REFUSED",

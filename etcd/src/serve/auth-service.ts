@@ -1,6 +1,6 @@
 /** etcd's Auth service, as far as it is more than a command of the log. */
 import { EMPTY_BYTES } from "@rhea/common";
-import { toBytes } from "@rhea/proto";
+import { KEYSPACE_AUTH_LEVEL, toBytes, type KeyspaceUser } from "@rhea/proto";
 import {
   AuthNameRequest,
   AuthNamesResponse,
@@ -11,9 +11,11 @@ import {
   AuthenticateRequest,
   AuthenticateResponse,
   PermissionType,
+  StoredUser,
 } from "@rhea/proto/etcd";
+import { fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-hash.js";
 import type { Reply } from "../replies/reply.js";
-import { ROOT } from "../state/accounts.js";
+import { MAX_PERMISSIONS, ROOT } from "../state/accounts.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
 import type { Action } from "../state/commands.js";
 import { HEAP_BYTES } from "../state/keyspace-state.js";
@@ -24,10 +26,7 @@ import type { Exchange, Service } from "./exchange.js";
 import { withRoom } from "./kv-service.js";
 import { RECORD_PRICE } from "./prices.js";
 
-const FOREIGN_HASH = new EtcdError(CODE.invalidArgument, "rhea: a hashed password cannot be taken: send the password");
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
-/** A user's permissions are joined, and a role's are stored, in one step, which takes about 2 us for each. */
-const MAX_PERMISSIONS = 2_048;
 const TOO_MANY = new EtcdError(
   CODE.resourceExhausted,
   `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
@@ -75,10 +74,21 @@ export function* grantPermission(exchange: Exchange, request: Uint8Array): Work<
 
 /** Nobody but root can make the store hash, unless it is to log in. */
 function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
-  const { passwords } = exchange.replica;
+  const { passwords, group } = exchange.replica;
+  const { password, hashedPassword } = given;
   (yield* exchange.begin()).requireRoot();
-  if (given.hashedPassword !== "") throw FOREIGN_HASH;
-  return given.password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(exchange.outbox, given.password));
+  const hasBcrypt = group.featureLevel >= KEYSPACE_AUTH_LEVEL;
+  if (hashedPassword === "") {
+    const format = hasBcrypt && fitsBcrypt(password) ? "bcrypt" : "scrypt";
+    return password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(exchange.outbox, password, format));
+  }
+  const invalid = (why: string) => new EtcdError(CODE.invalidArgument, `rhea: the hashed password ${why}`);
+  if (!hasBcrypt) throw invalid(`needs feature level ${KEYSPACE_AUTH_LEVEL}: finish the upgrade, or send the password`);
+  if (password !== "") throw invalid("came with a password: send only one of them");
+  const hash = Buffer.from(hashedPassword, "base64");
+  const flaw = flawOfBcryptHash(hash);
+  if (flaw !== undefined) throw invalid(`${flaw} once decoded from base64`);
+  return hash;
 }
 
 /** Before it is proposed: the log may have longer ones. */
@@ -121,8 +131,29 @@ export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Rep
   if (user?.refusesPassword === true) throw NO_PASSWORD;
   const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
+  yield* addBcryptHash(exchange, name, user, password);
   // For the password that was checked: if it has changed meanwhile, the token is worth nothing.
   return exchange.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
+}
+
+/** etcd cannot check an scrypt hash in a snapshot, and only a login shows the password from which to make a bcrypt hash. */
+function* addBcryptHash(exchange: Exchange, name: string, checked: KeyspaceUser, password: string): Work<void> {
+  const { replica, outbox } = exchange;
+  const { group, passwords, rehashing } = replica;
+  if (!isScryptHash(checked.password) || !fitsBcrypt(password) || group.featureLevel < KEYSPACE_AUTH_LEVEL) return;
+  if (replica.state.accounts.users.get(name)?.bcryptHash !== null || rehashing.has(name)) return;
+  if (!group.isLeader) throw ERRORS.misdirected;
+  rehashing.add(name);
+  try {
+    const hash = yield* waitFor(passwords.hash(outbox, password, "bcrypt"));
+    yield* change(exchange, "addBcryptHash", toBytes(StoredUser, { name, password: checked.password }), hash);
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    const fields = { keyspace: replica.name, user: name, error: error.message };
+    replica.logger.log("warn", "a password was not rehashed with bcrypt: the next login tries again", fields);
+  } finally {
+    rehashing.delete(name);
+  }
 }
 
 export function* status(exchange: Exchange): Work<Reply> {

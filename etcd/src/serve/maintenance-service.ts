@@ -1,6 +1,13 @@
 /** etcd's Maintenance and Cluster services, and what administrators of the cluster ask of a keyspace. A member is a store with a replica. */
 import { fromLatin1 } from "@rhea/common";
-import { DEFAULT_KEYSPACE, KeyspaceAction, KeyspaceInfo, ManageKeyspaceRequest, toBytes } from "@rhea/proto";
+import {
+  DEFAULT_KEYSPACE,
+  KEYSPACE_AUTH_LEVEL,
+  KeyspaceAction,
+  KeyspaceInfo,
+  ManageKeyspaceRequest,
+  toBytes,
+} from "@rhea/proto";
 import {
   AlarmAction,
   AlarmRequest,
@@ -9,19 +16,19 @@ import {
   HashKVRequest,
   HashKVResponse,
   HeaderResponse,
-  KeyValue,
   MemberListResponse,
   MoveLeaderRequest,
   StatusResponse,
 } from "@rhea/proto/etcd";
 import { snapshotFile } from "../files/write-snapshot.js";
-import type { Row, RowWalk } from "../host.js";
-import type { Image, ImageVersion } from "../image.js";
+import type { RowWalk } from "../host.js";
+import type { Image } from "../image.js";
+import { isScryptHash } from "../password-hash.js";
 import { Reply } from "../replies/reply.js";
 import { hashUpTo } from "../state/compaction.js";
 import { checkManagement, describe } from "../state/manage.js";
 import { requireRevision } from "../state/range.js";
-import { ROW, subOfKey } from "../state/rows.js";
+import { ROW, versionOfRow } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { Exchange, Service } from "./exchange.js";
@@ -218,9 +225,16 @@ function limitSnapshot({ replica: { state, host }, outbox }: Exchange): () => vo
 }
 
 function imageOf(replica: Replica, walks: RowWalk[]): Image {
-  const { revision, record, leases } = replica.state;
+  const { revision, record, leases, accounts } = replica.state;
   const unread = [...leases.values()];
+  const auth = accounts.toImage(record);
+  const users = auth.users.filter(({ password }) => isScryptHash(password)).map(({ name }) => name);
+  if (users.length > 0) {
+    const fields = { keyspace: replica.name, count: users.length, users: users.slice(0, 20).join(", ") };
+    replica.logger.log("warn", "a snapshot has scrypt password hashes, which Rhea can check but etcd cannot", fields);
+  }
   return {
+    auth,
     revision,
     compactedRevision: record.compactedRevision,
     leases: { [Symbol.iterator]: () => unread.splice(0).values() },
@@ -228,14 +242,9 @@ function imageOf(replica: Replica, walks: RowWalk[]): Image {
       const walk = walks.pop();
       if (walk === undefined) throw new RangeError("an image is read twice at most");
       for (let rows = await replica.nextRows(walk); rows.length > 0; rows = await replica.nextRows(walk))
-        yield rows.map(versionOf);
+        yield rows.map(versionOfRow);
     },
   };
-}
-
-function versionOf({ key, value }: Row): ImageVersion {
-  const { modRevision, version } = KeyValue.decode(value);
-  return { revision: modRevision, sub: subOfKey(key), isDeletion: version === 0, keyValue: value };
 }
 
 export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
@@ -251,8 +260,17 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
       CODE.failedPrecondition,
       `keyspace ${name}: one of its stores has too little memory for more keys: see their logs`,
     );
+  const isAuthLoad = request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH;
+  if (
+    (isAuthLoad || request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) &&
+    group.featureLevel < KEYSPACE_AUTH_LEVEL
+  )
+    throw new EtcdError(
+      CODE.unimplemented,
+      `keyspace ${name}: this needs feature level ${KEYSPACE_AUTH_LEVEL}, and the cluster is at ${group.featureLevel}: upgrade all stores and PD members`,
+    );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
-  else yield* exchange.write("manage", bytes);
+  else yield* exchange.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
   return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), name, regionId, leaderStoreId }));
 }

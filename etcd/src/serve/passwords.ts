@@ -1,11 +1,11 @@
-/** Hashes of passwords. A store makes one at a time, its keyspaces in turn: each takes 40 ms of a thread that the disks need too. */
+/** Hashes of passwords. A store makes one at a time, its keyspaces in turn: each takes 40 to 80 ms of another thread. */
 import { scrypt, timingSafeEqual } from "node:crypto";
-import type { Rng } from "@rhea/common";
+import { fromLatin1, toLatin1, type Rng } from "@rhea/common";
+import { BCRYPT, SCRYPT, blockingBcrypt, isScryptHash, newBcryptHash, type Bcrypt } from "../password-hash.js";
 import type { Outbox } from "../replies/outbox.js";
 import { ERRORS } from "../status.js";
 import { Queue } from "../work.js";
 
-const [SALT_BYTES, HASH_BYTES] = [16, 32];
 /** scrypt's N. */
 const COST = { stored: 16_384, remembered: 2 } as const;
 
@@ -18,40 +18,57 @@ const bytesOf = (password: string): Buffer =>
 
 const derive = (password: string, salt: Uint8Array, cost: number): Promise<Buffer> =>
   new Promise((resolve, reject) =>
-    scrypt(bytesOf(password), salt, HASH_BYTES, { cost }, (error, hash) =>
+    scrypt(bytesOf(password), salt, SCRYPT.digestBytes, { cost }, (error, hash) =>
       error === null ? resolve(hash) : reject(error),
     ),
   );
 
 export class Passwords {
   readonly #rng: Rng;
+  readonly #bcrypt: Bcrypt;
   /** By keyspace; the first is served next. */
   readonly #lines = new Map<string, Queue<() => Promise<void>>>();
   /** For a stored hash, a cheap one of the password that has matched it: after a restart, hundreds of clients log in as one user. */
   readonly #matched = new WeakMap<Uint8Array, Buffer>();
   #isWorking = false;
 
-  constructor(rng: Rng) {
+  constructor(rng: Rng, bcrypt = blockingBcrypt) {
     this.#rng = rng;
+    this.#bcrypt = bcrypt;
   }
 
-  /** Resolves to salt and hash. */
-  hash(asker: Asker, password: string): Promise<Uint8Array> {
-    const salt = this.#rng.bytes(SALT_BYTES);
-    return this.#inTurn(asker, async () => Buffer.concat([salt, await derive(password, salt, COST.stored)]));
+  /** Resolves to the hash as it is stored. */
+  hash(asker: Asker, password: string, format: "bcrypt" | "scrypt"): Promise<Uint8Array> {
+    return this.#inTurn(asker, async () => {
+      if (format === "bcrypt") return fromLatin1(await newBcryptHash(password, this.#rng, this.#bcrypt));
+      const salt = this.#rng.bytes(SCRYPT.saltBytes);
+      return Buffer.concat([salt, await derive(password, salt, COST.stored)]);
+    });
   }
 
   /** A right password waits its turn too. Else the lack of a quick answer would tell of a wrong one for nothing. */
   matches(asker: Asker, password: string, stored: Uint8Array): Promise<boolean> {
     return this.#inTurn(asker, async () => {
-      const [salt, hash] = [stored.subarray(0, SALT_BYTES), stored.subarray(SALT_BYTES)];
-      const [cheap, known] = [await derive(password, salt, COST.remembered), this.#matched.get(stored)];
+      const [cheap, known] = [await derive(password, stored, COST.remembered), this.#matched.get(stored)];
       if (known !== undefined && timingSafeEqual(cheap, known)) return true;
-      const derived = await derive(password, salt, COST.stored);
-      const isRight = hash.length === HASH_BYTES && timingSafeEqual(derived, hash);
+      const isRight = await this.#verify(password, stored);
       if (isRight) this.#matched.set(stored, cheap);
       return isRight;
     });
+  }
+
+  async #verify(password: string, stored: Uint8Array): Promise<boolean> {
+    if (stored.length === 0) {
+      // An unknown user takes as long as a wrong password.
+      await newBcryptHash(password, this.#rng, this.#bcrypt);
+      return false;
+    }
+    const saltLength = isScryptHash(stored) ? SCRYPT.saltBytes : BCRYPT.saltLength;
+    const salt = stored.subarray(0, saltLength);
+    const digest = isScryptHash(stored)
+      ? await derive(password, salt, COST.stored)
+      : fromLatin1(await this.#bcrypt(password, toLatin1(salt))).subarray(saltLength);
+    return timingSafeEqual(digest, stored.subarray(saltLength));
   }
 
   #inTurn<T>(asker: Asker, task: () => Promise<T>): Promise<T> {

@@ -66,6 +66,8 @@ export class Replica implements Watched {
   grants = 0;
   /** The same for all changes of auth. */
   authChanges = 0;
+  /** Users whose bcrypt hash is being added. */
+  readonly rehashing = new Set<string>();
   /** When its callers have lately had the leader moved away. */
   movesAtMs: number[] = [];
   /** An entry is half done: the state is ahead of the published rows. */

@@ -1,13 +1,17 @@
 /** A keyspace's users and roles, as stored. */
-import { KeyspaceRole, KeyspaceUser, toBytes } from "@rhea/proto";
+import { KeyspaceRole, KeyspaceUser, toBytes, type KeyspaceRecord } from "@rhea/proto";
 import { Permission, PermissionType } from "@rhea/proto/etcd";
 import type { Rows } from "../host.js";
+import type { ImageAuth } from "../image.js";
 import { CODE, EtcdError } from "../status.js";
 import { ROW, ROW_OVERHEAD, nameKey, nameOfKey } from "./rows.js";
 import { compareKeys, spanOf, type Span } from "./span.js";
 
 /** The user and the role that may do everything. */
 export const ROOT = "root";
+
+/** A user's permissions are joined, and a role's are stored, in one step, which takes about 2 us for each. */
+export const MAX_PERMISSIONS = 2_048;
 
 /** All of it is in memory, and a user's permissions are joined in one step. */
 const MAX_BYTES = 1 << 20;
@@ -65,6 +69,18 @@ export class Accounts {
   saveRole(name: string, granted: readonly Permission[] | undefined): void {
     const permissions = granted?.map((permission) => toBytes(Permission, permission));
     this.#save(nameKey(ROW.role, name), permissions && toBytes(KeyspaceRole, { permissions }));
+  }
+
+  /** The users and roles of this moment, as a snapshot holds them. */
+  toImage({ isAuthEnabled, authRevision }: Readonly<KeyspaceRecord>): ImageAuth {
+    const users = Array.from(this.users, ([name, user]) => ({
+      name,
+      password: user.bcryptHash ?? user.password,
+      roles: user.roles,
+      options: { noPassword: user.refusesPassword },
+    }));
+    const roles = Array.from(this.roles, ([name, granted]) => ({ name, permissions: [...granted] }));
+    return { isEnabled: isAuthEnabled, revision: authRevision, users, roles };
   }
 
   reachOf(user: KeyspaceUser): Reach {

@@ -8,6 +8,7 @@ import {
   AuthUserAddRequest,
   AuthUserRoleRequest,
   PermissionType,
+  StoredUser,
   type Permission,
 } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
@@ -66,7 +67,12 @@ export const addUser = change(AuthUserAddRequest, ({ accounts }, { name, options
   if (name === "") throw ERRORS.userEmpty;
   if (accounts.users.has(name)) throw ERRORS.userExists;
   const refusesPassword = options?.noPassword === true;
-  accounts.saveUser(name, { password: refusesPassword ? EMPTY_BYTES : password, roles: [], refusesPassword });
+  accounts.saveUser(name, {
+    password: refusesPassword ? EMPTY_BYTES : password,
+    roles: [],
+    refusesPassword,
+    bcryptHash: null,
+  });
 });
 
 export const deleteUser = change(AuthNameRequest, (state, { name }) => {
@@ -77,8 +83,16 @@ export const deleteUser = change(AuthNameRequest, (state, { name }) => {
 
 export const changePassword = change(AuthNameRequest, (state, { name }, password) => {
   const user = userNamed(state, name);
-  if (!user.refusesPassword) state.accounts.saveUser(name, { ...user, password });
+  if (!user.refusesPassword) state.accounts.saveUser(name, { ...user, password, bcryptHash: null });
 });
+
+/** Proposed by a store after a login. The request has the hash that was checked, since the password may have changed meanwhile. */
+export function addBcryptHash({ state: { accounts }, request, secret }: Application): void {
+  const { name, password } = decode(StoredUser, request);
+  const user = accounts.users.get(name);
+  if (user !== undefined && Buffer.compare(user.password, password) === 0)
+    accounts.saveUser(name, { ...user, bcryptHash: secret });
+}
 
 export const grantRole = change(AuthUserRoleRequest, (state, { user: name, role }) => {
   const user = userNamed(state, name);

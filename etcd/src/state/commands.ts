@@ -45,6 +45,7 @@ const COMMANDS = {
   deleteRole: [28, auth.deleteRole],
   grantPermission: [29, auth.grantPermission],
   revokePermission: [30, auth.revokePermission],
+  addBcryptHash: [31, auth.addBcryptHash],
 } as const satisfies Record<string, readonly [number, Command]>;
 
 export type Action = keyof typeof COMMANDS;

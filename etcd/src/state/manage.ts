@@ -16,6 +16,7 @@ import type { Work } from "../work.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, startLease } from "./lease-commands.js";
+import { loadAuth, setPassword } from "./manage-auth.js";
 import { ROW_OVERHEAD } from "./rows.js";
 
 const MOST = { cas: 8, caBytes: 4_096, ownerLength: 512, ...KEYSPACE_LOAD_LIMITS } as const;
@@ -58,7 +59,7 @@ function isCaNamed(der: Uint8Array, name: string): boolean {
   }
 }
 
-export function* manage({ state, request: bytes, stamp }: Application): Work<void> {
+export function* manage({ state, request: bytes, stamp, secret }: Application): Work<void> {
   const request = decode(ManageKeyspaceRequest, bytes);
   const { record } = state;
   if (request.action === KeyspaceAction.KEYSPACE_CREATE) {
@@ -75,6 +76,8 @@ export function* manage({ state, request: bytes, stamp }: Application): Work<voi
     state.update({ settings: merged(record.settings, request.settings), owner: request.owner ?? record.owner });
     if (record.isOutOfSpace && !state.isNearQuota) state.update({ isOutOfSpace: false });
   } else if (request.action === KeyspaceAction.KEYSPACE_LOAD) yield* load(state, request, stamp);
+  else if (request.action === KeyspaceAction.KEYSPACE_LOAD_AUTH) yield* loadAuth(state, request, secret);
+  else if (request.action === KeyspaceAction.KEYSPACE_SET_PASSWORD) setPassword(state, request);
   else yield* open(state, request, stamp);
 }
 

@@ -1,5 +1,8 @@
 /** Where a keyspace's state lies in its rows (docs/internals/formats.md), and what each counts against the quota. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
+import { KeyValue } from "@rhea/proto/etcd";
+import type { Row } from "../host.js";
+import type { ImageVersion } from "../image.js";
 
 /** The first byte of a row's key. A walk meets leases before the versions that they hold. */
 export const ROW = { lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
@@ -23,6 +26,11 @@ export function versionKey({ revision, sub }: { readonly revision: number; reado
 
 export function subOfKey(key: string): number {
   return fromLatin1(key).readUInt32BE(9);
+}
+
+export function versionOfRow({ key, value }: Row): ImageVersion {
+  const { modRevision, version } = KeyValue.decode(value);
+  return { revision: modRevision, sub: subOfKey(key), isDeletion: version === 0, keyValue: value };
 }
 
 export function leaseKey(id: bigint): string {

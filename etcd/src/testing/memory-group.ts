@@ -1,5 +1,6 @@
 /** A group without raft: one list of entries, which each peer applies at its own pace. The test says who leads. */
 import { RheaError, sleep } from "@rhea/common";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import type { VirtualTime } from "@rhea/testkit";
 import type { Committed, Group, GroupMember, Proposer, RowWalk, Rows } from "../host.js";
 import type { Keyspaces } from "../keyspaces.js";
@@ -48,6 +49,7 @@ export class MemoryPeer implements Group, Rows {
   isServing = true;
   hasLeft = false;
   isShortOfSpace = false;
+  featureLevel: number = FEATURE_LEVEL;
   isLearner = false;
   readBytes = 0;
   readonly saidLoading: boolean[] = [];

@@ -101,6 +101,8 @@ export interface StoreEngineOptions {
   readonly storeBook?: () => readonly StoreInit[];
   /** What the JavaScript heap may grow to; keyspaces' indexes get a part. Default: no limit. */
   readonly heapLimitBytes?: number | undefined;
+  /** Computes the bcrypt hashes of etcd users' passwords. Default: on the store's own thread, which blocks it. */
+  readonly bcrypt?: ((password: string, salt: string) => Promise<string>) | undefined;
   /** Asks PD to make the region of a keyspace; true when it is there. Default: keyspaces cannot be created. */
   readonly placeKeyspace?: ((name: string) => Promise<boolean>) | undefined;
   /** What a caller of role `client` may reach; undefined, the default: nothing. Asked for each message, so that changes act on open streams. */

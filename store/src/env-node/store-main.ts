@@ -14,7 +14,7 @@ import {
   type MainContext,
 } from "@rhea/common/env-node";
 import { SLAB_BYTES } from "@rhea/etcd";
-import { openEtcdPort } from "@rhea/etcd/env-node";
+import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
 import type { Procedure } from "../procedures/compile.js";
 import { Ballast } from "../process/ballast.js";
 import { beginAnew } from "../process/begin-anew.js";
@@ -80,6 +80,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
       env,
       procedures,
       heapLimitBytes: getHeapStatistics().heap_size_limit,
+      bcrypt: bcryptInWorker(),
       fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
       statusAddress: status.address,
       openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),

@@ -89,7 +89,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
 }
 
 function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Host {
-  const { env, clusterId, storeId, storeBook, placeKeyspace, heapLimitBytes = Infinity } = options;
+  const { env, clusterId, storeId, storeBook, placeKeyspace, bcrypt, heapLimitBytes = Infinity } = options;
   const { clock, scheduler, rng, net, logger } = env;
   const stores = (): KnownStore[] =>
     (storeBook?.() ?? []).map(({ storeId: id = 0, name = "", etcdUrl = "" }) => {
@@ -110,5 +110,5 @@ function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Host {
     if (placeKeyspace !== undefined) return placeKeyspace(name);
     throw new RheaError("OPERATION_REFUSED", `keyspace ${name} cannot be created: this cluster has no PD`);
   };
-  return { clock, scheduler, rng, net, logger, clusterId, storeId, heapLimitBytes, stores, hasNoRegion, place };
+  return { clock, scheduler, rng, net, logger, clusterId, storeId, heapLimitBytes, stores, hasNoRegion, place, bcrypt };
 }

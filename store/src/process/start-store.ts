@@ -50,6 +50,7 @@ export interface StoreDependencies {
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
   readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
+  readonly bcrypt?: StoreEngineOptions["bcrypt"];
   /** Known before the start: the status pages' address for PD's list. */
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
@@ -251,6 +252,7 @@ function engineOptions(
     env,
     procedures: dependencies.procedures,
     heapLimitBytes: dependencies.heapLimitBytes,
+    bcrypt: dependencies.bcrypt,
     clusterId: identity.clusterId,
     storeId: identity.storeId,
     incarnation: identity.incarnation,

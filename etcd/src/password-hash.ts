@@ -1,0 +1,34 @@
+/** The formats of password hashes: bcrypt, as in etcd, and scrypt, which keyspaces store below feature level 8. */
+import { toLatin1, type Rng } from "@rhea/common";
+
+/** Resolves to the hash in bcrypt's text format. `salt` is the start of such a text, up to the digest. */
+export type Bcrypt = (password: string, salt: string) => Promise<string>;
+
+/** `cost` is etcd's default. Each step doubles the time of a login, which is over a second at `maxCost`. */
+export const BCRYPT = { cost: 10, minCost: 4, maxCost: 14, saltLength: 29, maxPasswordBytes: 72 } as const;
+/** An scrypt hash is stored as the salt followed by the digest. */
+export const SCRYPT = { saltBytes: 16, digestBytes: 32 } as const;
+
+const BCRYPT_FORMAT = /^\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53}$/;
+
+export const isScryptHash = (hash: Uint8Array): boolean => hash.length === SCRYPT.saltBytes + SCRYPT.digestBytes;
+
+/** Whether bcrypt covers the whole password: it ignores all bytes after the 72nd. */
+export const fitsBcrypt = (password: string): boolean => Buffer.byteLength(password) <= BCRYPT.maxPasswordBytes;
+
+/** Why a store does not accept this as a bcrypt hash, as the predicate of a sentence; undefined if it does. */
+export function flawOfBcryptHash(hash: Uint8Array): string | undefined {
+  const cost = Number(BCRYPT_FORMAT.exec(toLatin1(hash))?.[1]);
+  if (Number.isNaN(cost)) return "is not a bcrypt hash";
+  if (cost >= BCRYPT.minCost && cost <= BCRYPT.maxCost) return undefined;
+  return `has bcrypt cost ${cost} (allowed: ${BCRYPT.minCost} to ${BCRYPT.maxCost})`;
+}
+
+/** Blocks the calling thread, so it is for command-line tools and simulations. */
+export const blockingBcrypt: Bcrypt = async (password, salt) => (await import("bcryptjs")).hashSync(password, salt);
+
+/** Hashes a password that {@link fitsBcrypt} with a new salt. */
+export function newBcryptHash(password: string, rng: Rng, bcrypt = blockingBcrypt): Promise<string> {
+  const salt = Buffer.from(rng.bytes(18)).toString("base64").replaceAll("+", ".");
+  return bcrypt(password, `$2a$${BCRYPT.cost}$${salt}`.slice(0, BCRYPT.saltLength));
+}

@@ -1,0 +1,75 @@
+/** What the cluster's administrator does to a keyspace's users and roles. Needs feature level 8. */
+import { KeyspaceState as Phase, type KeyspaceAuth, type ManageKeyspaceRequest } from "@rhea/proto";
+import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/proto/etcd";
+import { flawOfBcryptHash, isScryptHash } from "../password-hash.js";
+import { CODE, EtcdError, decode } from "../status.js";
+import type { Work } from "../work.js";
+import { Accounts, MAX_PERMISSIONS } from "./accounts.js";
+import type { KeyspaceState } from "./keyspace-state.js";
+
+const TYPES: readonly number[] = Object.values(PermissionType);
+
+const invalid = (keyspace: string, why: string) => new EtcdError(CODE.invalidArgument, `keyspace ${keyspace}: ${why}`);
+const refused = (keyspace: string, why: string) =>
+  new EtcdError(CODE.failedPrecondition, `keyspace ${keyspace}: ${why}`);
+
+/** etcd may store a permission with an unknown type or an empty key. It grants nothing there, so it must not here. */
+const isEffective = ({ permType, key }: Permission): boolean => TYPES.includes(permType) && key.length > 0;
+
+/** Loads all users and roles or none. A repeated request changes nothing. `tokenSecret` is new, so the source's tokens are invalid. */
+export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, tokenSecret: Uint8Array): Work<void> {
+  const { name, auth } = request;
+  if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(name, "it is not being loaded");
+  if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(name, "its auth state is malformed");
+  try {
+    yield* saveAll(new Accounts({ put: () => undefined }), name, auth);
+  } catch (error) {
+    // Clients would retry this code.
+    throw error instanceof EtcdError && error.code === CODE.resourceExhausted ? refused(name, error.message) : error;
+  }
+  if (state.record.tokenSecret.length > 0) {
+    const isRepeated =
+      state.record.isAuthEnabled === auth.isEnabled && state.accounts.count === auth.users.length + auth.roles.length;
+    if (isRepeated) return;
+    throw refused(name, "it has other users and roles already: load them all in one call");
+  }
+  yield* saveAll(state.accounts, name, auth);
+  state.update({ isAuthEnabled: auth.isEnabled, authRevision: Math.max(1, auth.revision), tokenSecret });
+}
+
+function* saveAll(accounts: Accounts, keyspace: string, auth: KeyspaceAuth): Work<void> {
+  let permissionCount = 0;
+  for (const bytes of auth.roles) {
+    const { name, permissions } = decode(StoredRole, bytes);
+    if (name === "" || accounts.roles.has(name)) throw invalid(keyspace, "a role's name is empty or repeated");
+    const granted = permissions.filter(isEffective);
+    permissionCount += granted.length;
+    if (permissionCount > MAX_PERMISSIONS)
+      throw refused(keyspace, `its roles may have ${MAX_PERMISSIONS} permissions in all`);
+    accounts.saveRole(name, granted);
+    yield;
+  }
+  for (const bytes of auth.users) {
+    const { name, password, roles, options } = decode(StoredUser, bytes);
+    if (name === "" || accounts.users.has(name)) throw invalid(keyspace, "a user's name is empty or repeated");
+    if (password.length > 0 && !isScryptHash(password)) requireBcrypt(keyspace, name, password);
+    const refusesPassword = options?.noPassword === true;
+    accounts.saveUser(name, { password, roles: [...roles].sort(), refusesPassword, bcryptHash: null });
+    yield;
+  }
+}
+
+function requireBcrypt(keyspace: string, user: string, hash: Uint8Array): void {
+  const flaw = flawOfBcryptHash(hash);
+  if (flaw !== undefined)
+    throw invalid(keyspace, `the password of user ${JSON.stringify(user)} ${flaw}: give it a new one`);
+}
+
+export function setPassword(state: KeyspaceState, { name, user, passwordHash }: ManageKeyspaceRequest): void {
+  const [stored, password] = [state.accounts.users.get(user), Buffer.from(passwordHash)];
+  if (stored === undefined) throw new EtcdError(CODE.notFound, `keyspace ${name} has no user ${JSON.stringify(user)}`);
+  if (stored.refusesPassword) throw refused(name, `user ${JSON.stringify(user)} was added with --no-password`);
+  requireBcrypt(name, user, password);
+  state.accounts.saveUser(user, { ...stored, password, bcryptHash: null });
+  state.update({ authRevision: state.record.authRevision + 1 });
+}

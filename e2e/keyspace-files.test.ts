@@ -1,5 +1,6 @@
 /** The way from etcd into a keyspace and back, through real processes. Runs the built programs. */
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -14,6 +15,33 @@ import { contentOf, etcdctl, fillEtcd, itWithEtcd, startEtcd, stopEtcds } from "
 // The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
 const { runCli } = await import("@rhea/cli");
 
+const ROOT = "--user root:rootpw";
+const AUTH_SETUP = [
+  "put /app/a 1",
+  "put /private/b 2",
+  "user add root:rootpw",
+  "user grant-role root root",
+  "user add app:äpp:pw",
+  "user add cert --no-password",
+  "role add app",
+  "role grant-permission app --prefix read /app/",
+  "user grant-role app app",
+  "auth enable",
+];
+
+async function assertSameAccess(url: string): Promise<void> {
+  assert.equal(await etcdctl(url, "get /app/a --user app:äpp:pw"), "/app/a\n1\n");
+  assert.equal(await etcdctl(url, `user list ${ROOT}`), "app\ncert\nroot\n");
+  for (const [line, why] of [
+    ["get /private/b --user app:äpp:pw", /permission denied/],
+    ["put /app/a 2 --user app:äpp:pw", /permission denied/],
+    ["get /app/a --user app:wrong", /authentication failed/],
+    ["get /app/a --user cert:any", /authentication failed/],
+    ["get /app/a", /user name is empty/],
+  ] as const)
+    await assert.rejects(etcdctl(url, line), why);
+}
+
 describe("moving between etcd and a keyspace", function () {
   this.timeout(180_000);
   afterEach(() => Promise.all([killAll(), stopEtcds()]));
@@ -22,7 +50,7 @@ describe("moving between etcd and a keyspace", function () {
   const flags = () => ["--pd", cluster.running?.status().pd.join() ?? "", "--timeout", "60s"];
 
   /** Runs `rheactl keyspace`, and `meanwhile` when it has begun to load. Gives all that it says. */
-  async function keyspace(line: string, meanwhile?: () => Promise<unknown>): Promise<string> {
+  async function keyspace(line: string, meanwhile?: () => Promise<unknown>, input = ""): Promise<string> {
     const said = new PassThrough();
     let done: Promise<unknown> | undefined;
     const meddling = async (target: Target): Promise<Admin> => {
@@ -33,7 +61,7 @@ describe("moving between etcd and a keyspace", function () {
       };
       return { ...admin, keyspaces: { ...admin.keyspaces, load } };
     };
-    const outside = { env: {}, cwd: "/", projectRoot: "/", stdin: Readable.from([]), stdout: said, stderr: said };
+    const outside = { env: {}, cwd: "/", projectRoot: "/", stdin: Readable.from([input]), stdout: said, stderr: said };
     const time = { now: () => performance.now(), sleep: (ms: number) => setTimeout(ms) };
     const environment = { ...outside, ...time, isTerminal: false, connect, connectAdmin: meddling };
     await runCli([...flags(), "keyspace", ...line.split(" ")], environment);
@@ -62,6 +90,33 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace(`restore b ${at("out.db")}`), /serves 241 keys/);
     assert.match(await keyspace("list"), /\na +serving +\d+ +241 .*\nb +serving /);
     assert.match(await keyspace("delete b --yes"), /is deleted/);
+  });
+
+  itWithEtcd("a restored or imported copy admits and refuses the same callers as its source", async () => {
+    const [etcd] = await Promise.all([startEtcd(at("source")), cluster.start()]);
+    await keyspace("create own");
+    for (const [name, url] of Object.entries({ etcd, rhea: await urlOf("own") })) {
+      for (const line of AUTH_SETUP) await etcdctl(url, line);
+      await etcdctl(url, `snapshot save ${at(`${name}.db`)} ${ROOT}`);
+      assert.match(await keyspace(`restore ${name} ${at(`${name}.db`)}`), /^RESULT\n.*auth is on, with 3 users/);
+      await assertSameAccess(await urlOf(name));
+    }
+    await assertSameAccess(await startEtcd(at("back"), at("rhea.db")));
+
+    const from = `--from ${etcd} --from-user root:rootpw`;
+    writeFileSync(at("passwords"), "app:äpp:pw\n");
+    assert.match(await keyspace(`import a ${from} --passwords-file ${at("passwords")}`), /no password.*"cert", "root"/);
+    const imported = await urlOf("a");
+    await assert.rejects(etcdctl(imported, `get /app/a ${ROOT}`), /authentication failed/);
+    assert.match(await keyspace("passwd a root", undefined, "rootpw\n"), /has a new password/);
+    await assertSameAccess(imported);
+
+    const granting = () => etcdctl(etcd, `role grant-permission app --prefix read  ${ROOT}`);
+    assert.match(await keyspace(`import b ${from}`, granting), /users or roles changed meanwhile/);
+    const asReader = `import c --from ${etcd} --from-user app:äpp:pw`;
+    assert.match(await keyspace(asReader), /PERMISSION_DENIED.*root role/);
+    assert.match(await keyspace(`${asReader} --without-auth`), /full access/);
+    assert.equal(await etcdctl(await urlOf("c"), "get /private/b"), "/private/b\n2\n");
   });
 
   itWithEtcd("a running etcd is imported, unless it is written to meanwhile", async () => {

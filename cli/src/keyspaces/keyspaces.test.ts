@@ -134,6 +134,27 @@ describe("rheactl keyspace", () => {
     assert.match((await run(line)).err, /is loading: .* rheactl keyspace delete a/);
   });
 
+  it("warns of a snapshot that does not record auth, and turns auth on when given root's password", async () => {
+    const { held, run } = cluster();
+    const file = await snapshot();
+    assert.match((await run(`restore a ${file}`)).err, /saved no users or roles.*full access/);
+    const restoreWith = async (lines: string, flags = "") => {
+      writeFileSync(at("passwords"), lines);
+      return (await run(`restore b ${file} --passwords-file ${at("passwords")}${flags}`)).err;
+    };
+    assert.match(await restoreWith(""), /is empty/);
+    assert.match(await restoreWith("root:a\nsecret"), /line 2 is not user:password/);
+    assert.match(await restoreWith("root:a\nroot:b"), /line 2 repeats/);
+    assert.match(await restoreWith("ada:a"), /no user "ada"/);
+    assert.match(await restoreWith(`root:${"ä".repeat(37)}`), /1 to 72 bytes/);
+    assert.match(await restoreWith("root:a", " --without-auth"), /cannot be combined/);
+    await restoreWith("root:a\r\n");
+    assert.deepEqual(
+      [...held.values()].map(({ info }) => info.isAuthEnabled),
+      [false, true],
+    );
+  });
+
   it("does not delete what may have been opened", async () => {
     const { held, keyspaces, run } = cluster();
     const open: KeyspaceAdmin["open"] = (...args) => keyspaces.open(...args).then(away);

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { KeyspaceAction } from "@rhea/proto";
+import { compareSync, hashSync } from "bcryptjs";
+import { Rig } from "../testing/rig.js";
+
+const base64 = (text: string): string => Buffer.from(text).toString("base64");
+
+function setLevel(rig: Rig, level: number): void {
+  for (const peer of rig.log.peers.values()) peer.featureLevel = level;
+}
+
+async function withRoot(level: number, given: { password?: string; hashedPassword?: string }): Promise<Rig> {
+  const rig = await Rig.start();
+  setLevel(rig, level);
+  await rig.at(1).must("UserAdd", { name: "root", ...given });
+  await rig.at(1).must("UserGrantRole", { user: "root", role: "root" });
+  await rig.at(1).must("AuthEnable", {});
+  return rig;
+}
+
+const logIn = async (rig: Rig, password: string, storeId = 1) =>
+  (await rig.at(storeId).ask("Authenticate", { name: "root", password })).token;
+
+function snapshotHash(rig: Rig): string {
+  const { accounts, record } = rig.peer(1).replica.state;
+  return Buffer.from(accounts.toImage(record).users[0]!.password).toString("latin1");
+}
+
+describe("password hashes", function () {
+  this.timeout(20_000);
+
+  it("are accepted in each version of bcrypt", async () => {
+    for (const version of ["2a", "2b", "2y"]) {
+      const rig = await withRoot(8, { hashedPassword: base64(hashSync("pä", 4).replace("2b", version)) });
+      assert.ok(await logIn(rig, "pä"));
+      assert.equal(await logIn(rig, "pa"), undefined);
+    }
+  });
+
+  it("are refused when malformed, too costly, or unknown to older stores", async () => {
+    const [rig, hash] = [await Rig.start(), hashSync("pw", 4)];
+    const add = async (text: string, password = "") =>
+      (await rig.at(1).ask("UserAdd", { name: "ada", password, hashedPassword: base64(text) })).error ?? "";
+    assert.match(await add(hash.slice(0, 48)), /not a bcrypt hash/);
+    assert.match(await add(hash.replace("04", "15")), /cost 15 \(allowed: 4 to 14\)/);
+    assert.match(await add(hash, "pw"), /only one of them/);
+    setLevel(rig, 7);
+    assert.match(await add(hash), /feature level 8/);
+  });
+
+  it("cover all of a password that is too long for bcrypt", async () => {
+    const rig = await withRoot(8, { password: "x".repeat(73) });
+    assert.ok(await logIn(rig, "x".repeat(73)));
+    assert.equal(await logIn(rig, "x".repeat(72)), undefined);
+  });
+
+  for (const storeId of [1, 3, 4])
+    it(`gain a bcrypt hash at the first login at store ${storeId} after an upgrade, and tokens stay valid`, async () => {
+      const rig = await withRoot(7, { password: "pw" });
+      const token = await logIn(rig, "pw", storeId);
+      setLevel(rig, 8);
+      assert.equal(await logIn(rig, "wrong", storeId), undefined);
+      assert.equal(snapshotHash(rig).length, 48);
+      assert.equal(await logIn(rig, "pw", storeId), token);
+      assert.ok(compareSync("pw", snapshotHash(rig)));
+      const hash = hashSync("new", 4);
+      await rig.at(1).must("UserChangePassword", { name: "root", hashedPassword: base64(hash) }, { token });
+      assert.equal(snapshotHash(rig), hash);
+    });
+
+  it("can be replaced by the cluster's administrator, which ends the user's tokens", async () => {
+    const rig = await withRoot(8, { hashedPassword: base64(hashSync("pw", 4)) });
+    const token = await logIn(rig, "pw");
+    const request = { action: KeyspaceAction.KEYSPACE_SET_PASSWORD, user: "root", passwordHash: hashSync("new", 4) };
+    await assert.rejects(rig.manage({ ...request, user: "ada" }), /no user "ada"/);
+    await assert.rejects(rig.manage({ ...request, passwordHash: "new" }), /not a bcrypt hash/);
+    await rig.manage(request);
+    assert.match((await rig.at(1).ask("Range", { key: "a" }, { token })).error ?? "", /invalid auth token/);
+    assert.equal(await logIn(rig, "pw"), undefined);
+    assert.ok(await logIn(rig, "new"));
+  });
+});

@@ -1,6 +1,6 @@
 /** The way from etcd into a keyspace and back, through real processes. Runs the built programs. */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -9,7 +9,7 @@ import type { Target } from "@rhea/cli";
 import type { Admin, KeyspaceAdmin } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { suiteCluster } from "./harness/local-cluster.js";
-import { killAll, launch, PROGRAMS, until } from "./harness/process.js";
+import { killAll, launch, PROGRAMS, run, until } from "./harness/process.js";
 import { contentOf, etcdctl, fillEtcd, itWithEtcd, startEtcd, stopEtcds } from "./harness/real-etcd.js";
 
 // The await makes mocha import this file instead of requiring it, so it shares its modules with the commands that are loaded on demand.
@@ -94,7 +94,7 @@ describe("moving between etcd and a keyspace", function () {
 
   itWithEtcd("a restored or imported copy admits and refuses the same callers as its source", async () => {
     const [etcd] = await Promise.all([startEtcd(at("source")), cluster.start()]);
-    await keyspace("create own");
+    const { regionId } = JSON.parse(await keyspace("create own -o json")) as { regionId: number };
     for (const [name, url] of Object.entries({ etcd, rhea: await urlOf("own") })) {
       for (const line of AUTH_SETUP) await etcdctl(url, line);
       await etcdctl(url, `snapshot save ${at(`${name}.db`)} ${ROOT}`);
@@ -117,6 +117,20 @@ describe("moving between etcd and a keyspace", function () {
     assert.match(await keyspace(asReader), /PERMISSION_DENIED.*root role/);
     assert.match(await keyspace(`${asReader} --without-auth`), /full access/);
     assert.equal(await etcdctl(await urlOf("c"), "get /private/b"), "/private/b\n2\n");
+
+    await cluster.stop();
+    const stores = join(cluster.dataDir, "stores");
+    const replica = [join(stores, readdirSync(stores)[0] ?? ""), "region", String(regionId)];
+    const { err } = await run(PROGRAMS.rheactl, [
+      "offline",
+      "data",
+      "export",
+      ...replica,
+      "--snapshot",
+      at("offline.db"),
+    ]);
+    assert.match(err, /saved 2 keys at revision 3/);
+    await assertSameAccess(await startEtcd(at("salvaged"), at("offline.db")));
   });
 
   itWithEtcd("a running etcd is imported, unless it is written to meanwhile", async () => {

@@ -31,11 +31,10 @@ export function addOfflineCommands(program: Command, cli: CliEnvironment): void 
     .action(async (dir: string) => (await commands()).dataList(context(), dir));
   data
     .command("export <dir> <kind> <id>")
-    .description(
-      "print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list; fails for an etcd keyspace",
-    )
-    .action(async (dir: string, kind: string, id: string) =>
-      (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID")),
+    .description("print one region's data as JSON lines for import; KIND (region or kept) and ID are as shown by list")
+    .option("--snapshot <file>", "for an etcd keyspace: write a snapshot file for keyspace restore instead")
+    .action(async (dir: string, kind: string, id: string, options: { snapshot?: string }) =>
+      (await commands()).dataExport(context(), dir, kind, wholeNumber(id, "ID"), options.snapshot),
     );
   data
     .command("verify <dir>")

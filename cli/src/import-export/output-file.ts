@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { RheaError } from "@rhea/common";
 import { outputError } from "../standard-output.js";
 
-type Producer = (append: (text: string) => Promise<void>) => Promise<void>;
+type Producer = (append: (text: string | Uint8Array) => Promise<void>) => Promise<void>;
 
 /**
  * Replaces `path` atomically and durably with what `produce` appends. Only the owner may read the file. Devices and pipes are written directly.

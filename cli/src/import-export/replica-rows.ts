@@ -17,7 +17,7 @@ export function refuseKeyspace(replica: string, start: string, end: string): voi
   const name = keyspaceAt(start, end);
   if (name === undefined) return;
   const advice =
-    "keep the store's directory, and save the keyspace from the running cluster with etcdctl snapshot save";
+    "save it with etcdctl snapshot save, or from the stopped store with rheactl offline data export --snapshot FILE";
   throw new RheaError(
     "OPERATION_REFUSED",
     `${replica} holds the etcd keyspace ${name}, which cannot be exported as JSON lines: ${advice}`,

@@ -1,8 +1,12 @@
 /** `rheactl offline data list` and `export`. */
+import { resolve } from "node:path";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
+import { readKeyspaceRows, snapshotFile } from "@rhea/etcd/files";
+import { KeyspaceState } from "@rhea/proto";
 import { inspectLog } from "@rhea/raft/offline";
 import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
+import { withOutputFile } from "../import-export/output-file.js";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
 import { warn, type Reporting } from "../notes.js";
 import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
@@ -14,7 +18,10 @@ import { bytesText, keyText, renderRecord, renderTable, write } from "../output.
 export async function dataList(context: Reporting, directory: string): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
     if (context.output !== "table") {
-      const json = replicas.map(({ descriptor, rows: _rows, ...rest }) => ({ ...rest, ...descriptor }));
+      const json = replicas.map(({ descriptor, rows: _rows, keyspaceRows: _keyspaceRows, ...rest }) => ({
+        ...rest,
+        ...descriptor,
+      }));
       await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
       return;
     }
@@ -35,10 +42,16 @@ export async function dataList(context: Reporting, directory: string): Promise<v
 }
 
 /**
- * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads.
- * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION; OPERATION_REFUSED for a keyspace's region.
+ * `offline data export DIR KIND ID`: the rows of one replica as JSON lines that `import` reads, or its keyspace as the file `snapshot`.
+ * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION; OPERATION_REFUSED for a keyspace's region without `snapshot`, or another with it.
  */
-export async function dataExport(context: Reporting, directory: string, kind: string, id: number): Promise<void> {
+export async function dataExport(
+  context: Reporting,
+  directory: string,
+  kind: string,
+  id: number,
+  snapshot?: string,
+): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
     const replica = replicas.find((one) => one.kind === kind && one.id === id);
     if (replica === undefined) {
@@ -50,9 +63,31 @@ export async function dataExport(context: Reporting, directory: string, kind: st
     }
     const lack = replica.kind === "region" ? await whatLacks(directory, replica) : undefined;
     if (lack !== undefined) warn(context, `region ${id}: ${lack}`);
+    if (snapshot !== undefined) {
+      await saveKeyspace(context, replica, snapshot);
+      return;
+    }
     await exportRows(context, wireRows(replica));
     refuseKeyspace(`${kind} ${id}`, replica.descriptor.start, replica.descriptor.end);
   });
+}
+
+async function saveKeyspace(
+  context: Reporting,
+  { kind, id, keyspaceRows }: StoppedReplica,
+  file: string,
+): Promise<void> {
+  const contents = await readKeyspaceRows(keyspaceRows);
+  if (contents?.state !== KeyspaceState.KEYSPACE_SERVING) {
+    const why =
+      contents === undefined ? "no etcd keyspace: omit --snapshot" : "a keyspace that was being loaded or deleted";
+    throw new RheaError("OPERATION_REFUSED", `${kind} ${id} holds ${why}`);
+  }
+  await withOutputFile(resolve(file), async (append) => {
+    for await (const { blob } of snapshotFile(contents)) await append(blob);
+  });
+  const { keyCount: keys, revision } = contents;
+  warn(context, `saved ${keys} keys at revision ${revision} to ${file}`, { keys, revision, file });
 }
 
 /** What a store that was killed had not taken out of its log yet, for people. Undefined: nothing, or the log is elsewhere. */

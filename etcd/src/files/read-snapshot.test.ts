@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { KeyValue, StoredLease } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
+import fc from "fast-check";
 import type { Image, ImageVersion } from "../image.js";
 import { readSnapshot } from "./read-snapshot.js";
 import { snapshotFile } from "./write-snapshot.js";
@@ -54,6 +55,31 @@ describe("snapshot files", () => {
     const found = read(await fileOf(imageOf(versions, { leases })));
     assert.deepEqual(found.keys, ["a=3", `${long}2=5`]);
     assert.deepEqual([found.revision, found.keyCount, found.hasHash, found.leases], [8, 2, true, leases.toReversed()]);
+  });
+
+  it("give back any users, roles and auth switch", async () => {
+    const name = fc.string({ unit: "binary", minLength: 1, maxLength: 64 });
+    const bytes = fc.uint8Array({ minLength: 1 }).map((array) => Buffer.from(array));
+    const permission = fc.record({ permType: fc.constantFrom(0, 1, 2), key: bytes, rangeEnd: bytes });
+    const named = <T extends { name: string }>(item: fc.Arbitrary<T>) =>
+      fc.uniqueArray(item, { selector: (one) => one.name, maxLength: 80, size: "max" });
+    const auths = fc.record({
+      isEnabled: fc.boolean(),
+      revision: fc.maxSafeNat(),
+      users: named(
+        fc.record({ name, password: bytes, roles: fc.array(name), options: fc.record({ noPassword: fc.boolean() }) }),
+      ),
+      roles: named(fc.record({ name, permissions: fc.array(permission) })),
+    });
+    const sorted = (items: readonly { name: string }[]) =>
+      items.toSorted((a, b) => Buffer.from(a.name).compare(Buffer.from(b.name)));
+    await fc.assert(
+      fc.asyncProperty(auths, async (auth) => {
+        const expected = { ...auth, users: sorted(auth.users), roles: sorted(auth.roles) };
+        assert.deepEqual(structuredClone(read(await fileOf(imageOf([], { auth }))).auth), structuredClone(expected));
+      }),
+      { numRuns: 5 },
+    );
   });
 
   it("give a lease the time that it was granted, not what was left at a checkpoint", async () => {

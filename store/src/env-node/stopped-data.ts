@@ -5,10 +5,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
+import type { Row } from "@rhea/etcd";
 import { loadRegions } from "../engine/load-regions.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
 import { loadKept } from "../kept/kept-record.js";
 import { rowsInEngine, rowsInFiles, type KeptRow } from "../kept/kept-rows.js";
+import { keyspaceRowsInEngine, keyspaceRowsInFiles } from "../kept/keyspace-rows.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
 import { checkData, type DataCheck } from "../offline/check-data.js";
@@ -31,6 +33,8 @@ export interface StoppedReplica {
   /** False where the engine has lost a batch, which may have held rows of this replica. */
   readonly isWhole: boolean;
   readonly rows: () => AsyncGenerator<KeptRow[]>;
+  /** The rows of the etcd keyspace that has this range, if any. */
+  readonly keyspaceRows: () => AsyncGenerator<Row>;
 }
 
 /**
@@ -133,6 +137,7 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
       rows: rowsHere(descriptor, applied.stamp),
+      keyspaceRows: () => keyspaceRowsInEngine(kv.snapshot(), descriptor),
     }));
   const kept = (await loadKept(kv)).map(({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
     kind: "kept",
@@ -144,6 +149,10 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
     isWhole: isWhole || place !== "engine",
     rows:
       place === "engine" ? rowsHere(descriptor, applied.stamp) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
+    keyspaceRows: () =>
+      place === "engine"
+        ? keyspaceRowsInEngine(kv.snapshot(), descriptor)
+        : keyspaceRowsInFiles(nodeDisk, `${keptDirectory}/${id}`, descriptor),
   }));
   return [...regions, ...kept];
 }

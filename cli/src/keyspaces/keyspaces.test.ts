@@ -125,12 +125,34 @@ describe("rheactl keyspace", () => {
     const interrupting: KeyspaceAdmin["load"] = (...args) =>
       keyspaces.load(...args).finally(() => keyboard.interrupt());
     assert.equal((await run(line, { onInterrupt: keyboard.onInterrupt }, { load: interrupting })).code, 130);
-    const losing: KeyspaceAdmin["load"] = (to, rows) => keyspaces.load(to, { ...rows, keys: rows.keys!.slice(1) });
+    const losing: KeyspaceAdmin["load"] = (to, rows) =>
+      keyspaces.load(to, { ...rows, keys: rows.keys?.slice(1) ?? [] });
     assert.match((await run(line, {}, { load: losing })).err, /do not add up.*never served and is removed/);
     assert.equal(held.size, 0);
     assert.match((await run(line, {}, { load: away, delete: away })).err, /begin anew after rheactl keyspace delete a/);
     assert.equal(held.get("a")?.info.state, KeyspaceState.KEYSPACE_LOADING);
     assert.match((await run(line)).err, /is loading: .* rheactl keyspace delete a/);
+  });
+
+  it("warns of a snapshot that does not record auth, and turns auth on when given root's password", async () => {
+    const { held, run } = cluster();
+    const file = await snapshot();
+    assert.match((await run(`restore a ${file}`)).err, /saved no users or roles.*full access/);
+    const restoreWith = async (lines: string, flags = "") => {
+      writeFileSync(at("passwords"), lines);
+      return (await run(`restore b ${file} --passwords-file ${at("passwords")}${flags}`)).err;
+    };
+    assert.match(await restoreWith(""), /is empty/);
+    assert.match(await restoreWith("root:a\nsecret"), /line 2 is not user:password/);
+    assert.match(await restoreWith("root:a\nroot:b"), /line 2 repeats/);
+    assert.match(await restoreWith("ada:a"), /no user "ada"/);
+    assert.match(await restoreWith(`root:${"ä".repeat(37)}`), /1 to 72 bytes/);
+    assert.match(await restoreWith("root:a", " --without-auth"), /cannot be combined/);
+    await restoreWith("root:a\r\n");
+    assert.deepEqual(
+      [...held.values()].map(({ info }) => info.isAuthEnabled),
+      [false, true],
+    );
   });
 
   it("does not delete what may have been opened", async () => {

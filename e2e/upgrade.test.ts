@@ -1,6 +1,6 @@
 /**
  * From the last build of the feature level before to this one, process by process, under load: no call fails or is done twice, the new level
- * comes into force with the last process and not before, and all replicas are equal in the end. What is new (a region for a keyspace)
+ * comes into force with the last process and not before, and all replicas are equal in the end. What is new (restores and raised counters)
  * is refused while an old process runs, and works afterwards on regions that old stores wrote. The old programs come from the repository's
  * history; a clone without it skips this. `RHEA_UPGRADE_FROM` names another commit of that level.
  */
@@ -12,9 +12,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Admin, RheaClient } from "@rhea/client";
 import { connect, connectAdmin } from "@rhea/client/env-node";
-import { RheaError, silentLogger } from "@rhea/common";
-import { memberNet } from "@rhea/common/env-node";
-import { FEATURE_LEVEL, PdMethods } from "@rhea/proto";
+import { RheaError } from "@rhea/common";
+import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
 import { startCounters } from "./judge/counters.js";
@@ -49,19 +48,6 @@ function previousLevel(): string | undefined {
   return raised === undefined ? undefined : git("rev-parse", "--verify", "--quiet", `${raised}^1^{commit}`);
 }
 
-/** A call that needs the new level: as a store, it asks PD's leader for a keyspace's region. 0: not yet. */
-async function novelty(admin: Admin, clusterKeyFile: string): Promise<number> {
-  const { address = "" } = (await admin.members()).find(({ isLeader }) => isLeader) ?? {};
-  const self = { name: "store-0", address: "127.0.0.1:0", advertiseAddress: undefined, clusterKeyFile };
-  const channel = memberNet(self, "store", silentLogger).pdNet.connect(address);
-  try {
-    const request = { header: { clusterId: 1 }, name: "new" };
-    return (await channel.unary(PdMethods.PlaceKeyspace, request, { timeoutMs: 10_000 })).regionId;
-  } finally {
-    channel.close();
-  }
-}
-
 /** The last region is to be merged into the one before it. */
 async function mergeLast(admin: Admin) {
   const { routes } = await admin.regions();
@@ -72,7 +58,7 @@ async function mergeLast(admin: Admin) {
 function isRefused(call: Promise<unknown>): Promise<boolean> {
   return call.then(
     () => assert.fail("it was carried out"),
-    (error: unknown) => RheaError.from(error).message.includes(`need feature level ${FEATURE_LEVEL}`),
+    (error: unknown) => RheaError.from(error).message.includes(`feature level ${FEATURE_LEVEL}`),
   );
 }
 
@@ -177,13 +163,20 @@ describe("an upgrade from the feature level before", function () {
     await untilHealthy(calls(), 3, 60_000);
     const kv = (visitor = await connect({ pd: MEMBERS.map(addressOf), timeoutMs: 120_000 }));
     await kv.putAll(["z/7", "z/8"].map((key) => ({ key, value: "old" })));
+    await kv.getSequence("z/used", 5);
     const counters = await startCounters(MEMBERS.map(addressOf), COUNTERS);
     const watch = await kv.watch({ key: "z/7" });
     // Stores before, between and after members: every mixture is met once.
     const order = ["store-0", "pd-0", "pd-1", "store-1", "pd-2", "store-2"];
     for (const [index, name] of order.entries()) {
-      if (name === order.at(-1))
-        await until("PD refuses what is new", () => isRefused(novelty(calls(), keyFile)), 60_000);
+      if (name === order.at(-1)) {
+        await until(
+          "PD refuses what is new",
+          () => isRefused(calls().beginRestore("backup", { timeoutMs: 1_000 })),
+          60_000,
+        );
+        await assert.rejects(kv.raiseCounters({ sequenceFloor: 2_000, timeoutMs: 1_000 }));
+      }
       for (const store of STORES) assert.equal(await levelOf(store), FEATURE_LEVEL - 1, `${store} before ${name}`);
       await split(`z/${order.length - index}`);
       await start(name, PROGRAMS);
@@ -214,8 +207,11 @@ describe("an upgrade from the feature level before", function () {
     const { calls: counted, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
     assert(counted > COUNTERS, `only ${counted} calls`);
-    const placed = async () => (await novelty(calls(), keyFile).catch(() => 0)) || undefined;
-    await until("a keyspace has its region", placed, 60_000);
+    await calls().keyspaces.create("new", {}, { timeoutMs: 60_000 });
+    await calls().beginRestore("backup");
+    await calls().endRestore("backup");
+    await kv.raiseCounters({ revision: 2 ** 40, sequenceMargin: 1_000 });
+    assert.deepEqual([await kv.getLatestSequence("z/used"), await kv.getLatestSequence("z/unused")], [1_005, 1_000]);
     assert.deepEqual(await calls().keyspaces.names(), ["new"]);
     await untilHealthy(calls(), 3, 60_000);
     await until("all stores have applied the same", async () => {

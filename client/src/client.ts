@@ -9,6 +9,7 @@ import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
 import type { Kit } from "./calls/kit.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
+import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
 import { createSequenceCalls, type SequenceCalls } from "./calls/sequences.js";
 import { createSingleKeyCalls, type SingleKeyCalls } from "./calls/single-key.js";
@@ -53,6 +54,7 @@ export interface RheaClient
     MultiKeyCalls,
     ScanCalls,
     SequenceCalls,
+    RaiseCalls,
     BatchCalls,
     LockCalls,
     ExecuteCalls,
@@ -127,6 +129,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createMultiKeyCalls(kit),
     ...createScanCalls(kit),
     ...createSequenceCalls(kit),
+    ...createRaiseCalls(kit),
     ...createExecuteCalls(kit),
     ...createBatchCalls(singleKey),
     ...createWatchCalls(kit, env.scheduler, cluster),

@@ -17,6 +17,7 @@ export type { CompareAndPutEntry, MultiKeyCalls, PutEntry } from "./calls/multi-
 export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-write.js";
 export type { Entry, IteratorOptions, ScanCalls, ScanOptions } from "./calls/scan.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
+export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";
@@ -39,6 +40,7 @@ export type {
   PdMemberState,
   StoreWait,
 } from "./admin/admin.js";
+export type { RestoreAdmin } from "./admin/restore.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
 export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";
 export type { StoreKept } from "./admin/store-kept.js";
@@ -69,6 +71,7 @@ export type {
   GrantInit,
   OperationStep,
   PdLoss,
+  PdRestore,
   PdMember,
   Peer,
   PeerCount,

@@ -38,6 +38,8 @@ export interface ConnectOptions {
   readonly readFrom?: ReadFrom | undefined;
   /** Where this client runs, for `readFrom: "nearest"`: labels as the stores have them, the widest first, such as `{ zone: "a", host: "n1" }`. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** For restore tools: stores serve this client while the cluster is being restored, if it is an administrator's. Default false. */
+  readonly forRestore?: boolean | undefined;
 }
 
 /** Options with every default filled in. */
@@ -49,6 +51,7 @@ export interface ClientOptions {
   readonly timeoutMs: number;
   readonly attemptTimeoutMs: number;
   readonly isBatching: boolean;
+  readonly forRestore: boolean;
   readonly maxMessageBytes: number;
   readonly maxInflightPerStore: number;
   readonly maxOutstanding: number;
@@ -108,6 +111,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     clusterId: whole(options.clusterId, "clusterId", undefined, 1, Number.MAX_SAFE_INTEGER),
     timeoutMs: whole(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
     attemptTimeoutMs: whole(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
+    forRestore: options.forRestore ?? false,
     isBatching: options.batching ?? true,
     maxMessageBytes: whole(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
     maxInflightPerStore: whole(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),

@@ -288,6 +288,8 @@ export declare const CommandKind: {
   readonly CMD_MERGE_REFUSE: 43;
   readonly CMD_MERGE_RELEASE: 44;
   readonly CMD_KEYSPACE: 45;
+  readonly CMD_RAISE: 46;
+  readonly CMD_RAISE_SEQUENCES: 47;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -436,6 +438,19 @@ export interface SweepInit {
   readonly earliest?: number | undefined;
 }
 export declare const Sweep: MessageCodec<Sweep, SweepInit>;
+export interface Raise {
+  revision: number;
+  sequenceFloor: number;
+  sequenceMargin: number;
+  keyspaceMargin: number;
+}
+export interface RaiseInit {
+  readonly revision?: number | undefined;
+  readonly sequenceFloor?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+  readonly keyspaceMargin?: number | undefined;
+}
+export declare const Raise: MessageCodec<Raise, RaiseInit>;
 export interface KeepChanges {
   forMs: number;
   withPrevious: boolean;
@@ -655,11 +670,13 @@ export interface ClientHello {
   protocolVersion: number;
   clusterId: number;
   clientId: Uint8Array;
+  forRestore: boolean;
 }
 export interface ClientHelloInit {
   readonly protocolVersion?: number | undefined;
   readonly clusterId?: number | undefined;
   readonly clientId?: Uint8Array | undefined;
+  readonly forRestore?: boolean | undefined;
 }
 export declare const ClientHello: MessageCodec<ClientHello, ClientHelloInit>;
 export interface ReadResult {
@@ -999,6 +1016,8 @@ export interface ClusterInfoResponse {
   version: string;
   loss: PdLoss | null;
   hostClusterId: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1009,8 +1028,35 @@ export interface ClusterInfoResponseInit {
   readonly version?: string | undefined;
   readonly loss?: PdLossInit | null | undefined;
   readonly hostClusterId?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
+export interface PdRestore {
+  backup: string;
+  since: number;
+}
+export interface PdRestoreInit {
+  readonly backup?: string | undefined;
+  readonly since?: number | undefined;
+}
+export declare const PdRestore: MessageCodec<PdRestore, PdRestoreInit>;
+export interface SetRestoreRequest {
+  header: PdHeader | null;
+  backup: string;
+  end: boolean;
+  force: boolean;
+}
+export interface SetRestoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly backup?: string | undefined;
+  readonly end?: boolean | undefined;
+  readonly force?: boolean | undefined;
+}
+export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
+export interface SetRestoreResponse {}
+export interface SetRestoreResponseInit {}
+export declare const SetRestoreResponse: MessageCodec<SetRestoreResponse, SetRestoreResponseInit>;
 export interface PdLoss {
   since: number;
   evidence: string;
@@ -1373,10 +1419,12 @@ export declare const BootstrapRequest: MessageCodec<BootstrapRequest, BootstrapR
 export interface BootstrapResponse {
   won: boolean;
   region: Region | null;
+  restore: PdRestore | null;
 }
 export interface BootstrapResponseInit {
   readonly won?: boolean | undefined;
   readonly region?: RegionInit | null | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
 }
 export declare const BootstrapResponse: MessageCodec<BootstrapResponse, BootstrapResponseInit>;
 export interface AllocIdRequest {
@@ -1683,6 +1731,7 @@ export interface PdToStore {
   members: PdMember[];
   learners: StoreLearners | null;
   timestampsEndMs: number;
+  isRestoring: boolean;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1694,6 +1743,7 @@ export interface PdToStoreInit {
   readonly members?: readonly PdMemberInit[] | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly timestampsEndMs?: number | undefined;
+  readonly isRestoring?: boolean | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1765,6 +1815,18 @@ export interface TimestampsResponseInit {
   readonly count?: number | undefined;
 }
 export declare const TimestampsResponse: MessageCodec<TimestampsResponse, TimestampsResponseInit>;
+export interface RaiseTimestampsRequest {
+  header: PdHeader | null;
+  physicalMs: number;
+}
+export interface RaiseTimestampsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly physicalMs?: number | undefined;
+}
+export declare const RaiseTimestampsRequest: MessageCodec<RaiseTimestampsRequest, RaiseTimestampsRequestInit>;
+export interface RaiseTimestampsResponse {}
+export interface RaiseTimestampsResponseInit {}
+export declare const RaiseTimestampsResponse: MessageCodec<RaiseTimestampsResponse, RaiseTimestampsResponseInit>;
 export interface PdTimestampWindow {
   endMs: number;
 }
@@ -2113,11 +2175,15 @@ export interface PdBootstrapRecord {
   clusterId: number;
   firstRegion: Region | null;
   createdAt: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
   readonly firstRegion?: RegionInit | null | undefined;
   readonly createdAt?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {

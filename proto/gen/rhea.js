@@ -460,7 +460,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -747,6 +747,32 @@ function writeSweep({ begins: $begins, rows: $rows, ends: $ends, earliest: $earl
   return w;
 }
 export const Sweep = { encode: writeSweep, decode: (bytes) => readSweep(readerOf(bytes)) };
+
+function readRaise(r) {
+  let $revision = 0;
+  let $sequenceFloor = 0;
+  let $sequenceMargin = 0;
+  let $keyspaceMargin = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $revision = r.uint64(); break;
+      case 16: $sequenceFloor = r.uint64(); break;
+      case 24: $sequenceMargin = r.uint64(); break;
+      case 32: $keyspaceMargin = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin };
+}
+function writeRaise({ revision: $revision, sequenceFloor: $sequenceFloor, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin }, w = new Writer()) {
+  if ($revision != null && $revision !== 0) w.uint32(8).uint64($revision);
+  if ($sequenceFloor != null && $sequenceFloor !== 0) w.uint32(16).uint64($sequenceFloor);
+  if ($sequenceMargin != null && $sequenceMargin !== 0) w.uint32(24).uint64($sequenceMargin);
+  if ($keyspaceMargin != null && $keyspaceMargin !== 0) w.uint32(32).uint64($keyspaceMargin);
+  return w;
+}
+export const Raise = { encode: writeRaise, decode: (bytes) => readRaise(readerOf(bytes)) };
 
 function readKeepChanges(r) {
   let $forMs = 0;
@@ -1153,21 +1179,24 @@ function readClientHello(r) {
   let $protocolVersion = 0;
   let $clusterId = 0;
   let $clientId = NO_BYTES;
+  let $forRestore = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $protocolVersion = r.uint32(); break;
       case 16: $clusterId = r.uint64(); break;
       case 26: $clientId = r.bytes(); break;
+      case 32: $forRestore = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId };
+  return { protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore };
 }
-function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId }, w = new Writer()) {
+function writeClientHello({ protocolVersion: $protocolVersion, clusterId: $clusterId, clientId: $clientId, forRestore: $forRestore }, w = new Writer()) {
   if ($protocolVersion != null && $protocolVersion !== 0) w.uint32(8).uint32($protocolVersion);
   if ($clusterId != null && $clusterId !== 0) w.uint32(16).uint64($clusterId);
   if ($clientId != null && $clientId.length > 0) w.uint32(26).bytes($clientId);
+  if ($forRestore != null && $forRestore !== false) w.uint32(32).bool($forRestore);
   return w;
 }
 export const ClientHello = { encode: writeClientHello, decode: (bytes) => readClientHello(readerOf(bytes)) };
@@ -1792,6 +1821,8 @@ function readClusterInfoResponse(r) {
   let $version = "";
   let $loss = null;
   let $hostClusterId = 0;
+  let $restore = null;
+  let $restoredFrom = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1803,12 +1834,14 @@ function readClusterInfoResponse(r) {
       case 50: $version = r.stringVerify(); break;
       case 58: { const end = r.enter(); $loss = readPdLoss(r); r.leave(end); break; }
       case 64: $hostClusterId = r.uint64(); break;
+      case 162: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
+      case 170: $restoredFrom = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId };
+  return { clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom };
 }
-function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId }, w = new Writer()) {
+function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootstrapped, featureLevel: $featureLevel, members: $members, config: $config, version: $version, loss: $loss, hostClusterId: $hostClusterId, restore: $restore, restoredFrom: $restoredFrom }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($bootstrapped != null && $bootstrapped !== false) w.uint32(16).bool($bootstrapped);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(24).uint32($featureLevel);
@@ -1817,9 +1850,71 @@ function writeClusterInfoResponse({ clusterId: $clusterId, bootstrapped: $bootst
   if ($version != null && $version !== "") w.uint32(50).string($version);
   if ($loss != null) writePdLoss($loss, w.uint32(58).fork()).ldelim();
   if ($hostClusterId != null && $hostClusterId !== 0) w.uint32(64).uint64($hostClusterId);
+  if ($restore != null) writePdRestore($restore, w.uint32(162).fork()).ldelim();
+  if ($restoredFrom != null && $restoredFrom !== "") w.uint32(170).string($restoredFrom);
   return w;
 }
 export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (bytes) => readClusterInfoResponse(readerOf(bytes)) };
+
+function readPdRestore(r) {
+  let $backup = "";
+  let $since = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $backup = r.stringVerify(); break;
+      case 16: $since = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { backup: $backup, since: $since };
+}
+function writePdRestore({ backup: $backup, since: $since }, w = new Writer()) {
+  if ($backup != null && $backup !== "") w.uint32(10).string($backup);
+  if ($since != null && $since !== 0) w.uint32(16).uint64($since);
+  return w;
+}
+export const PdRestore = { encode: writePdRestore, decode: (bytes) => readPdRestore(readerOf(bytes)) };
+
+function readSetRestoreRequest(r) {
+  let $header = null;
+  let $backup = "";
+  let $end = false;
+  let $force = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 18: $backup = r.stringVerify(); break;
+      case 24: $end = r.bool(); break;
+      case 32: $force = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, backup: $backup, end: $end, force: $force };
+}
+function writeSetRestoreRequest({ header: $header, backup: $backup, end: $end, force: $force }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($backup != null && $backup !== "") w.uint32(18).string($backup);
+  if ($end != null && $end !== false) w.uint32(24).bool($end);
+  if ($force != null && $force !== false) w.uint32(32).bool($force);
+  return w;
+}
+export const SetRestoreRequest = { encode: writeSetRestoreRequest, decode: (bytes) => readSetRestoreRequest(readerOf(bytes)) };
+
+function readSetRestoreResponse(r) {
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      default: r.skipField(tag);
+    }
+  }
+  return {  };
+}
+function writeSetRestoreResponse({  }, w = new Writer()) {
+  return w;
+}
+export const SetRestoreResponse = { encode: writeSetRestoreResponse, decode: (bytes) => readSetRestoreResponse(readerOf(bytes)) };
 
 function readPdLoss(r) {
   let $since = 0;
@@ -2538,19 +2633,22 @@ export const BootstrapRequest = { encode: writeBootstrapRequest, decode: (bytes)
 function readBootstrapResponse(r) {
   let $won = false;
   let $region = null;
+  let $restore = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $won = r.bool(); break;
       case 18: { const end = r.enter(); $region = readRegion(r); r.leave(end); break; }
+      case 26: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { won: $won, region: $region };
+  return { won: $won, region: $region, restore: $restore };
 }
-function writeBootstrapResponse({ won: $won, region: $region }, w = new Writer()) {
+function writeBootstrapResponse({ won: $won, region: $region, restore: $restore }, w = new Writer()) {
   if ($won != null && $won !== false) w.uint32(8).bool($won);
   if ($region != null) writeRegion($region, w.uint32(18).fork()).ldelim();
+  if ($restore != null) writePdRestore($restore, w.uint32(26).fork()).ldelim();
   return w;
 }
 export const BootstrapResponse = { encode: writeBootstrapResponse, decode: (bytes) => readBootstrapResponse(readerOf(bytes)) };
@@ -3123,6 +3221,7 @@ function readPdToStore(r) {
   let $members = [];
   let $learners = null;
   let $timestampsEndMs = 0;
+  let $isRestoring = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3135,12 +3234,13 @@ function readPdToStore(r) {
       case 58: { const end = r.enter(); $members.push(readPdMember(r)); r.leave(end); break; }
       case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       case 160: $timestampsEndMs = r.uint64(); break;
+      case 240: $isRestoring = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs };
+  return { error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring };
 }
-function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs }, w = new Writer()) {
+function writePdToStore({ error: $error, steps: $steps, stores: $stores, featureLevel: $featureLevel, destroy: $destroy, config: $config, members: $members, learners: $learners, timestampsEndMs: $timestampsEndMs, isRestoring: $isRestoring }, w = new Writer()) {
   if ($error != null) writeError($error, w.uint32(10).fork()).ldelim();
   if ($steps != null) for (let i = 0; i < $steps.length; i++) writeOperationStep($steps[i], w.uint32(18).fork()).ldelim();
   if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(26).fork()).ldelim();
@@ -3150,6 +3250,7 @@ function writePdToStore({ error: $error, steps: $steps, stores: $stores, feature
   if ($members != null) for (let i = 0; i < $members.length; i++) writePdMember($members[i], w.uint32(58).fork()).ldelim();
   if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
   if ($timestampsEndMs != null && $timestampsEndMs !== 0) w.uint32(160).uint64($timestampsEndMs);
+  if ($isRestoring != null && $isRestoring !== false) w.uint32(240).bool($isRestoring);
   return w;
 }
 export const PdToStore = { encode: writePdToStore, decode: (bytes) => readPdToStore(readerOf(bytes)) };
@@ -3266,6 +3367,40 @@ function writeTimestampsResponse({ physicalMs: $physicalMs, logical: $logical, c
   return w;
 }
 export const TimestampsResponse = { encode: writeTimestampsResponse, decode: (bytes) => readTimestampsResponse(readerOf(bytes)) };
+
+function readRaiseTimestampsRequest(r) {
+  let $header = null;
+  let $physicalMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 16: $physicalMs = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, physicalMs: $physicalMs };
+}
+function writeRaiseTimestampsRequest({ header: $header, physicalMs: $physicalMs }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($physicalMs != null && $physicalMs !== 0) w.uint32(16).uint64($physicalMs);
+  return w;
+}
+export const RaiseTimestampsRequest = { encode: writeRaiseTimestampsRequest, decode: (bytes) => readRaiseTimestampsRequest(readerOf(bytes)) };
+
+function readRaiseTimestampsResponse(r) {
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      default: r.skipField(tag);
+    }
+  }
+  return {  };
+}
+function writeRaiseTimestampsResponse({  }, w = new Writer()) {
+  return w;
+}
+export const RaiseTimestampsResponse = { encode: writeRaiseTimestampsResponse, decode: (bytes) => readRaiseTimestampsResponse(readerOf(bytes)) };
 
 function readPdTimestampWindow(r) {
   let $endMs = 0;
@@ -3946,21 +4081,27 @@ function readPdBootstrapRecord(r) {
   let $clusterId = 0;
   let $firstRegion = null;
   let $createdAt = 0;
+  let $restore = null;
+  let $restoredFrom = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $clusterId = r.uint64(); break;
       case 18: { const end = r.enter(); $firstRegion = readRegion(r); r.leave(end); break; }
       case 24: $createdAt = r.uint64(); break;
+      case 34: { const end = r.enter(); $restore = readPdRestore(r); r.leave(end); break; }
+      case 42: $restoredFrom = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt };
+  return { clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom };
 }
-function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt }, w = new Writer()) {
+function writePdBootstrapRecord({ clusterId: $clusterId, firstRegion: $firstRegion, createdAt: $createdAt, restore: $restore, restoredFrom: $restoredFrom }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($firstRegion != null) writeRegion($firstRegion, w.uint32(18).fork()).ldelim();
   if ($createdAt != null && $createdAt !== 0) w.uint32(24).uint64($createdAt);
+  if ($restore != null) writePdRestore($restore, w.uint32(34).fork()).ldelim();
+  if ($restoredFrom != null && $restoredFrom !== "") w.uint32(42).string($restoredFrom);
   return w;
 }
 export const PdBootstrapRecord = { encode: writePdBootstrapRecord, decode: (bytes) => readPdBootstrapRecord(readerOf(bytes)) };

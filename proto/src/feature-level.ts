@@ -21,3 +21,5 @@ export const GUESTS_LEVEL = 6;
 export const KEYSPACES_LEVEL = 7;
 /** From this level on a keyspace can be loaded with users and roles, and stores bcrypt hashes. */
 export const KEYSPACE_AUTH_LEVEL = 8;
+/** From this level on counters can be raised, and a cluster can be closed for a restore. */
+export const RAISE_LEVEL = 8;

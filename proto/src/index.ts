@@ -19,6 +19,7 @@ export {
   KEYSPACE_AUTH_LEVEL,
   KEYSPACES_LEVEL,
   MERGE_LEVEL,
+  RAISE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
 } from "./feature-level.js";
 export {
@@ -31,6 +32,7 @@ export {
   keyspaceRange,
 } from "./keyspaces.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
+export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export {
   TooManyFields,

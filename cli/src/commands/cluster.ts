@@ -61,6 +61,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
     ["bootstrapped", String(info.bootstrapped)],
     ["version", info.version],
     ...recordsText(info.loss),
+    ...restoreText(info),
     ...(info.hostClusterId ? [["guest of", String(info.hostClusterId)] satisfies [string, string]] : []),
     ...info.members.map(({ name, memberId, address, leader }): [string, string] => [
       "pd",
@@ -73,6 +74,12 @@ export async function cluster(context: CommandContext, options: { readonly set?:
     ]),
   ];
   await print(context, { ...info, config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);
+}
+
+function restoreText({ restore, restoredFrom }: ClusterInfoResponse): [string, string][] {
+  if (!restore) return restoredFrom ? [["restored from", restoredFrom]] : [];
+  const state = restore.backup === "" ? "not begun" : `unfinished, from ${restore.backup}`;
+  return [["restore", `${state}: clients are refused until rheactl restore has finished`]];
 }
 
 /** Says that PD's records are lost, or not whole yet, and what to do. */

@@ -26,6 +26,7 @@ import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
 import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
+import { restoreCalls, type RestoreAdmin } from "./restore.js";
 import { createStoreKept, type StoreKept } from "./store-kept.js";
 
 /** Who asks for a change: recorded with every operation. */
@@ -84,7 +85,7 @@ export interface StoreWait {
 }
 
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
-export interface Admin extends GuestAdmin {
+export interface Admin extends GuestAdmin, RestoreAdmin {
   /** The etcds that this cluster serves. */
   readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
@@ -237,6 +238,7 @@ export function createAdminCalls(
     ...storeCalls(pd, within),
     ...regionCalls(pd, within, scheduler),
     ...guestCalls(pd, within),
+    ...restoreCalls(pd, within),
     keyspaces: withChecks(keyspaceCalls(pd, within, environment), KEYSPACE_CALLS),
     async clusterInfo(options) {
       const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));

@@ -86,6 +86,7 @@ const OPERATIONS = shape({
 
 const query = asyncCall({ options: CALL });
 const storeChange = asyncCall({ storeId: unsigned, options: CHANGE });
+const restoreChange = asyncCall({ backup: string, options: shape({ force: flag, ...CALL_FIELDS }, [DRY_RUN]) });
 const memberChange = asyncCall({ name: string, options: CHANGE });
 
 export const ADMIN_CALLS = {
@@ -119,6 +120,9 @@ export const ADMIN_CALLS = {
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
   }),
   compareRegion: asyncCall({ regionId: unsigned, options: REQUEST }),
+  beginRestore: restoreChange,
+  endRestore: restoreChange,
+  raiseTimestamps: asyncCall({ physicalMs: quantity, options: REQUEST }),
   guests: query,
   addGuest: asyncCall({ guest: GUEST, options: REQUEST }),
   removeGuest: asyncCall({ clusterId: unchecked, options: change({ force: flag }) }),

@@ -16,6 +16,7 @@ const FIELDS = {
   timeoutMs: [milliseconds, "requestTimeout commandTimeout connectTimeout dialTimeout futureTimeout failoverRetries"],
   attemptTimeoutMs: milliseconds,
   batching: flag,
+  forRestore: flag,
   maxMessageBytes: unchecked,
   maxInflightPerStore: [unchecked, "maxInflight"],
   maxOutstanding: unchecked,

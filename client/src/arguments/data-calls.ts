@@ -119,6 +119,8 @@ export const DATA_CALLS = {
   reverseScan: asyncCall({ options: options.REVERSE_SCAN }),
   iterator: generatorCall({ options: options.ITERATOR }),
   sequences: generatorCall({ options: options.SEQUENCES }),
+  raiseCounters: asyncCall({ request: options.RAISE }),
+  raiseSequences: asyncCall({ entries: arrayOf(options.RAISED_SEQUENCE), options: options.SEQUENCE }),
   // The operations may come from a generator, which can be read only once, so `batch` checks them itself.
   batch: asyncCall({ operations: iterable, options: options.BATCH }),
   execute: asyncCall({ call: PROCEDURE_CALL, options: options.EXECUTE }),

@@ -1,6 +1,6 @@
 /** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
 import { RheaError } from "@rhea/common";
-import { abortSignal, boolean, bytes, milliseconds, unchecked, type Check } from "./checks.js";
+import { abortSignal, boolean, bytes, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
 import { shape, type Refusal } from "./shape.js";
 
 export const CALL_FIELDS = {
@@ -155,6 +155,18 @@ export const SEQUENCES = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
   { names: `limit ${LIMIT_ALIASES}`, advice: "leave the loop when you have enough" },
   { names: ORDER_NAMES, advice: "sequences are listed in ascending order", when: isDescending },
 ]);
+export const RAISE = shape(
+  {
+    ...RANGE_FIELDS,
+    revision: unsigned,
+    sequenceFloor: unsigned,
+    sequenceMargin: unsigned,
+    keyspaceMargin: unsigned,
+    ...CALL_FIELDS,
+  },
+  [DRY_RUN, OTHER_RANGE],
+);
+export const RAISED_SEQUENCE = shape({ key: bytes, next: unsigned }, [], ["key", "next"]);
 export const ITERATOR = shape(
   { ...SCAN_FIELDS, reverse: boolean, bufSize: [unchecked, "bufferSize batchSize pageSize"] },
   [

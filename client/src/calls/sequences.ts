@@ -78,7 +78,8 @@ async function* iterate(
   let start: string | undefined = range.start;
   while (start !== undefined && (end === "" || start < end)) {
     const page = await fetchPage(kit, { start, end }, options);
-    yield* page.entries;
+    // In a region with a sequence floor, a reset leaves a row that holds 0.
+    yield* page.entries.filter(({ next }) => next > 0);
     start = page.nextStart;
   }
 }

@@ -410,6 +410,7 @@ export class Sender {
       isBatching,
       cluster: this.#cluster,
       maxInflight: maxInflightPerStore,
+      forRestore: this.#options.forRestore,
       clientId: this.sessions.current(clock.monotonicMs()).clientId,
       onResult: this.#onResult,
       onLost: this.#onLost,

@@ -59,6 +59,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "
   readonly maxMessageBytes: number;
   readonly maxInflight: number;
   readonly isBatching: boolean;
+  readonly forRestore: boolean;
   /** An answer came. The operation is off the connection's books. */
   onResult(operation: Operation, result: KvResult, connection: StoreConnection): void;
   /** An attempt ended without an answer; `wasSent` says whether it may have been applied. */
@@ -356,8 +357,8 @@ export class StoreConnection implements Carrier {
   }
 
   #greet(stream: RpcStream<KvResponses, KvRequestsInit>): void {
-    const { cluster, clientId } = this.#options;
-    stream.send({ hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId } });
+    const { cluster, clientId, forRestore } = this.#options;
+    stream.send({ hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore } });
   }
 
   #receive(message: KvResponses): void {

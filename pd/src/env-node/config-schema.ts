@@ -42,6 +42,11 @@ export const PD_CONFIG = {
       'what an empty dataDir means: "new" a first start, "existing" a lost disk, "lost" that all members\' disks are lost: rheactl pd rebuild follows; ' +
       "default: a first start",
   },
+  awaitRestore: {
+    type: "boolean",
+    default: false,
+    doc: "a new cluster refuses clients until rheactl restore has finished; no effect on an existing cluster",
+  },
   logLevel: {
     type: "string",
     default: "info",

@@ -44,6 +44,7 @@ function describeCluster(coordinator: Coordinator | undefined): unknown {
     isLeader: true,
     clusterId: coordinator.clusterId,
     isBootstrapped: coordinator.isBootstrapped,
+    ...(coordinator.restoreGate.state.restore && { restore: coordinator.restoreGate.state.restore }),
     ...(coordinator.loss.isOpen ? { recordsLost: coordinator.loss.describe() } : {}),
     // Programs read this setting under either name.
     settings: { ...cluster.settings, isSchedulingPaused: cluster.settings.schedulingPaused },

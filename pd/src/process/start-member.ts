@@ -48,6 +48,8 @@ export interface MemberConfig extends PortsConfig {
   readonly isExpected: boolean;
   /** An empty directory begins PD anew for stores that hold data: its records are lost until they are rebuilt. Default false. */
   readonly beginsWithoutRecords?: boolean;
+  /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
+  readonly awaitRestore?: boolean | undefined;
   readonly settings: ClusterSettings;
   /** Version of the build, and the highest feature level that it speaks. */
   readonly version: string;
@@ -240,6 +242,7 @@ async function serve(
     askElder: (address) => announcer.ask(address),
     trustGuests: (authorities) => ports?.trustGuests(authorities),
     checkAuthorities,
+    awaitRestore: config.awaitRestore,
     beginsWithoutRecords: config.beginsWithoutRecords === true,
   });
   closers.keep(member);

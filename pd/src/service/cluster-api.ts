@@ -42,6 +42,7 @@ export async function bootstrap(
   coordinator: Coordinator,
   request: BootstrapRequest,
   wallMs: number,
+  awaitRestore = false,
 ): Promise<BootstrapResponseInit> {
   const { clusterId, records } = coordinator;
   const firstRegion = request.region;
@@ -54,22 +55,26 @@ export async function bootstrap(
   }
   const region = regionFromProto(firstRegion);
   requireFirstRegion(region, coordinator);
-  const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt: wallMs });
+  const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs) } : null;
+  const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt: wallMs, restore });
   // It was found out meanwhile that there is a cluster already.
   coordinator.loss.requireRecords();
   if (hasWon) {
     coordinator.isBootstrapped = true;
+    coordinator.restoreGate.publish({ restore, restoredFrom: "" });
     coordinator.cluster.regions.put(region);
     coordinator.writeBehind.saveRegion(region);
     await coordinator.writeBehind.flush();
     coordinator.logger.log("info", "cluster bootstrapped", { clusterId, regionId: region.regionId });
-    return { won: true, region: firstRegion };
+    return { won: true, region: firstRegion, restore };
   }
-  const recorded = (await records.readBootstrap())?.firstRegion ?? null;
+  const record = await records.readBootstrap();
+  const recorded = record?.firstRegion ?? null;
   const current = recorded === null ? undefined : coordinator.cluster.regions.get(recorded.regionId);
   return {
     won: recorded !== null && isSameOffer(regionFromProto(recorded), region),
     region: current === undefined ? recorded : regionToProto(current),
+    restore: record?.restore ?? null,
   };
 }
 

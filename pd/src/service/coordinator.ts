@@ -37,6 +37,7 @@ import { KeyspacePlacer } from "./keyspace-placer.js";
 import { takeBack } from "./left-behind.js";
 import { Planner } from "./planner.js";
 import { RecordsLoss } from "./records-loss.js";
+import { RestoreGate } from "./restore-gate.js";
 import { SessionTable, type Listener, type SessionStream } from "./sessions.js";
 import { StoreChanges } from "./store-changes.js";
 
@@ -96,6 +97,7 @@ export class Coordinator {
   readonly writeBehind: WriteBehind;
   readonly members: MemberKeeper;
   readonly loss: RecordsLoss;
+  readonly restoreGate: RestoreGate;
   readonly clusterId: number;
   readonly logger: Logger;
   readonly leadingSinceMs: number;
@@ -163,6 +165,7 @@ export class Coordinator {
       () => this.featureLevel(),
       (storeId) => this.#learnersOf(storeId),
     );
+    this.restoreGate = new RestoreGate(this, persisted.bootstrap);
     this.keyspaces = new KeyspacePlacer(this, scheduler);
     this.plugins = new PluginRunner(options.plugins, this.clusterId, heard);
     this.planner = new Planner({

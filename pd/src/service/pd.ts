@@ -33,7 +33,7 @@ import {
   reportDiskLost,
   setStoreLabels,
 } from "./stores-api.js";
-import { takeTimestamps } from "./timestamps-api.js";
+import { raiseTimestamps, takeTimestamps } from "./timestamps-api.js";
 
 /** How a PD member is set up. */
 export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
@@ -52,6 +52,8 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly onLogLevel?: (level: string) => void;
   /** Without any records they count as lost. Default false: then this is a first start. */
   readonly beginsWithoutRecords?: boolean;
+  /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
+  readonly awaitRestore?: boolean | undefined;
   /** Asks for a round of announcements: this member hears no leader, or the records have it elsewhere. */
   readonly announce?: () => void;
   /** Asks a member that is not in the records whether PD is where it is: then this one has to stop. */
@@ -177,7 +179,7 @@ class PdMember implements Pd {
   }
 
   serve(bare: RpcServer): void {
-    const { book, clock, clusterId } = this.#options;
+    const { book, clock, clusterId, awaitRestore } = this.#options;
     const served = { hostId: clusterId, guest: (id: number) => this.#guestRecord(id) };
     const server = guardCluster(bare, served);
     const m = PdMethods;
@@ -190,7 +192,13 @@ class PdMember implements Pd {
     server.unary(m.RemoveGuest, (request) => this.#onGuests(request, (all) => all.remove(request)));
     server.unary(m.ListGuests, (request) => this.#onGuests(request));
     server.unary(m.SetClusterConfig, (request) => this.#answer(request, (pd) => setClusterConfig(pd, request)));
-    server.unary(m.Bootstrap, (request) => this.#answer(request, (pd) => bootstrap(pd, request, clock.wallMs())));
+    server.unary(m.Bootstrap, (request) =>
+      this.#answer(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
+    );
+    server.unary(m.SetRestore, (request) =>
+      this.#answer(request, (pd) => pd.restoreGate.change(request, clock.wallMs()).then(() => ({}))),
+    );
+    server.unary(m.RaiseTimestamps, (request) => this.#answer(request, (pd) => raiseTimestamps(pd, request)));
     server.unary(m.AllocId, (request) => this.#answer(request, (pd) => allocId(pd, request)));
     server.unary(m.PutStore, (request) =>
       this.#withConfirmedRefusal(request, () => this.#answer(request, (pd) => putStore(pd, request))),
@@ -332,6 +340,7 @@ class PdMember implements Pd {
       config: { ...settingsToProto(coordinator.cluster.settings), ...(callerRole === "client" ? { users: null } : {}) },
       version: this.#options.self().version,
       loss: coordinator.loss.state ?? null,
+      ...coordinator.restoreGate.state,
     };
   }
 

@@ -53,6 +53,7 @@ export class SessionTable {
   readonly #featureLevel: () => number;
   readonly #learnersOf: (storeId: number) => StoreLearnersInit;
   #timestampsEndMs = 0;
+  #isRestoring = false;
   #isScheduled = false;
 
   /** `learnersOf`: what goes to a store with the settings. */
@@ -128,7 +129,14 @@ export class SessionTable {
 
   /** Has every store remember how far timestamps may have come; every message says it. */
   broadcastTimestampsEnd(endMs: number): void {
-    this.#timestampsEndMs = endMs;
+    this.#timestampsEndMs = Math.max(this.#timestampsEndMs, endMs);
+    for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
+  }
+
+  /** Tells every store whether to refuse clients; every message says it. */
+  broadcastRestoring(isRestoring: boolean): void {
+    if (isRestoring === this.#isRestoring) return;
+    this.#isRestoring = isRestoring;
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
@@ -139,7 +147,7 @@ export class SessionTable {
       session.outbox = undefined;
       const learners = outbox?.config === undefined ? null : this.#learnersOf(session.storeId);
       const always = { featureLevel: this.#featureLevel(), timestampsEndMs: this.#timestampsEndMs };
-      if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always });
+      if (outbox !== undefined) session.stream.send({ ...outbox, learners, ...always, isRestoring: this.#isRestoring });
     }
     this.#dirty.clear();
   }

@@ -1,5 +1,6 @@
 /** Timestamps through the API. */
 import { RheaError } from "@rhea/common";
+import { TIMESTAMP_LIMITS, type RaiseTimestampsRequest, type RaiseTimestampsResponseInit } from "@rhea/proto";
 import type { TimestampRange } from "../timestamps/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { requireBootstrapped } from "./regions-api.js";
@@ -10,7 +11,26 @@ const STORE_WAIT_MS = 5_000;
 /** An empty PD, or one on an old copy of its records, learns only from a store how far timestamps have come: so one is heard first. */
 export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => boolean): Promise<TimestampRange> {
   requireBootstrapped(pd);
+  if (pd.restoreGate.state.restore !== null)
+    throw new RheaError(
+      "SERVER_BUSY",
+      "the cluster is being restored from a backup: retry when the restore has finished",
+    );
   if (pd.sessions.size === 0 && pd.nowMs() - pd.timestamps.sinceMs < STORE_WAIT_MS)
     throw new RheaError("SERVER_BUSY", `PD's new leader waits up to ${STORE_WAIT_MS} ms to hear from a store: retry`);
   return pd.timestamps.take(count, isWanted);
+}
+
+/** Durable when it resolves. Stores are told too, so the floor survives a loss of PD's records. */
+export async function raiseTimestamps(
+  pd: Coordinator,
+  { physicalMs }: RaiseTimestampsRequest,
+): Promise<RaiseTimestampsResponseInit> {
+  // A raise cannot be undone, so it must leave room for later timestamps.
+  const maxMs = Math.floor(TIMESTAMP_LIMITS.physicalMs / 2);
+  if (physicalMs > maxMs)
+    throw new RheaError("INVALID_ARGUMENT", `raiseTimestamps: ${physicalMs} given, expected Unix ms up to ${maxMs}`);
+  await pd.timestamps.raiseTo(physicalMs);
+  pd.sessions.broadcastTimestampsEnd(physicalMs);
+  return {};
 }

@@ -11,6 +11,8 @@ export interface PdSetting extends Stage {
   readonly settings: Partial<ClusterSettings>;
   /** Undefined: drawn by the first member. */
   readonly clusterId: number | undefined;
+  /** Asked at each start; default false. */
+  readonly awaitRestore?: (() => boolean) | undefined;
 }
 
 export class SimPd extends SimProcess<RunningPd> {
@@ -40,6 +42,7 @@ export class SimPd extends SimProcess<RunningPd> {
         dataDir: "/pd",
         join: node === "pd1" ? [] : ["pd1:7400"],
         isExpected: false,
+        awaitRestore: this.#setting.awaitRestore?.(),
         version: "sim",
         featureLevel: FEATURE_LEVEL,
         settings: { ...DEFAULT_SETTINGS, ...this.#setting.settings },

@@ -18,6 +18,7 @@ interface SmallSiteOptions {
   readonly equip?: StoreSetting["equip"];
   readonly procedures?: StoreSetting["procedures"];
   readonly settings?: PdSetting["settings"];
+  readonly awaitRestore?: PdSetting["awaitRestore"];
   readonly onEntries?: StoreSetting["onEntries"];
   /** Default 0: replicas are compared only when somebody asks. */
   readonly compareMs?: number;
@@ -53,7 +54,7 @@ export async function startSmallSite(stage: Stage, options: SmallSiteOptions): P
   } = options;
   const { net, walls } = stage;
   net.faults.unreliable = [RaftMethods.Messages.path];
-  const member = new SimPd({ ...stage, settings, clusterId: 1 }, 1);
+  const member = new SimPd({ ...stage, settings, clusterId: 1, awaitRestore: options.awaitRestore }, 1);
   const pd = [member.address];
   const safety = new ConsensusChecker();
   const setting = { ...stage, safety, pd, raft, flags, procedures, compareMs, onEntries, equip };

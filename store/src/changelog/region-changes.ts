@@ -115,6 +115,15 @@ export class RegionChanges {
     this.#region.markRecordDirty();
   }
 
+  /** Ends the recording, so that every position in it is COMPACTED. Call it before the revision changes. */
+  discard(): void {
+    if (this.#lease === undefined) return;
+    this.#region.watchWaits.dismiss();
+    this.#lease = undefined;
+    this.#segments = [];
+    this.#region.markRecordDirty();
+  }
+
   /** What the child of a split begins with; call it in the turn in which the child gets its range. */
   forChild(childId: number): Recording | undefined {
     const own = this.stored();

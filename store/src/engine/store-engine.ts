@@ -35,6 +35,7 @@ import type { LevelInForce } from "./feature-level.js";
 import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
+import { RestoreGate } from "./restore-gate.js";
 import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
@@ -85,6 +86,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly comparisons: Comparisons;
   readonly merges: Merges;
   readonly keyspaces: HostedKeyspaces;
+  readonly restoreGate: RestoreGate;
   readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
@@ -143,6 +145,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#sweeper = new Sweeper(options.env);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
+    this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({

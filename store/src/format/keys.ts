@@ -27,6 +27,8 @@ const CHANGE_LOG = `${LOCAL}v`;
 const CHANGE_CHUNK = `${LOCAL}w`;
 /** Key of the feature level that was in force when this store heard of it last. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
+/** Present while the cluster is being restored. */
+export const RESTORE_GATE_KEY = `${LOCAL}b`;
 /** Always the same: the tables of a merged region are told by their ids (`sessions/region-sessions.ts`). */
 const FIRST_TABLE = "\x00\x00\x00\x00";
 
@@ -109,6 +111,7 @@ export const KNOWN_RANGES: readonly KeyRange[] = [
   CHANGE_LOG,
   CHANGE_CHUNK,
   FEATURE_LEVEL_KEY,
+  RESTORE_GATE_KEY,
 ].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
 /** All sessions that are kept with data number `id`. */
 export function keptSessionRange(id: number): KeyRange {

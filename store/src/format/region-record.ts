@@ -5,6 +5,8 @@ import { descriptorFromBase64, descriptorToBase64, type KeyRange, type RegionDes
 import type { MergeBond } from "./merge-bond.js";
 
 const VERSION = 1;
+/** An apply state of this version ends with a sequence floor. */
+const VERSION_WITH_FLOOR = 2;
 
 /** What a region is on this store. */
 export interface RegionRecord {
@@ -76,6 +78,8 @@ export interface ApplyState {
   readonly sizeDoubt?: SizeDoubt | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;
+  /** Where a sequence without a row starts; absent: at 0. */
+  readonly sequenceFloor?: number | undefined;
 }
 
 export function encodeRegionRecord({ descriptor, ...rest }: RegionRecord): Buffer {
@@ -91,9 +95,9 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
 }
 
 export function encodeApplyState(state: ApplyState): Buffer {
-  const { earliestExpiry, sizeDoubt } = state;
+  const { earliestExpiry, sizeDoubt, sequenceFloor = 0 } = state;
   const doubtAt = earliestExpiry === undefined ? 48 : 56;
-  const bytes = Buffer.allocUnsafe(doubtAt + (sizeDoubt === undefined ? 0 : 16));
+  const bytes = Buffer.allocUnsafe(doubtAt + (sizeDoubt === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
@@ -105,13 +109,18 @@ export function encodeApplyState(state: ApplyState): Buffer {
     bytes.writeDoubleLE(sizeDoubt.rows, doubtAt);
     bytes.writeDoubleLE(sizeDoubt.rowBytes, doubtAt + 8);
   }
-  return sealed(bytes);
+  if (sequenceFloor === 0) return sealed(bytes);
+  bytes.writeDoubleLE(sequenceFloor, bytes.length - 8);
+  return sealed(bytes, VERSION_WITH_FLOOR);
 }
 
 /** Decodes an apply state. Throws CORRUPTION, VERSION_UNSUPPORTED. */
 export function decodeApplyState(sealedBytes: Buffer): ApplyState {
-  const bytes = unsealed(sealedBytes, "apply state");
+  const hasFloor = sealedBytes[0] === VERSION_WITH_FLOOR;
+  const body = unsealed(sealedBytes, "apply state", hasFloor ? VERSION_WITH_FLOOR : VERSION);
+  const bytes = hasFloor ? body.subarray(0, -8) : body;
   return {
+    ...(hasFloor && { sequenceFloor: body.readDoubleLE(bytes.length) }),
     index: bytes.readDoubleLE(0),
     term: bytes.readDoubleLE(8),
     revision: bytes.readDoubleLE(16),

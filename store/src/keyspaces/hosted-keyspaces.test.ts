@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { Status } from "@rhea/etcd";
 import { CommandKind, FEATURE_LEVEL, KeyspaceAction, KeyspaceMethods, keyspaceRange, toBytes } from "@rhea/proto";
-import { ManageKeyspaceRequest, type ManageKeyspaceRequestInit } from "@rhea/proto";
+import { ManageKeyspaceRequest, Raise, type ManageKeyspaceRequestInit } from "@rhea/proto";
 import { LeaseGrantRequest, LeaseRequest, LeaseTimeToLiveResponse } from "@rhea/proto/etcd";
-import { PutRequest, RangeRequest, RangeResponse, WatchRequest } from "@rhea/proto/etcd";
+import { PutRequest, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";
 import { REGION, bytes, execute, openStore, refused, sendSnapshot, settled } from "../testing/test-engine.js";
 import type { Subject } from "../testing/test-engine.js";
@@ -71,6 +71,28 @@ describe("a region that holds a keyspace", () => {
     await settled(before.env, before.engine.close());
     const subject = await open(before);
     assert.deepEqual([await get(subject), await get(subject, 2)], ["two@3", "one@2"]);
+  });
+
+  it("raises and compacts its revision once, and makes its watchers list again", async () => {
+    const before = await withValue("one");
+    await put(before, "two");
+    const request = toBytes(WatchRequest, { createRequest: { key: bytes("k"), startRevision: 10 } });
+    const watch = () => call(before, "/etcdserverpb.Watch/Watch", request);
+    const running = await watch();
+    const value = toBytes(Raise, { revision: 1_000, keyspaceMargin: 2 ** 40 });
+    const raise = () => execute(before, { kind: CommandKind.CMD_RAISE, key: bytes(start), endKey: bytes(end), value });
+    await raise();
+    await raise();
+    assert.match(running.status?.message ?? "", /has gone/);
+    const frames = Buffer.concat((await watch()).pieces);
+    assert.equal(WatchResponse.decode(frames.subarray(10 + frames.readUInt32BE(1))).compactRevision, 2 ** 40 + 3);
+    await before.env.time.advance(2_000);
+    assert.equal(before.internal.load.approximateKeys, 2, "the obsolete version is swept");
+    await settled(before.env, before.engine.close());
+    const subject = await open(before);
+    assert.equal(await get(subject), "two@3");
+    await put(subject, "three");
+    assert.equal(await get(subject), `three@${2 ** 40 + 4}`);
   });
 
   it("tells its followers of the last commit within 4 ms, and then leaves them alone", async () => {

@@ -226,6 +226,7 @@ export class PdClient {
     if (message.config !== null) this.#takeConfig(message.config);
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
+    if (isRecorded) engine.restoreGate.set(message.isRestoring);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

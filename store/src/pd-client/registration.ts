@@ -92,6 +92,7 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   // Where a region has been the note says nothing any more, damaged or not.
   const noted = engine.hasHistory() ? undefined : await readPreparing(options);
   const info = await pd.call(PdMethods.ClusterInfo, { header }, CALL_MS);
+  if (info.restore) engine.restoreGate.set(true);
   // A PD that does not know of the cluster's beginning knows nothing of this store's lives either.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
@@ -101,7 +102,8 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
     const everything = { regionId, startKey: new Uint8Array(0), endKey: new Uint8Array(0) };
     const peers = [{ peerId, storeId: engine.storeId, role: PeerRole.VOTER }];
     const region = { ...everything, epoch: { confVer: 1, version: 1 }, peers };
-    const { won } = await pd.call(PdMethods.Bootstrap, { header, store, region, isNew: true }, CALL_MS);
+    const { won, restore } = await pd.call(PdMethods.Bootstrap, { header, store, region, isNew: true }, CALL_MS);
+    if (restore) engine.restoreGate.set(true);
     // A leader elsewhere may have given this store a peer meanwhile.
     if (won && !engine.hasHistory()) await engine.createRegion({ ...everything, voters: peers });
     if (!won) await noteBeginning(options);

@@ -32,6 +32,7 @@ import { deleteRange } from "./delete-range.js";
 import { EntryView } from "./entry-view.js";
 import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.js";
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
+import { prepareRaise } from "./raise.js";
 import type { Region } from "./region.js";
 import { answerToRepeat } from "./repeats.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
@@ -245,7 +246,12 @@ function applyUserCommand(region: Region, application: Application, view: EntryV
 function decideAndCount(region: Region, view: EntryView, application: Application): Decision {
   const { command, pending, featureLevel, procedures } = application;
   const before = view.viewedBytes;
-  const decision = decide(view.get, command, { stamp: region.time.stamp, revision: region.revision + 1, procedures });
+  const decision = decide(view.get, command, {
+    stamp: region.time.stamp,
+    revision: region.revision + 1,
+    procedures,
+    sequenceFloor: region.sequenceFloor,
+  });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
   // Builds of earlier levels have logged a TTL without heeding it.
   return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.stamp);
@@ -405,12 +411,18 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
   [CommandKind.CMD_DELETE_RANGE]: async (region, entry, application) => {
     const { command, user, pending } = application;
     const takeEffect = await deleteRange(region, command, user, (ms) => pending?.sink.onSlowWork?.(ms));
-    if (region.state === "destroyed") {
-      abandon([entry], 0, gone(region));
-      return;
-    }
-    takeEffect();
-    finish(region, application, APPLIED);
-    region.advance(entry.index, entry.term);
+    applyPrepared(region, entry, application, takeEffect);
   },
+  [CommandKind.CMD_RAISE]: async (region, entry, application) =>
+    applyPrepared(region, entry, application, await prepareRaise(region, application.command)),
 };
+
+function applyPrepared(region: Region, entry: CommittedEntry, application: Application, takeEffect: () => void): void {
+  if (region.state === "destroyed") {
+    abandon([entry], 0, gone(region));
+    return;
+  }
+  takeEffect();
+  finish(region, application, APPLIED);
+  region.advance(entry.index, entry.term);
+}

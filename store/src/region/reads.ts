@@ -190,7 +190,7 @@ function executeRead(
     case ReadKind.READ_LATEST_SEQUENCE: {
       const value = readValue(region, SEQUENCES, read.key);
       countRead(region, read.key, value);
-      return { exists: value !== undefined, sequence: decodeSequence(value) };
+      return { exists: value !== undefined, sequence: decodeSequence(value, region.sequenceFloor) };
     }
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:

@@ -64,6 +64,8 @@ export interface RegionKeyspaces {
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined;
   /** Its rows are about to be replaced. */
   forget(region: Region): void;
+  /** Loads its keyspace from the rows, unless it is loaded. */
+  look(region: Region): void;
   /** No lease of its keyspace ends before this region time. Infinity: there is none. */
   earliestLeaseEnd(region: Region): number;
   /** Whether it has calls that no other replica could finish. */
@@ -125,6 +127,8 @@ export class Region implements RegionView, OverlayParticipant {
   sessions: RegionSessions;
   /** Writes so far; replicated. */
   revision: number;
+  /** Where a sequence without a row starts; replicated. */
+  sequenceFloor: number;
   state: RegionState;
   node: RaftNode | undefined;
   /** Why this peer cannot go on. */
@@ -164,6 +168,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#appliedTerm = applied.term;
     this.#durableIndex = applied.index;
     this.revision = applied.revision;
+    this.sequenceFloor = applied.sequenceFloor ?? 0;
     this.time = new RegionTime(context.env.clock, applied.stamp);
     this.load = new RegionLoad(applied);
     this.sessions = stored.sessions;
@@ -307,6 +312,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#appliedTerm = applied.term;
     this.#durableIndex = applied.index;
     this.revision = applied.revision;
+    this.sequenceFloor = applied.sequenceFloor ?? 0;
     this.time = new RegionTime(this.context.env.clock, applied.stamp);
     this.load.estimate(applied.approximateSize, applied.approximateKeys);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
@@ -329,6 +335,7 @@ export class Region implements RegionView, OverlayParticipant {
       approximateKeys: this.load.approximateKeys,
       sizeDoubt: this.context.featureLevel < KEEPS_SIZE_DOUBT ? undefined : this.load.doubt,
       earliestExpiry: this.expiries.earliest,
+      ...(this.sequenceFloor > 0 && { sequenceFloor: this.sequenceFloor }),
     };
   }
 

@@ -53,6 +53,7 @@ export interface RegionView extends RangeHolder {
   readonly isCatchingUp: boolean;
   readonly leader: { readonly peerId: number; readonly storeId: number } | undefined;
   readonly time: RegionTime;
+  readonly sequenceFloor: number;
   readonly load: RegionLoad;
   readonly reads: { serveAgain(pending: PendingRead): void };
   readonly lockWaits: LockWaits;

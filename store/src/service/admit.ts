@@ -36,6 +36,15 @@ export function answerHello(
   return { protocolVersion: PROTOCOL_VERSION, clusterId, storeId, incarnation, error: error && errorToWire(error) };
 }
 
+/** Whether the client is served while the cluster is being restored. Without TLS, every caller is an administrator. */
+export function isRestoreClient(
+  { forRestore }: ClientHello,
+  caller: Caller | undefined,
+  options: StoreEngineOptions,
+): boolean {
+  return forRestore && reachOf(caller, options) === undefined;
+}
+
 /** Why the caller may not read this. */
 export function refusalOfRead(
   read: Read,
@@ -65,6 +74,8 @@ export function admitCommand(
   if (ruleOf(command).from === "store")
     return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} is internal to the store`);
   if (reach === undefined) return command;
+  if (ruleOf(command).from === "admin")
+    return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} needs an administrator's certificate`);
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
     return new RheaError(
       "INVALID_ARGUMENT",

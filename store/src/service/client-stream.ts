@@ -8,7 +8,7 @@ import type { StoreEngineOptions } from "../engine/api.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
-import { admitCommand, answerHello, refusalOfRead, tooManyKeys } from "./admit.js";
+import { admitCommand, answerHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
 import { admitCopy } from "./copies.js";
 import type { FairTurns, Worker } from "./fair-turns.js";
@@ -77,6 +77,7 @@ export class ClientStream implements Worker {
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
   readonly #wake = (): void => this.#store.turns.offer(this);
+  #isRestoreClient = false;
   #isWakeDue = false;
   readonly #wakeAsDue = (): void => {
     this.#isWakeDue = false;
@@ -217,6 +218,7 @@ export class ClientStream implements Worker {
         // A later one asks for a sign of life, and what is on its way is one.
         if (this.#state === "open" && this.#answers.unsentBytes > 0) return;
         const hello = answerHello(part.hello, this.#store.options);
+        this.#isRestoreClient = isRestoreClient(part.hello, this.#stream.caller, this.#store.options);
         this.#answers.send({ hello });
         if (hello.error === undefined) this.#state = "open";
         else this.#refuse(undefined);
@@ -280,6 +282,10 @@ export class ClientStream implements Worker {
   #regionOf(regionId: number): Region | RheaError {
     const { engine } = this.#store;
     if (engine.isClosing) return new RheaError("SHUTTING_DOWN", `store ${engine.storeId} is shutting down`);
+    if (engine.restoreGate.isClosed && !this.#isRestoreClient) {
+      const why = "the cluster is being restored from a backup: retry when the restore has finished";
+      return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
+    }
     if (
       this.#share.open > USER_OPEN ||
       (this.#share.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)

@@ -10,6 +10,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   /** By user, when a write of its was applied last that another store had taken in; monotonic ms. */
   readonly writers: ReadonlyMap<number, number>;
   readonly isClosing: boolean;
+  readonly restoreGate: { readonly isClosed: boolean };
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its heirs. */
   readonly merges: { errorFor(regionId: number): RheaError | undefined };
   /** The region itself; undefined if it has no peer here. */

@@ -12,7 +12,7 @@ import { slicesOf, type FixedState, type ReplicatedState, type RowPlace } from "
 
 /** The parts of the state, in the order in which differences are named. */
 export const PARTS = ["values", "sequences", "locks", "sessions", "members", "counters"] as const;
-/** One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge under way. `counters`: applied index, its term, writes, region time. */
+/** One of {@link PARTS}. `members`: range, epoch, peers, configuration, a merge under way. `counters`: applied index, its term, writes, region time, sequence floor. */
 export type Part = (typeof PARTS)[number];
 
 /** What a digest is made of, as a number: those of two builds are compared only if it is the same. Rises with every change of the digests. */
@@ -112,11 +112,13 @@ function membersOf({ descriptor, confState, bond }: ReplicatedState): unknown {
   ];
 }
 
-const countersOf = ({ applied: { index, term, revision, stamp } }: ReplicatedState): unknown => [
+const countersOf = ({ applied: { index, term, revision, stamp, sequenceFloor } }: ReplicatedState): unknown => [
   index,
   term,
   revision,
   stamp,
+  // Omitted when absent, so that older builds compute the same digest.
+  ...(sequenceFloor === undefined ? [] : [sequenceFloor]),
 ];
 
 const hashText = (value: unknown): string => createHash("sha256").update(JSON.stringify(value)).digest("hex");

@@ -11,6 +11,8 @@ export interface Moment {
   readonly stamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
+  /** Where a sequence without a row starts; default 0. */
+  readonly sequenceFloor?: number;
   /** Among them are those that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
 }
@@ -45,8 +47,14 @@ export function inKeyOrder<T extends { readonly key: Uint8Array }>(items: readon
 }
 
 /** Reads a stored sequence: the next number it gives out. */
-export function decodeSequence(value: Buffer | undefined): number {
-  return value === undefined ? 0 : value.readDoubleLE(0);
+export function decodeSequence(value: Buffer | undefined, floor = 0): number {
+  return value === undefined ? floor : value.readDoubleLE(0);
+}
+
+export function encodeSequence(next: number): Buffer {
+  const value = Buffer.alloc(8);
+  value.writeDoubleLE(next, 0);
+  return value;
 }
 
 /** No expectation means: the key must be absent. */
@@ -70,10 +78,9 @@ export function append(view: View, key: string, tail: Uint8Array): Decision {
 }
 
 /** Gives [n, n + step), less at the end of the numbers: a sequence saturates, it never wraps. */
-export function takeSequence(view: View, key: string, step: number): Decision {
-  const start = decodeSequence(view(key));
+export function takeSequence(view: View, key: string, step: number, floor = 0): Decision {
+  const start = decodeSequence(view(key), floor);
   const end = Math.min(start + step, Number.MAX_SAFE_INTEGER);
-  const value = Buffer.alloc(8);
-  value.writeDoubleLE(end, 0);
+  const value = encodeSequence(end);
   return { result: { applied: true, sequenceStart: start, sequenceEnd: end }, changes: [{ key, value }] };
 }

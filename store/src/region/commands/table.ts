@@ -17,6 +17,7 @@ import {
   NOT_APPLIED,
   append,
   applied,
+  encodeSequence,
   inKeyOrder,
   matches,
   takeSequence,
@@ -27,6 +28,7 @@ import {
 } from "./decision.js";
 import { EXECUTE_RULE } from "./execute.js";
 import { LOCK_RULES } from "./locks.js";
+import { RAISE_RULES } from "./raise.js";
 
 /** The feature level from which a write may have a TTL. */
 export const ROWS_EXPIRE = 4;
@@ -36,7 +38,7 @@ export interface CommandRule {
   /** The feature level that must be in force before it enters a log. */
   readonly level: number;
   /** Who may propose it. `store`: the region's leader itself, on the word of PD or an administrator. */
-  readonly from: "client" | "store" | "nobody";
+  readonly from: "client" | "admin" | "store" | "nobody";
   /** Where its keys stand: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
   readonly keys: "key" | "entries" | "range" | "none";
   /** Whether it can make the store larger: a full disk refuses it. */
@@ -179,7 +181,7 @@ const RULES = {
       if (step < 1) throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} is below 1`);
     },
     views: (command) => [sequenceKey(command)],
-    decide: (view, command) => takeSequence(view, sequenceKey(command), command.step),
+    decide: (view, command, { sequenceFloor }) => takeSequence(view, sequenceKey(command), command.step, sequenceFloor),
   },
   [CommandKind.CMD_DELETE]: {
     ...DELETES,
@@ -205,9 +207,12 @@ const RULES = {
     ...DELETES,
     keys: "key",
     check: ({ key }) => checkKey(key),
-    decide: (_, command) => applied([{ key: sequenceKey(command), value: undefined }]),
+    // Without a row, the sequence would restart at the floor.
+    decide: (_, command, { sequenceFloor = 0 }) =>
+      applied([{ key: sequenceKey(command), value: sequenceFloor === 0 ? undefined : encodeSequence(0) }]),
   },
   ...LOCK_RULES,
+  ...RAISE_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
   [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
@@ -273,7 +278,7 @@ export function checkCommand(command: Command, bytes: number): void {
     (command.lock !== null && !(command.kind in LOCK_RULES)) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // They would be kept in memory and in every log, and count against no limit.
-  if ((keys !== "entries" && command.entries.length > 0) || (from === "client" && hasOwnFields) || hasStrayField)
+  if ((keys !== "entries" && command.entries.length > 0) || (from !== "store" && hasOwnFields) || hasStrayField)
     throw new RheaError("INVALID_ARGUMENT", `a command of kind ${command.kind} has fields of another kind`);
   checkTtl(command, ttl !== undefined);
   if (command.extension.length > 0)

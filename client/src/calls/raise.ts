@@ -1,0 +1,60 @@
+/** Moves counters forward after a restore or a forced recovery. */
+import { fromLatin1, toLatin1 } from "@rhea/common";
+import { CommandKind, Raise, toBytes } from "@rhea/proto";
+import { encodeKey, encodeRange, type Key, type KeyRange } from "../keys.js";
+import type { CallOptions } from "../options.js";
+import { fanOut, type FanOutWork } from "./fan-out.js";
+import { commandResult, type Kit } from "./kit.js";
+import { writeList } from "./list-write.js";
+
+/** Which regions to raise (default: all), and how far. Every number defaults to 0, which changes nothing. */
+export interface RaiseOptions extends KeyRange, CallOptions {
+  /** Later revisions and fencing tokens are above this; at most 2^51. In a region that was below it, watches fail with COMPACTED. */
+  readonly revision?: number | undefined;
+  /** Sequences that were never used start at least here. */
+  readonly sequenceFloor?: number | undefined;
+  /** Added to every sequence, used or not, in regions that were below `revision`. */
+  readonly sequenceMargin?: number | undefined;
+  /** Added to the etcd revision of keyspaces whose regions were below `revision`. Their history is compacted. */
+  readonly keyspaceMargin?: number | undefined;
+}
+
+/** Calls for administrators, from feature level 8. They never lower a number. After a failure, repeat them with the same arguments. */
+export interface RaiseCalls {
+  /** Raises the counters of every region that overlaps the range, including for its keys outside the range. It cannot be undone. */
+  raiseCounters(request: RaiseOptions): Promise<void>;
+  /** Makes each sequence continue at `next` or above. Batches, timeouts and errors are those of `putAll`. */
+  raiseSequences(
+    entries: readonly { readonly key: Key; readonly next: number }[],
+    options?: CallOptions,
+  ): Promise<void>;
+}
+
+export function createRaiseCalls(kit: Kit): RaiseCalls {
+  return {
+    async raiseCounters(request) {
+      const value = toBytes(Raise, request);
+      const work: FanOutWork<{ readonly start: string; readonly end: string }> = {
+        name: "raiseCounters",
+        cut: (_, start, end) => ({ start, end }),
+        command: ([part]) => ({
+          kind: CommandKind.CMD_RAISE,
+          key: fromLatin1(part?.start ?? ""),
+          endKey: fromLatin1(part?.end ?? ""),
+          value,
+        }),
+        onAnswer: (_, result) => void commandResult(result),
+      };
+      const [failure] = await fanOut(kit, [encodeRange(request)], work, request);
+      if (failure !== undefined) throw failure.error;
+    },
+    async raiseSequences(entries, options) {
+      const pieces = entries.map(({ key, next }, index) => {
+        const entry = { key: encodeKey(key), value: Buffer.alloc(8) };
+        entry.value.writeDoubleLE(next);
+        return { index, start: toLatin1(entry.key), entry, ttlMs: undefined };
+      });
+      await writeList(kit, pieces, { name: "raiseSequences", kind: CommandKind.CMD_RAISE_SEQUENCES }, options);
+    },
+  };
+}

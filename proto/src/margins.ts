@@ -1,0 +1,14 @@
+/** How far a restore or a forced recovery moves counters, to pass the numbers that lost writes may have used. */
+
+/** Watch positions hold twice the revision, which must stay a safe integer while writes continue. */
+export const MAX_RAISED_REVISION = 2 ** 51;
+
+const PER_SECOND = { revision: 1_000_000, sequence: 10_000 } as const;
+/** Allows for clock error. */
+const EXTRA_SECONDS = 3_600;
+
+/** What to add to revisions and sequences whose last known values are `elapsedMs` old. A negative age counts as 0. */
+export function defaultMargins(elapsedMs: number): { readonly revision: number; readonly sequence: number } {
+  const seconds = Math.ceil(Math.max(0, elapsedMs) / 1_000) + EXTRA_SECONDS;
+  return { revision: PER_SECOND.revision * seconds, sequence: PER_SECOND.sequence * seconds };
+}

@@ -1,0 +1,54 @@
+/** Applies CMD_RAISE, which moves a region's counters past numbers that lost writes may have used (docs/internals/counters.md). */
+import { ownTurn } from "@rhea/common";
+import type { Command } from "@rhea/proto";
+import { SEQUENCES, namespaceRange } from "../format/keys.js";
+import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
+import { raisedKeyspaceRecord } from "../keyspaces/raised-record.js";
+import { inSlices } from "../kv/engine.js";
+import { decodeSequence, encodeSequence } from "./commands/decision.js";
+import { decodeRaise } from "./commands/raise.js";
+import type { Region } from "./region.js";
+import { writeRevision, type Row } from "./write-revision.js";
+
+const SLICE_ROWS = 512;
+
+const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
+
+/** Only reads. Call the returned function in the turn in which the entry counts as applied. Throws CORRUPTION. */
+export async function prepareRaise(region: Region, command: Command): Promise<() => void> {
+  const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
+  if (revision <= region.revision) {
+    return () => {
+      if (sequenceFloor <= region.sequenceFloor) return;
+      region.sequenceFloor = sequenceFloor;
+      // Backups detect changes by the revision.
+      writeRevision(region, []);
+    };
+  }
+  const rows = sequenceMargin === 0 ? [] : await advancedSequences(region, sequenceMargin);
+  const record = keyspaceMargin === 0 ? undefined : await raisedKeyspaceRecord(region, keyspaceMargin);
+  if (record !== undefined) rows.push(record);
+  return () => {
+    const { keyspaces } = region.context;
+    region.changes.discard();
+    // Reloading the keyspace also ends its open watches, whose clients may have seen lost events.
+    if (record !== undefined) keyspaces.forget(region);
+    writeRevision(region, rows);
+    region.revision = revision;
+    region.sequenceFloor = Math.max(sequenceFloor, saturatingAdd(region.sequenceFloor, sequenceMargin));
+    keyspaces.look(region);
+  };
+}
+
+async function advancedSequences({ context, descriptor, revision }: Region, margin: number): Promise<Row[]> {
+  const range = namespaceRange(SEQUENCES, descriptor.start, descriptor.end);
+  const rows: Row[] = [];
+  for await (const slice of inSlices(context.overlay.iterate(range), SLICE_ROWS)) {
+    for (const { key, value } of slice) {
+      const next = saturatingAdd(decodeSequence(decodeEnvelope(key, value)), margin);
+      rows.push({ key, envelope: encodeEnvelope(key, encodeSequence(next), revision + 1) });
+    }
+    await ownTurn(context.env.scheduler);
+  }
+  return rows;
+}

@@ -2683,6 +2683,170 @@ export interface MergedRegionInit {
   readonly into?: number | undefined;
 }
 export declare const MergedRegion: MessageCodec<MergedRegion, MergedRegionInit>;
+export interface ReplicaReport {
+  region: Region | null;
+  peerId: number;
+  lastTerm: number;
+  lastIndex: number;
+  revision: number;
+  regionTimeMs: number;
+  hasData: boolean;
+  isBroken: boolean;
+  isApplying: boolean;
+  hasPendingConfChange: boolean;
+  mergingWith: number;
+  isFrozen: boolean;
+}
+export interface ReplicaReportInit {
+  readonly region?: RegionInit | null | undefined;
+  readonly peerId?: number | undefined;
+  readonly lastTerm?: number | undefined;
+  readonly lastIndex?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly regionTimeMs?: number | undefined;
+  readonly hasData?: boolean | undefined;
+  readonly isBroken?: boolean | undefined;
+  readonly isApplying?: boolean | undefined;
+  readonly hasPendingConfChange?: boolean | undefined;
+  readonly mergingWith?: number | undefined;
+  readonly isFrozen?: boolean | undefined;
+}
+export declare const ReplicaReport: MessageCodec<ReplicaReport, ReplicaReportInit>;
+export interface RecoveryMarker {
+  survivors: number[];
+  resetsAll: boolean;
+}
+export interface RecoveryMarkerInit {
+  readonly survivors?: readonly number[] | undefined;
+  readonly resetsAll?: boolean | undefined;
+}
+export declare const RecoveryMarker: MessageCodec<RecoveryMarker, RecoveryMarkerInit>;
+export interface StoreReportRequest {
+  clusterId: number;
+  storeId: number;
+}
+export interface StoreReportRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+}
+export declare const StoreReportRequest: MessageCodec<StoreReportRequest, StoreReportRequestInit>;
+export interface StoreReport {
+  store: Store | null;
+  replicas: ReplicaReport[];
+  knownStores: Store[];
+  marker: RecoveryMarker | null;
+  isStale: boolean;
+  awaitsAdmission: boolean;
+  featureLevel: number;
+  learners: StoreLearners | null;
+}
+export interface StoreReportInit {
+  readonly store?: StoreInit | null | undefined;
+  readonly replicas?: readonly ReplicaReportInit[] | undefined;
+  readonly knownStores?: readonly StoreInit[] | undefined;
+  readonly marker?: RecoveryMarkerInit | null | undefined;
+  readonly isStale?: boolean | undefined;
+  readonly awaitsAdmission?: boolean | undefined;
+  readonly featureLevel?: number | undefined;
+  readonly learners?: StoreLearnersInit | null | undefined;
+}
+export declare const StoreReport: MessageCodec<StoreReport, StoreReportInit>;
+export interface EnterRecoveryRequest {
+  clusterId: number;
+  storeId: number;
+  marker: RecoveryMarker | null;
+}
+export interface EnterRecoveryRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly marker?: RecoveryMarkerInit | null | undefined;
+}
+export declare const EnterRecoveryRequest: MessageCodec<EnterRecoveryRequest, EnterRecoveryRequestInit>;
+export interface RepairReplicasRequest {
+  clusterId: number;
+  storeId: number;
+  reset: number[];
+  discard: Region[];
+  finish: Region[];
+  revision: number;
+  sequenceMargin: number;
+  keyspaceMargin: number;
+}
+export interface RepairReplicasRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly reset?: readonly number[] | undefined;
+  readonly discard?: readonly RegionInit[] | undefined;
+  readonly finish?: readonly RegionInit[] | undefined;
+  readonly revision?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+  readonly keyspaceMargin?: number | undefined;
+}
+export declare const RepairReplicasRequest: MessageCodec<RepairReplicasRequest, RepairReplicasRequestInit>;
+export interface LeaveRecoveryRequest {
+  clusterId: number;
+  storeId: number;
+  survivors: Store[];
+  lost: number[];
+}
+export interface LeaveRecoveryRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly survivors?: readonly StoreInit[] | undefined;
+  readonly lost?: readonly number[] | undefined;
+}
+export declare const LeaveRecoveryRequest: MessageCodec<LeaveRecoveryRequest, LeaveRecoveryRequestInit>;
+export interface RecoveryAck {}
+export interface RecoveryAckInit {}
+export declare const RecoveryAck: MessageCodec<RecoveryAck, RecoveryAckInit>;
+export interface AnnounceStoreRequest {
+  header: PdHeader | null;
+  store: Store | null;
+}
+export interface AnnounceStoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly store?: StoreInit | null | undefined;
+}
+export declare const AnnounceStoreRequest: MessageCodec<AnnounceStoreRequest, AnnounceStoreRequestInit>;
+export interface LocateStoresRequest {
+  header: PdHeader | null;
+}
+export interface LocateStoresRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+}
+export declare const LocateStoresRequest: MessageCodec<LocateStoresRequest, LocateStoresRequestInit>;
+export interface LocateStoresResponse {
+  stores: Store[];
+  connected: number[];
+  recordsLost: boolean;
+  membersLevel: number;
+}
+export interface LocateStoresResponseInit {
+  readonly stores?: readonly StoreInit[] | undefined;
+  readonly connected?: readonly number[] | undefined;
+  readonly recordsLost?: boolean | undefined;
+  readonly membersLevel?: number | undefined;
+}
+export declare const LocateStoresResponse: MessageCodec<LocateStoresResponse, LocateStoresResponseInit>;
+export interface CommitRecoveryRequest {
+  header: PdHeader | null;
+  survivors: Store[];
+  lost: Store[];
+  highestId: number;
+  featureLevel: number;
+  replicas: number;
+  learners: StoreLearners[];
+}
+export interface CommitRecoveryRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly survivors?: readonly StoreInit[] | undefined;
+  readonly lost?: readonly StoreInit[] | undefined;
+  readonly highestId?: number | undefined;
+  readonly featureLevel?: number | undefined;
+  readonly replicas?: number | undefined;
+  readonly learners?: readonly StoreLearnersInit[] | undefined;
+}
+export declare const CommitRecoveryRequest: MessageCodec<CommitRecoveryRequest, CommitRecoveryRequestInit>;
 export interface RegionDigest {
   format: number;
   index: number;

@@ -5090,6 +5090,337 @@ function writeMergedRegion({ source: $source, into: $into }, w = new Writer()) {
 }
 export const MergedRegion = { encode: writeMergedRegion, decode: (bytes) => readMergedRegion(readerOf(bytes)) };
 
+function readReplicaReport(r) {
+  let $region = null;
+  let $peerId = 0;
+  let $lastTerm = 0;
+  let $lastIndex = 0;
+  let $revision = 0;
+  let $regionTimeMs = 0;
+  let $hasData = false;
+  let $isBroken = false;
+  let $isApplying = false;
+  let $hasPendingConfChange = false;
+  let $mergingWith = 0;
+  let $isFrozen = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $region = readRegion(r); r.leave(end); break; }
+      case 16: $peerId = r.uint64(); break;
+      case 24: $lastTerm = r.uint64(); break;
+      case 32: $lastIndex = r.uint64(); break;
+      case 40: $revision = r.uint64(); break;
+      case 48: $regionTimeMs = r.uint64(); break;
+      case 56: $hasData = r.bool(); break;
+      case 64: $isBroken = r.bool(); break;
+      case 72: $isApplying = r.bool(); break;
+      case 80: $hasPendingConfChange = r.bool(); break;
+      case 88: $mergingWith = r.uint64(); break;
+      case 96: $isFrozen = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { region: $region, peerId: $peerId, lastTerm: $lastTerm, lastIndex: $lastIndex, revision: $revision, regionTimeMs: $regionTimeMs, hasData: $hasData, isBroken: $isBroken, isApplying: $isApplying, hasPendingConfChange: $hasPendingConfChange, mergingWith: $mergingWith, isFrozen: $isFrozen };
+}
+function writeReplicaReport({ region: $region, peerId: $peerId, lastTerm: $lastTerm, lastIndex: $lastIndex, revision: $revision, regionTimeMs: $regionTimeMs, hasData: $hasData, isBroken: $isBroken, isApplying: $isApplying, hasPendingConfChange: $hasPendingConfChange, mergingWith: $mergingWith, isFrozen: $isFrozen }, w = new Writer()) {
+  if ($region != null) writeRegion($region, w.uint32(10).fork()).ldelim();
+  if ($peerId != null && $peerId !== 0) w.uint32(16).uint64($peerId);
+  if ($lastTerm != null && $lastTerm !== 0) w.uint32(24).uint64($lastTerm);
+  if ($lastIndex != null && $lastIndex !== 0) w.uint32(32).uint64($lastIndex);
+  if ($revision != null && $revision !== 0) w.uint32(40).uint64($revision);
+  if ($regionTimeMs != null && $regionTimeMs !== 0) w.uint32(48).uint64($regionTimeMs);
+  if ($hasData != null && $hasData !== false) w.uint32(56).bool($hasData);
+  if ($isBroken != null && $isBroken !== false) w.uint32(64).bool($isBroken);
+  if ($isApplying != null && $isApplying !== false) w.uint32(72).bool($isApplying);
+  if ($hasPendingConfChange != null && $hasPendingConfChange !== false) w.uint32(80).bool($hasPendingConfChange);
+  if ($mergingWith != null && $mergingWith !== 0) w.uint32(88).uint64($mergingWith);
+  if ($isFrozen != null && $isFrozen !== false) w.uint32(96).bool($isFrozen);
+  return w;
+}
+export const ReplicaReport = { encode: writeReplicaReport, decode: (bytes) => readReplicaReport(readerOf(bytes)) };
+
+function readRecoveryMarker(r) {
+  let $survivors = [];
+  let $resetsAll = false;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $survivors.push(r.uint64()); break;
+      case 10: { const end = r.enter(); while (r.pos < r.len) $survivors.push(r.uint64()); r.leave(end); break; }
+      case 16: $resetsAll = r.bool(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { survivors: $survivors, resetsAll: $resetsAll };
+}
+function writeRecoveryMarker({ survivors: $survivors, resetsAll: $resetsAll }, w = new Writer()) {
+  if ($survivors != null && $survivors.length > 0) { w.uint32(10).fork(); for (const v of $survivors) w.uint64(v); w.ldelim(); }
+  if ($resetsAll != null && $resetsAll !== false) w.uint32(16).bool($resetsAll);
+  return w;
+}
+export const RecoveryMarker = { encode: writeRecoveryMarker, decode: (bytes) => readRecoveryMarker(readerOf(bytes)) };
+
+function readStoreReportRequest(r) {
+  let $clusterId = 0;
+  let $storeId = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 16: $storeId = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, storeId: $storeId };
+}
+function writeStoreReportRequest({ clusterId: $clusterId, storeId: $storeId }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($storeId != null && $storeId !== 0) w.uint32(16).uint64($storeId);
+  return w;
+}
+export const StoreReportRequest = { encode: writeStoreReportRequest, decode: (bytes) => readStoreReportRequest(readerOf(bytes)) };
+
+function readStoreReport(r) {
+  let $store = null;
+  let $replicas = [];
+  let $knownStores = [];
+  let $marker = null;
+  let $isStale = false;
+  let $awaitsAdmission = false;
+  let $featureLevel = 0;
+  let $learners = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $store = readStore(r); r.leave(end); break; }
+      case 18: { const end = r.enter(); $replicas.push(readReplicaReport(r)); r.leave(end); break; }
+      case 26: { const end = r.enter(); $knownStores.push(readStore(r)); r.leave(end); break; }
+      case 34: { const end = r.enter(); $marker = readRecoveryMarker(r); r.leave(end); break; }
+      case 40: $isStale = r.bool(); break;
+      case 48: $awaitsAdmission = r.bool(); break;
+      case 56: $featureLevel = r.uint32(); break;
+      case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, isStale: $isStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners };
+}
+function writeStoreReport({ store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, isStale: $isStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners }, w = new Writer()) {
+  if ($store != null) writeStore($store, w.uint32(10).fork()).ldelim();
+  if ($replicas != null) for (let i = 0; i < $replicas.length; i++) writeReplicaReport($replicas[i], w.uint32(18).fork()).ldelim();
+  if ($knownStores != null) for (let i = 0; i < $knownStores.length; i++) writeStore($knownStores[i], w.uint32(26).fork()).ldelim();
+  if ($marker != null) writeRecoveryMarker($marker, w.uint32(34).fork()).ldelim();
+  if ($isStale != null && $isStale !== false) w.uint32(40).bool($isStale);
+  if ($awaitsAdmission != null && $awaitsAdmission !== false) w.uint32(48).bool($awaitsAdmission);
+  if ($featureLevel != null && $featureLevel !== 0) w.uint32(56).uint32($featureLevel);
+  if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();
+  return w;
+}
+export const StoreReport = { encode: writeStoreReport, decode: (bytes) => readStoreReport(readerOf(bytes)) };
+
+function readEnterRecoveryRequest(r) {
+  let $clusterId = 0;
+  let $storeId = 0;
+  let $marker = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 16: $storeId = r.uint64(); break;
+      case 26: { const end = r.enter(); $marker = readRecoveryMarker(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, storeId: $storeId, marker: $marker };
+}
+function writeEnterRecoveryRequest({ clusterId: $clusterId, storeId: $storeId, marker: $marker }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($storeId != null && $storeId !== 0) w.uint32(16).uint64($storeId);
+  if ($marker != null) writeRecoveryMarker($marker, w.uint32(26).fork()).ldelim();
+  return w;
+}
+export const EnterRecoveryRequest = { encode: writeEnterRecoveryRequest, decode: (bytes) => readEnterRecoveryRequest(readerOf(bytes)) };
+
+function readRepairReplicasRequest(r) {
+  let $clusterId = 0;
+  let $storeId = 0;
+  let $reset = [];
+  let $discard = [];
+  let $finish = [];
+  let $revision = 0;
+  let $sequenceMargin = 0;
+  let $keyspaceMargin = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 16: $storeId = r.uint64(); break;
+      case 24: $reset.push(r.uint64()); break;
+      case 26: { const end = r.enter(); while (r.pos < r.len) $reset.push(r.uint64()); r.leave(end); break; }
+      case 34: { const end = r.enter(); $discard.push(readRegion(r)); r.leave(end); break; }
+      case 42: { const end = r.enter(); $finish.push(readRegion(r)); r.leave(end); break; }
+      case 48: $revision = r.uint64(); break;
+      case 56: $sequenceMargin = r.uint64(); break;
+      case 64: $keyspaceMargin = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, storeId: $storeId, reset: $reset, discard: $discard, finish: $finish, revision: $revision, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin };
+}
+function writeRepairReplicasRequest({ clusterId: $clusterId, storeId: $storeId, reset: $reset, discard: $discard, finish: $finish, revision: $revision, sequenceMargin: $sequenceMargin, keyspaceMargin: $keyspaceMargin }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($storeId != null && $storeId !== 0) w.uint32(16).uint64($storeId);
+  if ($reset != null && $reset.length > 0) { w.uint32(26).fork(); for (const v of $reset) w.uint64(v); w.ldelim(); }
+  if ($discard != null) for (let i = 0; i < $discard.length; i++) writeRegion($discard[i], w.uint32(34).fork()).ldelim();
+  if ($finish != null) for (let i = 0; i < $finish.length; i++) writeRegion($finish[i], w.uint32(42).fork()).ldelim();
+  if ($revision != null && $revision !== 0) w.uint32(48).uint64($revision);
+  if ($sequenceMargin != null && $sequenceMargin !== 0) w.uint32(56).uint64($sequenceMargin);
+  if ($keyspaceMargin != null && $keyspaceMargin !== 0) w.uint32(64).uint64($keyspaceMargin);
+  return w;
+}
+export const RepairReplicasRequest = { encode: writeRepairReplicasRequest, decode: (bytes) => readRepairReplicasRequest(readerOf(bytes)) };
+
+function readLeaveRecoveryRequest(r) {
+  let $clusterId = 0;
+  let $storeId = 0;
+  let $survivors = [];
+  let $lost = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 16: $storeId = r.uint64(); break;
+      case 26: { const end = r.enter(); $survivors.push(readStore(r)); r.leave(end); break; }
+      case 32: $lost.push(r.uint64()); break;
+      case 34: { const end = r.enter(); while (r.pos < r.len) $lost.push(r.uint64()); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, storeId: $storeId, survivors: $survivors, lost: $lost };
+}
+function writeLeaveRecoveryRequest({ clusterId: $clusterId, storeId: $storeId, survivors: $survivors, lost: $lost }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($storeId != null && $storeId !== 0) w.uint32(16).uint64($storeId);
+  if ($survivors != null) for (let i = 0; i < $survivors.length; i++) writeStore($survivors[i], w.uint32(26).fork()).ldelim();
+  if ($lost != null && $lost.length > 0) { w.uint32(34).fork(); for (const v of $lost) w.uint64(v); w.ldelim(); }
+  return w;
+}
+export const LeaveRecoveryRequest = { encode: writeLeaveRecoveryRequest, decode: (bytes) => readLeaveRecoveryRequest(readerOf(bytes)) };
+
+function readRecoveryAck(r) {
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      default: r.skipField(tag);
+    }
+  }
+  return {  };
+}
+function writeRecoveryAck({  }, w = new Writer()) {
+  return w;
+}
+export const RecoveryAck = { encode: writeRecoveryAck, decode: (bytes) => readRecoveryAck(readerOf(bytes)) };
+
+function readAnnounceStoreRequest(r) {
+  let $header = null;
+  let $store = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 18: { const end = r.enter(); $store = readStore(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, store: $store };
+}
+function writeAnnounceStoreRequest({ header: $header, store: $store }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($store != null) writeStore($store, w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const AnnounceStoreRequest = { encode: writeAnnounceStoreRequest, decode: (bytes) => readAnnounceStoreRequest(readerOf(bytes)) };
+
+function readLocateStoresRequest(r) {
+  let $header = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header };
+}
+function writeLocateStoresRequest({ header: $header }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const LocateStoresRequest = { encode: writeLocateStoresRequest, decode: (bytes) => readLocateStoresRequest(readerOf(bytes)) };
+
+function readLocateStoresResponse(r) {
+  let $stores = [];
+  let $connected = [];
+  let $recordsLost = false;
+  let $membersLevel = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $stores.push(readStore(r)); r.leave(end); break; }
+      case 16: $connected.push(r.uint64()); break;
+      case 18: { const end = r.enter(); while (r.pos < r.len) $connected.push(r.uint64()); r.leave(end); break; }
+      case 24: $recordsLost = r.bool(); break;
+      case 32: $membersLevel = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { stores: $stores, connected: $connected, recordsLost: $recordsLost, membersLevel: $membersLevel };
+}
+function writeLocateStoresResponse({ stores: $stores, connected: $connected, recordsLost: $recordsLost, membersLevel: $membersLevel }, w = new Writer()) {
+  if ($stores != null) for (let i = 0; i < $stores.length; i++) writeStore($stores[i], w.uint32(10).fork()).ldelim();
+  if ($connected != null && $connected.length > 0) { w.uint32(18).fork(); for (const v of $connected) w.uint64(v); w.ldelim(); }
+  if ($recordsLost != null && $recordsLost !== false) w.uint32(24).bool($recordsLost);
+  if ($membersLevel != null && $membersLevel !== 0) w.uint32(32).uint32($membersLevel);
+  return w;
+}
+export const LocateStoresResponse = { encode: writeLocateStoresResponse, decode: (bytes) => readLocateStoresResponse(readerOf(bytes)) };
+
+function readCommitRecoveryRequest(r) {
+  let $header = null;
+  let $survivors = [];
+  let $lost = [];
+  let $highestId = 0;
+  let $featureLevel = 0;
+  let $replicas = 0;
+  let $learners = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readPdHeader(r); r.leave(end); break; }
+      case 18: { const end = r.enter(); $survivors.push(readStore(r)); r.leave(end); break; }
+      case 26: { const end = r.enter(); $lost.push(readStore(r)); r.leave(end); break; }
+      case 32: $highestId = r.uint64(); break;
+      case 40: $featureLevel = r.uint32(); break;
+      case 48: $replicas = r.uint32(); break;
+      case 58: { const end = r.enter(); $learners.push(readStoreLearners(r)); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, survivors: $survivors, lost: $lost, highestId: $highestId, featureLevel: $featureLevel, replicas: $replicas, learners: $learners };
+}
+function writeCommitRecoveryRequest({ header: $header, survivors: $survivors, lost: $lost, highestId: $highestId, featureLevel: $featureLevel, replicas: $replicas, learners: $learners }, w = new Writer()) {
+  if ($header != null) writePdHeader($header, w.uint32(10).fork()).ldelim();
+  if ($survivors != null) for (let i = 0; i < $survivors.length; i++) writeStore($survivors[i], w.uint32(18).fork()).ldelim();
+  if ($lost != null) for (let i = 0; i < $lost.length; i++) writeStore($lost[i], w.uint32(26).fork()).ldelim();
+  if ($highestId != null && $highestId !== 0) w.uint32(32).uint64($highestId);
+  if ($featureLevel != null && $featureLevel !== 0) w.uint32(40).uint32($featureLevel);
+  if ($replicas != null && $replicas !== 0) w.uint32(48).uint32($replicas);
+  if ($learners != null) for (let i = 0; i < $learners.length; i++) writeStoreLearners($learners[i], w.uint32(58).fork()).ldelim();
+  return w;
+}
+export const CommitRecoveryRequest = { encode: writeCommitRecoveryRequest, decode: (bytes) => readCommitRecoveryRequest(readerOf(bytes)) };
+
 function readRegionDigest(r) {
   let $format = 0;
   let $index = 0;

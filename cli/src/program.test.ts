@@ -458,11 +458,14 @@ describe("rheactl", () => {
       version: "0.1.0",
       loss: null,
       hostClusterId: 0,
+      restore: { backup: "b1", since: 5 },
+      restoredFrom: "",
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });
     const { out } = await rheactl(["cluster", "--set", "regionMaxKeys=100", "--set", "schedulingPaused=true"]);
     assert.deepEqual(set, { regionMaxKeys: 100, schedulingPaused: true });
     assert.match(out, /^regionMaxKeys +100$/m);
+    assert.match(out, /^restore +unfinished, from b1: clients are refused/m);
     assert.match((await rheactl(["cluster", "--set", "nope=1"])).err, /unknown key, expected one of replicas, /);
   });
 

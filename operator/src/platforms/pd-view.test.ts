@@ -16,6 +16,8 @@ describe("view of PD", () => {
           config: null,
           loss: null,
           hostClusterId: 0,
+          restore: null,
+          restoredFrom: "",
           version: "",
         }),
       stores: () => Promise.resolve([]),

@@ -168,6 +168,8 @@ describe("commands", () => {
     fc.assert(
       fc.property(commands, fc.constantFrom(undefined, Buffer.alloc(8)), (init, stored) => {
         const command = Command.decode(Command.encode(init).finish());
+        if (command.kind === CommandKind.CMD_RAISE_SEQUENCES)
+          for (const entry of command.entries) entry.value = Buffer.alloc(8);
         const { from, views, grows } = ruleOf(command);
         if (from === "nobody" || standsAlone(command) || isOfKeyspace(command)) return;
         const view = (read: string): Buffer | undefined => {

@@ -283,6 +283,23 @@ function addChangeCommands(program: Command, run: Runner): void {
 
 function addRepairCommands(program: Command, run: Runner): void {
   program
+    .command("recover")
+    .description("force a new quorum after stores are lost, or start from volume copies; previews and asks first")
+    .option("--lost <stores>", "permanently lost stores by name or id, with commas; default: those that are down")
+    .option("--from-copies", "the volumes are copies of a running cluster: recover all regions, even if they serve")
+    .option("--dry-run", "show the plan and change nothing")
+    .option("--yes", "do not ask for confirmation")
+    .option(
+      "--revision-margin <n>",
+      "raise revisions by this; default: 1,000,000 per second since the last write, plus an hour",
+    )
+    .option(
+      "--sequence-margin <n>",
+      "raise sequences by this; default: 10,000 per second since the last write, plus an hour",
+    )
+    .option("--wait <time>", "how long to wait for full replication afterwards", "30m")
+    .action(run(lazy(async () => (await import("./commands/recover.js")).recover)));
+  program
     .command("end-wait <store>")
     .description(
       "let a restarted store's regions serve without proof that its disk is current; without PD, STORE is host:port",

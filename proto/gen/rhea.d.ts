@@ -2735,7 +2735,7 @@ export interface StoreReport {
   replicas: ReplicaReport[];
   knownStores: Store[];
   marker: RecoveryMarker | null;
-  isStale: boolean;
+  mayBeStale: boolean;
   awaitsAdmission: boolean;
   featureLevel: number;
   learners: StoreLearners | null;
@@ -2745,7 +2745,7 @@ export interface StoreReportInit {
   readonly replicas?: readonly ReplicaReportInit[] | undefined;
   readonly knownStores?: readonly StoreInit[] | undefined;
   readonly marker?: RecoveryMarkerInit | null | undefined;
-  readonly isStale?: boolean | undefined;
+  readonly mayBeStale?: boolean | undefined;
   readonly awaitsAdmission?: boolean | undefined;
   readonly featureLevel?: number | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;

@@ -5186,7 +5186,7 @@ function readStoreReport(r) {
   let $replicas = [];
   let $knownStores = [];
   let $marker = null;
-  let $isStale = false;
+  let $mayBeStale = false;
   let $awaitsAdmission = false;
   let $featureLevel = 0;
   let $learners = null;
@@ -5197,21 +5197,21 @@ function readStoreReport(r) {
       case 18: { const end = r.enter(); $replicas.push(readReplicaReport(r)); r.leave(end); break; }
       case 26: { const end = r.enter(); $knownStores.push(readStore(r)); r.leave(end); break; }
       case 34: { const end = r.enter(); $marker = readRecoveryMarker(r); r.leave(end); break; }
-      case 40: $isStale = r.bool(); break;
+      case 40: $mayBeStale = r.bool(); break;
       case 48: $awaitsAdmission = r.bool(); break;
       case 56: $featureLevel = r.uint32(); break;
       case 66: { const end = r.enter(); $learners = readStoreLearners(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, isStale: $isStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners };
+  return { store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, mayBeStale: $mayBeStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners };
 }
-function writeStoreReport({ store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, isStale: $isStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners }, w = new Writer()) {
+function writeStoreReport({ store: $store, replicas: $replicas, knownStores: $knownStores, marker: $marker, mayBeStale: $mayBeStale, awaitsAdmission: $awaitsAdmission, featureLevel: $featureLevel, learners: $learners }, w = new Writer()) {
   if ($store != null) writeStore($store, w.uint32(10).fork()).ldelim();
   if ($replicas != null) for (let i = 0; i < $replicas.length; i++) writeReplicaReport($replicas[i], w.uint32(18).fork()).ldelim();
   if ($knownStores != null) for (let i = 0; i < $knownStores.length; i++) writeStore($knownStores[i], w.uint32(26).fork()).ldelim();
   if ($marker != null) writeRecoveryMarker($marker, w.uint32(34).fork()).ldelim();
-  if ($isStale != null && $isStale !== false) w.uint32(40).bool($isStale);
+  if ($mayBeStale != null && $mayBeStale !== false) w.uint32(40).bool($mayBeStale);
   if ($awaitsAdmission != null && $awaitsAdmission !== false) w.uint32(48).bool($awaitsAdmission);
   if ($featureLevel != null && $featureLevel !== 0) w.uint32(56).uint32($featureLevel);
   if ($learners != null) writeStoreLearners($learners, w.uint32(66).fork()).ldelim();

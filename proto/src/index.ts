@@ -9,6 +9,7 @@ export {
   MergeMethods,
   PdMethods,
   RaftMethods,
+  RecoveryMethods,
   VerifyMethods,
 } from "./methods.js";
 export type { Method } from "./methods.js";

@@ -126,6 +126,9 @@ export const PdMethods = {
   RemoveStore: method("/rhea.Pd/RemoveStore", "unary", pb.StoreRequest, pb.StoreResponse, ADMINS),
   ReportDiskLost: method("/rhea.Pd/ReportDiskLost", "unary", pb.ReportDiskLostRequest, pb.StoreResponse, ADMINS),
   BeginAnew: method("/rhea.Pd/BeginAnew", "unary", pb.BeginAnewRequest, pb.BeginAnewResponse, STORES),
+  AnnounceStore: method("/rhea.Pd/AnnounceStore", "unary", pb.AnnounceStoreRequest, pb.RecoveryAck, STORES),
+  LocateStores: method("/rhea.Pd/LocateStores", "unary", pb.LocateStoresRequest, pb.LocateStoresResponse, ADMINS),
+  CommitRecovery: method("/rhea.Pd/CommitRecovery", "unary", pb.CommitRecoveryRequest, pb.RecoveryAck, ADMINS),
   EvictLeaders: method("/rhea.Pd/EvictLeaders", "unary", pb.EvictLeadersRequest, pb.StoreResponse, ADMINS),
   SetStoreLabels: method("/rhea.Pd/SetStoreLabels", "unary", pb.SetStoreLabelsRequest, pb.StoreResponse, ADMINS),
   AddOperation: method("/rhea.Pd/AddOperation", "unary", pb.AddOperationRequest, pb.AddOperationResponse, ADMINS),
@@ -164,6 +167,14 @@ export const PdMethods = {
     pb.RebuildRecordsResponse,
     ADMINS,
   ),
+};
+
+/** Forced recovery: administrators to stores. */
+export const RecoveryMethods = {
+  Report: method("/rhea.Recovery/Report", "unary", pb.StoreReportRequest, pb.StoreReport, ADMINS),
+  Enter: method("/rhea.Recovery/Enter", "unary", pb.EnterRecoveryRequest, pb.RecoveryAck, ADMINS),
+  Repair: method("/rhea.Recovery/Repair", "unary", pb.RepairReplicasRequest, pb.RecoveryAck, ADMINS),
+  Leave: method("/rhea.Recovery/Leave", "unary", pb.LeaveRecoveryRequest, pb.RecoveryAck, ADMINS),
 };
 
 /** Raft hosts to each other. */

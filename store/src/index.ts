@@ -11,3 +11,4 @@ export { compileProcedures, type Procedure } from "./procedures/compile.js";
 export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
 export { startStore, type RunningStore } from "./process/start-store.js";
+export { superviseStore } from "./process/supervise.js";

@@ -22,6 +22,8 @@ import { ADMIN_CALLS, KEPT_CALLS, KEYSPACE_CALLS } from "../arguments/admin-call
 import { withChecks } from "../arguments/signature.js";
 import { encodeBound, encodeRange, type Key } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
+import type { RecoveryAdmin } from "../recovery/api.js";
+import { recoveryCalls } from "../recovery/recover.js";
 import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
 import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
@@ -85,7 +87,7 @@ export interface StoreWait {
 }
 
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
-export interface Admin extends GuestAdmin, RestoreAdmin {
+export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** The etcds that this cluster serves. */
   readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
@@ -238,6 +240,7 @@ export function createAdminCalls(
     ...storeCalls(pd, within),
     ...regionCalls(pd, within, scheduler),
     ...guestCalls(pd, within),
+    ...recoveryCalls({ pd, scheduler, net, clock: environment.clock, timeoutMs }),
     ...restoreCalls(pd, within),
     keyspaces: withChecks(keyspaceCalls(pd, within, environment), KEYSPACE_CALLS),
     async clusterInfo(options) {

@@ -84,6 +84,10 @@ const OPERATIONS = shape({
   ...CALL_FIELDS,
 });
 
+const RECOVERY = shape({ lost: arrayOf(unchecked), fromCopies: flag, revisionMargin: number, sequenceMargin: number }, [
+  DRY_RUN,
+]);
+
 const query = asyncCall({ options: CALL });
 const storeChange = asyncCall({ storeId: unsigned, options: CHANGE });
 const restoreChange = asyncCall({ backup: string, options: shape({ force: flag, ...CALL_FIELDS }, [DRY_RUN]) });
@@ -123,6 +127,8 @@ export const ADMIN_CALLS = {
   beginRestore: restoreChange,
   endRestore: restoreChange,
   raiseTimestamps: asyncCall({ physicalMs: quantity, options: REQUEST }),
+  planRecovery: asyncCall({ options: RECOVERY }),
+  recover: asyncCall({ options: RECOVERY }),
   guests: query,
   addGuest: asyncCall({ guest: GUEST, options: REQUEST }),
   removeGuest: asyncCall({ clusterId: unchecked, options: change({ force: flag }) }),

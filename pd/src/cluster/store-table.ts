@@ -78,6 +78,12 @@ export class StoreTable implements StoresView {
     );
   }
 
+  /** Accepts a shorter log at the store's next start. Only for a forced recovery. */
+  forgetLogFrame(storeId: number): void {
+    const store = this.#stores.get(storeId);
+    if (store !== undefined) store.logFrame = 0;
+  }
+
   /** Changes what is wanted of the store. */
   setIntent(storeId: number, change: StoreIntent): void {
     const store = this.#stores.get(storeId);

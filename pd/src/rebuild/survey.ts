@@ -16,7 +16,7 @@ import type { Testimony } from "./testimonies.js";
  * Ids are given out from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been given out
  * and not used yet. Also above those that PD has given out since it lost its records: they say nothing about those of before.
  */
-const ID_MARGIN = 1_000_000;
+export const ID_MARGIN = 1_000_000;
 
 export interface SurveyedStore {
   /** With the highest incarnation that anybody has seen of it. */

@@ -26,8 +26,11 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
   const { cluster, sessions } = coordinator;
   let waitsFor: string | undefined;
   await coordinator.changeStore(storeId, (known) => {
-    requireOwnDecision(identity, known, cluster, sessions.get(storeId)?.bootNonce);
+    requireOwnDecision(identity, known, sessions.get(storeId)?.bootNonce);
     waitsFor = whoNeeds(known, cluster, coordinator.nowMs());
+    // While its data is needed, the store stays up for `rheactl recover`, unless its replacement has begun.
+    if (cluster.settings.repair === "operator" && (waitsFor === "" || known.lifecycle === "draining"))
+      throw refusal(storeId, "the operator replaces stores in this cluster");
     const wasTold = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
     if (waitsFor !== "" || wasTold) return undefined;
     coordinator.logger.log("warn", "store with a stale disk starts over under a new id", { storeId, name });
@@ -44,15 +47,9 @@ function refusal(storeId: number, why: string): RheaError {
   return new RheaError("OPERATION_REFUSED", `store ${storeId} cannot start over by itself: ${why}`);
 }
 
-/** Throws where the store is not to be replaced by its own process: an operator cares for stores, it is gone for good, or its newest disk runs. */
-function requireOwnDecision(
-  identity: StoreIdentity,
-  known: StoreView,
-  { settings }: ClusterView,
-  connected: string | undefined,
-): void {
+/** Throws where the store is not to be replaced by its own process: it is gone for good, or its newest disk runs. */
+function requireOwnDecision(identity: StoreIdentity, known: StoreView, connected: string | undefined): void {
   const { storeId, name, uuid, bootNonce } = identity;
-  if (settings.repair === "operator") throw refusal(storeId, "the operator replaces stores in this cluster");
   if (known.uuid !== uuid || known.name !== name) throw refusal(storeId, "its identity is not the registered one");
   if (known.lifecycle === "tombstone") throw refusal(storeId, "it was removed from the cluster for good");
   if (connected !== undefined && connected !== bootNonce)

@@ -23,6 +23,7 @@ import { serveHeartbeats } from "./heartbeats.js";
 import { addMember, announceMember, getMembers, removeMember, transferPdLeader } from "./members-api.js";
 import { addOperation, cancelOperation, listOperations } from "./operations-api.js";
 import { rebuildRecords } from "./rebuild-api.js";
+import { announceStore, commitRecovery, locateStores } from "./recovery-api.js";
 import { getRegion, placeKeyspace, scanRegions } from "./regions-api.js";
 import {
   cancelDrain,
@@ -219,6 +220,9 @@ class PdMember implements Pd {
     server.unary(m.RemoveStore, (request) => this.#answer(request, (pd) => removeStore(pd, request)));
     server.unary(m.ReportDiskLost, (request) => this.#answer(request, (pd) => reportDiskLost(pd, request)));
     server.unary(m.BeginAnew, (request) => this.#answer(request, (pd) => beginAnew(pd, request)));
+    server.unary(m.AnnounceStore, (request) => this.#answerAlways(request, (pd) => announceStore(pd, request)));
+    server.unary(m.LocateStores, (request) => this.#answerAlways(request, locateStores));
+    server.unary(m.CommitRecovery, (request) => this.#answerAlways(request, (pd) => commitRecovery(pd, request)));
     server.unary(m.EvictLeaders, (request) => this.#answer(request, (pd) => evictLeaders(pd, request)));
     server.unary(m.SetStoreLabels, (request) => this.#answer(request, (pd) => setStoreLabels(pd, request)));
     server.unary(m.AddOperation, (request) => this.#answer(request, (pd) => addOperation(pd, request)));

@@ -40,6 +40,8 @@ function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: Survey[
 /** The state of the loss, if there was one. */
 export class RecordsLoss {
   readonly testimonies = new Testimonies();
+  /** By id: stores that cannot register because they were rejected or are in recovery mode. */
+  readonly announced = new Map<number, { readonly store: StoreIdentity; readonly atMs: number }>();
   readonly #options: RecordsLossOptions;
   readonly #strangers = new Set<string>();
   #state: PdLoss | undefined;
@@ -150,6 +152,16 @@ export class RecordsLoss {
   rebuild(survey: Survey): Promise<void> {
     this.#rebuilding ??= this.#rebuild(survey).finally(() => (this.#rebuilding = undefined));
     return this.#rebuilding;
+  }
+
+  /** Forgets all regions and operations, and ends this coordinator. After a forced recovery, the stores may have older regions than PD. */
+  async forgetRegions({ nextId, featureLevel }: Pick<Survey, "nextId" | "featureLevel">): Promise<void> {
+    const { records, ids, onChanged } = this.#options;
+    await ids.endAt(nextId);
+    await records.replaceRegions([]);
+    await records.removeOperations();
+    await records.saveFeatureLevel(Math.max(featureLevel, this.#options.featureLevel()));
+    onChanged();
   }
 
   /** Notes that the records are whole once every range has been reported by its leader. */

@@ -8,6 +8,8 @@ import { sealJson, unsealJson } from "./sealed-json.js";
 
 const FILE = "lives.json";
 const VERSION = 1;
+/** Recorded for a store that was declared lost. No handshake may name so high an incarnation. */
+const BANNED: Life = { incarnation: 2 ** 33, bootNonce: new Uint8Array(0) };
 
 /** How far the log of a store was durable, as it said in this life of it. */
 interface HeardLog {
@@ -116,6 +118,10 @@ export class LifeBook {
    * was taken while the store ran has the newest incarnation, but not the newest log.
    */
   meet(storeId: number, life: Life): RheaError | undefined {
+    if (this.#newest.get(storeId)?.incarnation === BANNED.incarnation) {
+      const message = `store ${storeId} was declared lost in a forced recovery: replace it with an empty store`;
+      return new RheaError("STALE_IDENTITY", message);
+    }
     const { incarnation, bootNonce } = life;
     const heard = this.#logs.get(storeId);
     const logEnd = heard === undefined ? 0 : logEndAfter(life, heard);
@@ -167,6 +173,18 @@ export class LifeBook {
   forget(storeId: number): void {
     this.#logs.delete(storeId);
     if (this.#newest.delete(storeId) && this.#place !== undefined) void this.#save();
+  }
+
+  /**
+   * After a forced recovery: accepts this disk and those of all other stores as they are, but rejects the `lost` stores permanently.
+   * Resolves when that is durable. No host may be using the directory's book.
+   */
+  resetAfterRecovery(lost: readonly number[]): Promise<void> {
+    for (const [id, { incarnation }] of this.#newest) if (incarnation !== BANNED.incarnation) this.#newest.delete(id);
+    for (const id of lost) this.#newest.set(id, BANNED);
+    this.#logs.clear();
+    this.#doubt = this.#doubtAtNextStart = NO_DOUBT;
+    return this.#save();
   }
 
   async #settle(storeId: number): Promise<void> {

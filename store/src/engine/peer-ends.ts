@@ -83,6 +83,13 @@ export class PeerEnds {
     await this.#destroy(region, tombstone.source.epoch);
   }
 
+  /** Ends a replica that a forced recovery did not choose. `epoch`: of the region that takes its keys. */
+  async discard(region: Region, { confVer }: Epoch): Promise<void> {
+    const epoch = { ...region.descriptor.epoch, confVer };
+    // Data from before a reset is retained until it is dropped. With the new confVer it expires once a quorum holds the range.
+    await this.#destroy(region, epoch, epoch);
+  }
+
   /** Ends the group of a source that its target has taken over, once that is durable: until then a restart needs it. `finishMerges` does it after a crash. */
   async endAbsorbed({ regionId, descriptor }: Region): Promise<void> {
     const { overlay, options } = this.#store;
@@ -141,7 +148,7 @@ export class PeerEnds {
   }
 
   /** Tombstone first, then the records; what the range holds is kept for a while. */
-  async #destroy(region: Region, epoch: Epoch): Promise<void> {
+  async #destroy(region: Region, epoch: Epoch, keptAs?: Epoch): Promise<void> {
     if (region.state === "destroyed" || this.#store.isClosing()) return;
     const wasLive = region.state === "live";
     let isLanding = false;
@@ -166,6 +173,7 @@ export class PeerEnds {
     } else {
       await this.#store.host().destroyGroup(region.regionId, { confVer, version });
     }
+    if (keptAs !== undefined) region.setDescriptor({ ...region.descriptor, epoch: keptAs });
     await this.forget(region, wasLive ? "own" : isLanding ? "landed" : "none");
   }
 

@@ -352,6 +352,8 @@ export class StoreEngineCore implements StoreEngine {
     return this.#parts.durableFrame() ?? 0;
   }
 
+  readonly recoveryParts = () => ({ log: this.#parts.log, ends: this.#ends });
+
   logStats(): LogStats {
     return this.#parts.log.stats();
   }

@@ -1,6 +1,6 @@
 /** The store process on Node: configuration, status pages, signals. */
 import { getHeapStatistics } from "node:v8";
-import { RheaError, tlsFiles, type LogLevel, type Logger } from "@rhea/common";
+import { tlsFiles, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
   memberNet,
@@ -17,11 +17,11 @@ import { SLAB_BYTES } from "@rhea/etcd";
 import { openEtcdPort } from "@rhea/etcd/env-node";
 import type { Procedure } from "../procedures/compile.js";
 import { Ballast } from "../process/ballast.js";
-import { beginAnew } from "../process/begin-anew.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
 import type { OpenEtcdPort } from "../process/etcd-port.js";
 import { parseFakePd } from "../process/fake-pd.js";
-import { startStore, type RunningStore } from "../process/start-store.js";
+import type { RunningStore } from "../process/start-store.js";
+import { superviseStore } from "../process/supervise.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
 import { keepHeapSmall } from "./small-heap.js";
@@ -29,14 +29,6 @@ import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
 import { optimizeSooner } from "./optimize-sooner.js";
 import { readProcedures } from "./read-procedures.js";
-
-/** A store that was told that its disk is an older image. */
-interface Refused {
-  readonly store: RunningStore;
-  /** It keeps data that are to stay until a person drops them. */
-  readonly isPinned: boolean;
-  readonly refusal: RheaError;
-}
 
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
@@ -58,7 +50,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const { net, pdNet, refusals, hasDebugPages } = memberNet(config, "store", logger);
   const env = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, disk: nodeDisk, net, pdNet, logger };
   const ballast = new Ballast({ env, directory: config.dataDir, reserveBytes: config["disk.reserveBytes"] });
-  const served: { store?: RunningStore } = {};
+  const served: { store?: RunningStore | undefined } = {};
   let phase = "begins";
   const lag = watchLoopLag(env);
   const figures = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
@@ -66,57 +58,30 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tendV8(config, storeNow);
-  let isStopped = false;
-  void context.shutdown.then(() => (isStopped = true));
   const onPhase = (next: string): void => void (phase = next);
   // A second look at a process that behaves oddly, without stopping it.
   process.on("SIGUSR2", () => process.stdout.write(served.store?.engine.host.describe() ?? `${phase}\n`));
 
-  /** Runs the store until a signal, or until it is refused as an older image: gives who it was then, and why. */
-  const serve = async (): Promise<Refused | undefined> => {
-    let refuse: (error: RheaError) => void = () => undefined;
-    const refused = new Promise<RheaError>((resolve) => (refuse = resolve));
-    const starting = startStore(config, {
-      env,
-      procedures,
-      heapLimitBytes: getHeapStatistics().heap_size_limit,
-      fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
-      statusAddress: status.address,
-      openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
-      openEtcdPort: etcdPortOf(config, logger),
-      onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
-      onPhase,
-      onFatal: (error) => {
-        if (error.code === "STALE_IDENTITY" && config.fakePd === undefined) {
-          refuse(error);
-          return;
-        }
-        logger.log("error", error.message, { code: error.code });
-        context.fail(error);
-      },
-    });
-    const store = await Promise.race([starting, context.shutdown.then(() => undefined)]);
-    // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
-    if (store === undefined) return undefined;
-    served.store = store;
-    sayReady(config, store, status.address);
-    const end = await Promise.race([context.shutdown, refused]);
-    if (end instanceof RheaError) {
-      delete served.store;
-      return abandon(config, store, end);
-    }
-    logger.log("info", "stopping", { reason: end });
-    await store.close();
-    return undefined;
-  };
-
-  let end = await serve();
-  while (end !== undefined) {
-    const { registered, identity, places } = end.store;
-    const who = { pd: config.pd, places, identity, isPinned: end.isPinned, store: registered, refusal: end.refusal };
-    const hasSetAside = await beginAnew({ env, ...who, isStopped: () => isStopped, onPhase });
-    end = hasSetAside ? await serve() : undefined;
-  }
+  await superviseStore(config, {
+    env,
+    procedures,
+    heapLimitBytes: getHeapStatistics().heap_size_limit,
+    fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
+    statusAddress: status.address,
+    openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),
+    openEtcdPort: etcdPortOf(config, logger),
+    onLogLevel: (level) => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel),
+    onPhase,
+    onFatal: (error) => {
+      logger.log("error", error.message, { code: error.code });
+      context.fail(error);
+    },
+    shutdown: context.shutdown,
+    onRunning: (store) => {
+      served.store = store;
+      if (store !== undefined) sayReady(config, store, status.address);
+    },
+  });
   await ballast.close();
   await status.close();
   lag.close();
@@ -134,10 +99,4 @@ function etcdPortOf(config: StoreConfig, logger: Logger): OpenEtcdPort {
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1e6;
-}
-
-async function abandon(config: StoreConfig, store: RunningStore, refusal: RheaError): Promise<Refused> {
-  const isPinned = store.engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
-  await store.abandon();
-  return { store, isPinned, refusal };
 }

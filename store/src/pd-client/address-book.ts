@@ -69,6 +69,11 @@ export class AddressBook {
     this.update(known);
   }
 
+  /** Resolves when earlier updates have been written. */
+  flush(): Promise<void> {
+    return this.#file.flush();
+  }
+
   #find(storeId: number): Store | undefined {
     return this.#stores.get(storeId) ?? this.#rumours.get(storeId);
   }

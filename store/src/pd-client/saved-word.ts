@@ -8,6 +8,7 @@ export class SavedWord {
   readonly #logger: Logger;
   #unsaved: string | undefined;
   #isSaving = false;
+  #written: Promise<void> = Promise.resolve();
 
   constructor(disk: Disk, directory: string, file: string, logger: Logger) {
     this.#disk = disk;
@@ -30,7 +31,12 @@ export class SavedWord {
   /** Writes in the background; of several that wait, the newest. */
   save(content: unknown): void {
     this.#unsaved = JSON.stringify(content);
-    if (!this.#isSaving) void this.#write();
+    if (!this.#isSaving) this.#written = this.#write();
+  }
+
+  /** Resolves when no write is in progress. */
+  flush(): Promise<void> {
+    return this.#written;
   }
 
   async #write(): Promise<void> {

@@ -33,7 +33,11 @@ export async function beginAnew(options: {
   const { storeId = 0, name } = store;
   const wait = async (why: string): Promise<void> => {
     onPhase(`its disk is stale (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);
-    logger.log("warn", "this disk is stale: waiting until its data is no longer needed", { storeId, name, why });
+    logger.log("warn", "this disk is stale: waiting until its data is no longer needed, or for `rheactl recover`", {
+      storeId,
+      name,
+      why,
+    });
     await pd.pause(PAUSE_MS);
   };
   try {
@@ -43,6 +47,7 @@ export async function beginAnew(options: {
         await wait(why);
         continue;
       }
+      if (isStopped()) break;
       await setAside(places, identity, isPinned);
       logger.log("warn", "set the stale disk's data aside: starting over", {
         storeId,

@@ -2,7 +2,7 @@
  * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
  * it. Closes in reverse order.
  */
-import { RheaError, openMemberPorts, seldomLogger, withClosers, type Disk } from "@rhea/common";
+import { RheaError, openMemberPorts, seldomLogger, withClosers, type Closers, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -31,6 +31,9 @@ import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { TimestampBook } from "../pd-client/timestamp-book.js";
 import { watchUsedSize } from "../pd-client/used-size.js";
 import { UserBook } from "../pd-client/user-book.js";
+import { readMarker } from "../recovery/marker.js";
+import { ISOLATED, openRecoveryPort } from "../recovery/recovery-port.js";
+import { RecoveryService } from "../recovery/recovery-service.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
 import { deleteOlderLater, finishSettingAside, forgetNote } from "./older-data.js";
@@ -58,6 +61,8 @@ export interface StoreDependencies {
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;
+  /** The store entered or left recovery mode, and must be abandoned and started again. Absent: it cannot be recovered. */
+  readonly onRestart?: () => void;
   /** What the configuration has no key for; for the simulator. */
   readonly engine?: Pick<StoreEngineOptions, "observer" | "raft">;
 }
@@ -70,6 +75,7 @@ export interface RunningStore {
   /** Bound `host:port`. */
   readonly address: string;
   readonly engine: StoreEngineCore;
+  readonly recovery: RecoveryService;
   readonly dataDirectory: string;
   /** Bytes of its files, as found lately. */
   readonly usedSize: () => number;
@@ -107,8 +113,10 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const { identity } = claimed;
     const watch = closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, dependencies.onFatal));
     const books = await loadBooks(dependencies, dataDirectory);
+    closers.add(() => books.addresses.flush());
     let client: PdClient | undefined = undefined;
     onPhase?.("recovering its log");
+    const marker = dependencies.onRestart && (await readMarker(places));
     const engine = await openEngine({
       ...engineOptions(config, dependencies, claimed, books),
       kv,
@@ -116,15 +124,21 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       onRegionChanged: (regionId) => client?.regionChanged(regionId),
       placeKeyspace: pd && ((name) => placeKeyspace(pd, identity.clusterId, name)),
       onFatal: (error) => watch.fail(error),
+      ...(marker && ISOLATED),
     });
     closers.keep(engine);
     if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
-    const { ports, etcd, store } = await openPorts(config, dependencies, claimed, engine);
+    const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
+    const recovery = new RecoveryService({ ...dependencies, ...claimed, ...books, engine, marker, hasJoined });
+    const parts = { storeId: identity.storeId, identity, engine, recovery, ...files, places, hasJoined };
+    if (marker !== undefined)
+      return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
+    const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
     books.addresses.update([fullStore(store)]);
 
     onPhase?.("registering with PD");
-    const { clusterId, storeId } = identity;
+    const { clusterId } = identity;
     client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, ...files });
     closers.add(() => client?.close());
     const joined = client?.start();
@@ -139,14 +153,9 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       await closers.close();
     };
     return {
-      storeId,
-      identity,
+      ...parts,
       registered: store,
       address: ports.bound,
-      engine,
-      ...files,
-      places,
-      hasJoined: () => client?.hasJoined ?? true,
       abandon: () => stop(0),
       close: async () => {
         endSurvey?.();
@@ -291,19 +300,22 @@ function engineOptions(
 async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
-  { identity, bootNonce, isNew }: Claimed,
-  engine: StoreEngineCore,
+  claimed: Claimed,
+  { engine, recovery }: Pick<RunningStore, "engine" | "recovery">,
 ) {
   const listed = fakePd?.stores.find(({ name }) => name === config.name)?.raftAddress;
   const ports = await openMemberPorts(
     { ...config, raftAddress: config.raftAddress ?? listed },
     {
       ...env,
-      hadData: !isNew,
+      hadData: !claimed.isNew,
       hasOnePort: fakePd !== undefined && listed === undefined,
       isWithoutPd: fakePd !== undefined,
       featureLevel: () => engine.featureLevel,
-      addTo: (server) => engine.addServices(server),
+      addTo: (server) => {
+        engine.addServices(server);
+        recovery.addTo(server);
+      },
     },
   );
   const door = { keyspaces: engine.keyspaces.all, scheduler: env.scheduler, open: openEtcdPort };
@@ -311,12 +323,31 @@ async function openPorts(
     await ports.close(0);
     throw error;
   });
-  const store: StoreInit = {
+  const store = { ...describeStore(config, claimed), ...ports.advertised, statusAddress, etcdUrl: etcd.url };
+  recovery.store = store;
+  return { ports, etcd, store };
+}
+
+/** In recovery mode, the store serves nothing but `rheactl recover`. */
+async function serveRecovery(
+  config: StoreConfig,
+  { env, statusAddress }: StoreDependencies,
+  claimed: Claimed,
+  parts: Pick<RunningStore, "engine" | "recovery" | "identity">,
+  closers: Closers,
+) {
+  const why = "is in recovery mode until `rheactl recover` finishes; run it again if it was interrupted";
+  env.logger.log("warn", `this store ${why}`);
+  parts.recovery.store = { ...describeStore(config, claimed), statusAddress };
+  const port = closers.keep(await openRecoveryPort(config, env, parts, why));
+  const close = (): Promise<void> => closers.close();
+  return { registered: parts.recovery.store, address: port.address, abandon: close, close };
+}
+
+function describeStore(config: StoreConfig, { identity, bootNonce }: Claimed): StoreInit {
+  return {
     storeId: identity.storeId,
     name: identity.name,
-    ...ports.advertised,
-    statusAddress,
-    etcdUrl: etcd.url,
     uuid: Buffer.from(identity.uuid, "hex"),
     incarnation: identity.incarnation,
     bootNonce,
@@ -324,7 +355,6 @@ async function openPorts(
     version: VERSION,
     featureLevel: FEATURE_LEVEL,
   };
-  return { ports, etcd, store };
 }
 
 async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Promise<boolean> {

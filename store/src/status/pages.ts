@@ -75,7 +75,8 @@ function readiness(store: RunningStore): { name: string; isFine: boolean; detail
 }
 
 /** Which regions wait for a proof that this disk is no older image, and for whom. */
-function describeWait({ engine, hasJoined }: RunningStore): string {
+function describeWait({ engine, hasJoined, recovery }: RunningStore): string {
+  if (recovery.isActive) return "in recovery mode until rheactl recover finishes";
   const waiting = engine.host.waitingGroups();
   if (waiting.length === 0) return "all regions take part";
   const stores = [...new Set(waiting.flatMap((group) => group.stores))].sort((a, b) => a - b);

@@ -1,0 +1,68 @@
+/** The public types of a forced recovery. */
+
+/** What to recover from. */
+export interface RecoveryOptions {
+  /** Permanently lost stores, by name or id. By default `planRecovery` proposes those that are down, and `recover` assumes none. */
+  readonly lost?: readonly (string | number)[] | undefined;
+  /** The volumes are copies of a running cluster, so all regions are reset. Implied if a store's disk may be stale. */
+  readonly fromCopies?: boolean | undefined;
+  /** Added to region and keyspace revisions; at least 1. Default: 1,000,000 per second since the last surviving write, plus an hour. */
+  readonly revisionMargin?: number | undefined;
+  /** Added to sequences. Default: 10,000 per second since the last surviving write, plus an hour. */
+  readonly sequenceMargin?: number | undefined;
+}
+
+/** A store as a recovery finds it. */
+export interface RecoveryStore {
+  readonly storeId: number;
+  readonly name: string;
+  /** `stale`: its disk is rejected or unverified, and will be accepted. `recovering`: it is in recovery mode. */
+  readonly state: "up" | "waiting" | "stale" | "recovering" | "lost";
+}
+
+/** A region that is reset to one replica. Writes that this replica lacks are lost. */
+export interface RecoveredRegion {
+  readonly regionId: number;
+  readonly startKey: Uint8Array;
+  /** Empty: the end of the key space. */
+  readonly endKey: Uint8Array;
+  readonly voters: number;
+  readonly survivingVoters: number;
+  /** The store whose replica is kept. */
+  readonly keptStoreId: number;
+  /** The last log entry of that replica. */
+  readonly lastIndex: number;
+  /** The region time of its last applied write, which is Unix ms minus the region's downtime; 0 if there is none. */
+  readonly lastWriteMs: number;
+}
+
+/** What a recovery would do, or did. */
+export interface RecoveryPlan {
+  /** False if there is nothing to recover. */
+  readonly isNeeded: boolean;
+  readonly stores: readonly RecoveryStore[];
+  /** In key order. */
+  readonly regions: readonly RecoveredRegion[];
+  /** Including those that stay as they are. */
+  readonly regionCount: number;
+  /** Whether regions with a quorum are reset too, because disks may be stale. */
+  readonly resetsAll: boolean;
+  /** Whether PD has lost its records, which are then rebuilt. */
+  readonly rebuildsPd: boolean;
+  readonly revisionMargin: number;
+  readonly sequenceMargin: number;
+}
+
+/** Recovery from a lost quorum. It needs PD's leader and all surviving stores. */
+export interface RecoveryAdmin {
+  /**
+   * Says what {@link RecoveryAdmin.recover} would do, and changes nothing. Rejects with OPERATION_REFUSED if some keys have no surviving replica,
+   * a store named as lost is running, or another one is down; with UNAVAILABLE without PD; and with VERSION_UNSUPPORTED for older servers.
+   */
+  planRecovery(options?: RecoveryOptions): Promise<RecoveryPlan>;
+  /**
+   * Bans the lost stores and resets regions without a quorum to their best surviving replica. **This can lose acknowledged writes.** No store
+   * serves meanwhile, so call it again after a failure, and never twice at once. Resolves when the stores have restarted; PD then adds replicas.
+   */
+  recover(options?: RecoveryOptions): Promise<RecoveryPlan>;
+}

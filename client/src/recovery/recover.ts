@@ -1,0 +1,164 @@
+/** The steps of a forced recovery. Each follows from what the stores report, so an interrupted run is simply repeated. */
+import { RheaError, sleep } from "@rhea/common";
+import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
+import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";
+import { nextResets, votersOf, type Replica } from "./plan.js";
+import { checkMargins, keysOf, planFrom, summarize } from "./summary.js";
+import { POLL_MS, callStore, isTransient, locate, refusal, replicasOf, surveyCluster } from "./survey.js";
+import type { Dependencies, Report, Survey } from "./survey.js";
+
+/** How long a step is retried. A store restarts and replays its log within this time. */
+const STEP_MS = 120_000;
+const CALL_MS = 60_000;
+/** Keeps a request with the longest keys below the limit of 2 MiB. */
+const BATCH_REGIONS = 200;
+
+export function recoveryCalls(dependencies: Dependencies): RecoveryAdmin {
+  const { clock } = dependencies;
+  return {
+    async planRecovery(options = {}) {
+      checkMargins(options);
+      return summarize(await surveyCluster(dependencies, options.lost), options, clock.wallMs());
+    },
+    async recover(options = {}) {
+      checkMargins(options);
+      const survey = await surveyCluster(dependencies, options.lost ?? []);
+      const plan = summarize(survey, options, clock.wallMs());
+      return plan.isNeeded ? new Recovery(dependencies, survey).run(plan, options) : plan;
+    },
+  };
+}
+
+class Recovery {
+  readonly #dependencies: Dependencies;
+  readonly #survey: Survey;
+  #survivors: readonly Store[];
+
+  constructor(dependencies: Dependencies, survey: Survey) {
+    this.#dependencies = dependencies;
+    this.#survey = survey;
+    this.#survivors = survey.reports.map(({ store }) => store);
+  }
+
+  async run(preview: RecoveryPlan, options: RecoveryOptions): Promise<RecoveryPlan> {
+    const { lost, tombstones } = this.#survey;
+    const marker = { survivors: this.#survivors.map(({ storeId }) => storeId), resetsAll: preview.resetsAll };
+    try {
+      await this.#retry(() =>
+        this.#onAll((store) => callStore(this.#dependencies, store, RecoveryMethods.Enter, { marker }, CALL_MS)),
+      );
+      const reports = await this.#retry(() => this.#settledReports());
+      const plan = summarize({ ...this.#survey, reports }, options, this.#dependencies.clock.wallMs());
+      await this.#retry(() => this.#commit(reports));
+      for (let isDone = false; !isDone;) isDone = await this.#retry(() => this.#repair(plan));
+      const outcome = {
+        survivors: reports.map(({ store }) => store),
+        lost: [...lost, ...tombstones].map(({ storeId }) => storeId),
+      };
+      // Only a restarted store answers the second call.
+      for (let round = 0; round < 2; round++)
+        await this.#retry(() =>
+          this.#onAll((store) => callStore(this.#dependencies, store, RecoveryMethods.Leave, outcome, CALL_MS)),
+        );
+      return { ...plan, stores: preview.stores };
+    } catch (cause) {
+      const { code, message } = RheaError.from(cause);
+      throw new RheaError(code, `${message}; stores stay in recovery mode until you run recover again`, { cause });
+    }
+  }
+
+  /** Throws SERVER_BUSY until all committed entries are applied. */
+  #settledReports(): Promise<Report[]> {
+    return this.#onAll(async (store) => {
+      const report = await callStore(this.#dependencies, store, RecoveryMethods.Report, {}, CALL_MS);
+      if (report.marker === null) throw refusal("it has left recovery mode, so another recovery may be running");
+      const busy = report.replicas.find(({ isApplying }) => isApplying)?.region;
+      if (busy) throw new RheaError("SERVER_BUSY", `region ${busy.regionId} is still applying its log`);
+      return { ...report, store: report.store ?? store };
+    });
+  }
+
+  /** From here on, the lost stores cannot return. */
+  async #commit(reports: readonly Report[]): Promise<void> {
+    const { pd, timeoutMs } = this.#dependencies;
+    const { lost } = this.#survey;
+    const replicas = replicasOf(reports).filter(({ hasData }) => hasData);
+    const survivors = reports.map(({ store }) => store);
+    const voterCounts = replicas.map((replica) => votersOf(replica).length).sort((a, b) => a - b);
+    const request = {
+      header: pd.header,
+      survivors,
+      lost,
+      highestId: highest([
+        ...[...survivors, ...lost].map(({ storeId }) => storeId),
+        ...replicas.flatMap(({ regionId, peers }) => [regionId, ...peers.map(({ peerId }) => peerId)]),
+      ]),
+      featureLevel: Math.max(RAISE_LEVEL, ...reports.map(({ featureLevel }) => featureLevel)),
+      replicas: voterCounts[voterCounts.length >> 1] ?? 0,
+      learners: reports.flatMap(({ learners }) => learners ?? []),
+    };
+    await pd.call(PdMethods.CommitRecovery, request, { timeoutMs });
+  }
+
+  /** Returns false if another round is needed: a reset applies the rest of a log, which may split or merge regions. */
+  async #repair({ revisionMargin, sequenceMargin }: RecoveryPlan): Promise<boolean> {
+    const reports = await this.#settledReports();
+    const plan = planFrom(reports);
+    const pending = nextResets(plan);
+    await this.#send(pending, (batch) => ({ reset: batch.map(({ regionId }) => regionId) }));
+    if (pending.length > 0) return false;
+    const discards = plan.discards.map(({ replica, successor }) => ({ ...replica, confVer: successor.confVer }));
+    await this.#send(discards, (batch) => ({ discard: batch.map(regionOf) }));
+    // One floor for all regions, because a lost merge may have raised any revision to its neighbour's.
+    const revision = highest(replicasOf(reports).map((replica) => replica.revision)) + revisionMargin;
+    const counters = { revision, sequenceMargin, keyspaceMargin: revisionMargin };
+    const finished = plan.resets.map(({ kept, ...range }) => ({ ...kept, ...range }));
+    await this.#send(finished, (batch) => ({ finish: batch.map(regionOf), ...counters }));
+    return true;
+  }
+
+  async #send(replicas: readonly Replica[], request: (batch: Replica[]) => RepairReplicasRequestInit): Promise<void> {
+    await this.#onAll(async (store) => {
+      const own = replicas.filter(({ storeId }) => storeId === store.storeId);
+      while (own.length > 0)
+        await callStore(
+          this.#dependencies,
+          store,
+          RecoveryMethods.Repair,
+          request(own.splice(0, BATCH_REGIONS)),
+          CALL_MS,
+        );
+    });
+  }
+
+  /** Waits for all stores even if one fails, so that no call overlaps the next step. */
+  async #onAll<T>(call: (store: Store) => Promise<T>): Promise<T[]> {
+    return (await Promise.allSettled(this.#survivors.map(call))).map((result, at) => {
+      if (result.status === "fulfilled") return result.value;
+      const cause = RheaError.from(result.reason);
+      throw new RheaError(cause.code, `store ${this.#survivors[at]?.name ?? ""}: ${cause.message}`, { cause });
+    });
+  }
+
+  async #retry<T>(step: () => Promise<T>): Promise<T> {
+    const { clock, scheduler } = this.#dependencies;
+    for (const untilMs = clock.monotonicMs() + STEP_MS; ;) {
+      try {
+        return await step();
+      } catch (thrown) {
+        if (!isTransient(RheaError.from(thrown)) || clock.monotonicMs() > untilMs) throw thrown;
+      }
+      await sleep(scheduler, POLL_MS);
+      const { stores, connected } = await locate(this.#dependencies);
+      const running = stores.filter(({ storeId }) => connected.includes(storeId));
+      this.#survivors = this.#survivors.map((old) => running.find(({ storeId }) => storeId === old.storeId) ?? old);
+    }
+  }
+}
+
+const highest = (numbers: readonly number[]): number => numbers.reduce((a, b) => Math.max(a, b), 0);
+
+function regionOf(replica: Replica) {
+  const { regionId, confVer, version } = replica;
+  return { regionId, ...keysOf(replica), epoch: { confVer, version } };
+}

@@ -1,0 +1,85 @@
+/** Turns a survey into the plan that runs, and the plan that users see. Pure. */
+import { RheaError, fromLatin1 } from "@rhea/common";
+import { defaultMargins } from "@rhea/proto";
+import type { RecoveryOptions, RecoveryPlan, RecoveryStore } from "./api.js";
+import { END, planResets, votersOf, type Plan, type Range } from "./plan.js";
+import { refusal, replicasOf, type Report, type Survey } from "./survey.js";
+
+/** Leaves room below 2^53 for later writes and recoveries. */
+const MAX_MARGIN = 1e15;
+
+export const keysOf = ({ start, end }: Range) => ({
+  startKey: fromLatin1(start),
+  endKey: fromLatin1(end === END ? "" : end),
+});
+
+/** Throws INVALID_ARGUMENT. */
+export function checkMargins({ revisionMargin = 1, sequenceMargin = 0 }: RecoveryOptions): void {
+  const check = (name: string, value: number, min: number): void => {
+    if (Number.isInteger(value) && value >= min && value <= MAX_MARGIN) return;
+    throw new RheaError("INVALID_ARGUMENT", `${name}: ${value} given, expected a whole number from ${min} to 10^15`);
+  };
+  check("revision margin", revisionMargin, 1);
+  check("sequence margin", sequenceMargin, 0);
+}
+
+/** Throws OPERATION_REFUSED if some keys have no surviving region. */
+export function planFrom(reports: readonly Report[], fromCopies = false): Plan & { readonly resetsAll: boolean } {
+  const resetsAll = fromCopies || reports.some(({ mayBeStale, marker }) => mayBeStale || marker?.resetsAll);
+  const plan = planResets({
+    replicas: replicasOf(reports),
+    survivors: new Set(reports.map(({ store }) => store.storeId)),
+    resetsAll,
+    isUnderWay: reports.some(({ marker }) => marker !== null),
+  });
+  const [gap, ...more] = plan.gaps;
+  if (gap === undefined) return { ...plan, resetsAll };
+  const range = `from ${JSON.stringify(gap.start)} to ${gap.end === END ? "the end" : JSON.stringify(gap.end)}`;
+  throw refusal(
+    `no surviving region holds the keys ${range}${more.length > 0 ? ` and ${more.length} more ranges` : ""}: bring back a store ` +
+      "that has them, or restore a backup into a new cluster; rheactl offline data export salvages the rest",
+  );
+}
+
+/** `nowMs`: Unix time. Throws as {@link planFrom} does. */
+export function summarize(
+  { reports, lost, recordsLost }: Survey,
+  options: RecoveryOptions,
+  nowMs: number,
+): RecoveryPlan {
+  const { resets, regionCount, resetsAll } = planFrom(reports, options.fromCopies);
+  const survivors = reports.map((report) => ({ ...report.store, state: stateOf(report) }));
+  const keptOn = new Set(resets.map(({ kept }) => kept.storeId));
+  // Region time stands still during downtime, which only makes the margins larger.
+  const lastWrites = reports
+    .filter(({ store }) => keptOn.has(store.storeId))
+    .map(({ replicas }) => replicas.reduce((ms, { regionTimeMs }) => Math.max(ms, regionTimeMs), 0) || nowMs);
+  const margins = defaultMargins(nowMs - Math.min(nowMs, ...lastWrites));
+  return {
+    isNeeded: resets.length > 0 || recordsLost || survivors.some(({ state }) => state !== "up"),
+    stores: [...survivors, ...lost.map((store) => ({ ...store, state: "lost" as const }))]
+      .map(({ storeId, name, state }) => ({ storeId, name, state }))
+      .sort((a, b) => a.storeId - b.storeId),
+    regions: resets.map(({ kept, ...range }) => ({
+      regionId: kept.regionId,
+      ...keysOf(range),
+      voters: votersOf(kept).length,
+      survivingVoters: votersOf(kept).filter((peer) => survivors.some(({ storeId }) => storeId === peer.storeId))
+        .length,
+      keptStoreId: kept.storeId,
+      lastIndex: kept.lastIndex,
+      lastWriteMs: kept.regionTimeMs,
+    })),
+    regionCount,
+    resetsAll,
+    rebuildsPd: recordsLost,
+    revisionMargin: options.revisionMargin ?? margins.revision,
+    sequenceMargin: options.sequenceMargin ?? margins.sequence,
+  };
+}
+
+function stateOf({ marker, mayBeStale, awaitsAdmission }: Report): RecoveryStore["state"] {
+  if (marker !== null) return "recovering";
+  if (mayBeStale) return "stale";
+  return awaitsAdmission ? "waiting" : "up";
+}

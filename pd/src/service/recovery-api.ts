@@ -1,0 +1,100 @@
+/** PD's part in a forced recovery: it locates the stores, and records which of them survived (docs/internals/recovery.md). */
+import { RheaError } from "@rhea/common";
+import {
+  StoreState,
+  type AnnounceStoreRequest,
+  type CommitRecoveryRequest,
+  type LocateStoresResponseInit,
+  type RecoveryAckInit,
+} from "@rhea/proto";
+import { identityFromProto, pinsFromProto, storeForAll, type StoreIdentity } from "../cluster/index.js";
+import { ID_MARGIN, type Survey } from "../rebuild/index.js";
+import type { Coordinator } from "./coordinator.js";
+import { RECONNECT_MS } from "./region-health.js";
+
+/** Notes the address of a store that cannot register, in memory only. */
+export function announceStore(coordinator: Coordinator, request: AnnounceStoreRequest): RecoveryAckInit {
+  if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "AnnounceStore: store is missing");
+  const store = identityFromProto(request.store);
+  const { cluster, loss } = coordinator;
+  const atMs = coordinator.nowMs();
+  for (const [id, earlier] of loss.announced) if (atMs - earlier.atMs > RECONNECT_MS) loss.announced.delete(id);
+  const known = cluster.stores.get(store.storeId);
+  if (known === undefined || (known.uuid === store.uuid && known.name === store.name))
+    loss.announced.set(store.storeId, { store, atMs });
+  return {};
+}
+
+/** Lists every store that PD knows of, registered or not, at its latest address. */
+export function locateStores(coordinator: Coordinator): LocateStoresResponseInit {
+  const { cluster, loss } = coordinator;
+  const announced = [...loss.announced.values()].filter(({ atMs }) => coordinator.nowMs() - atMs <= RECONNECT_MS);
+  const connected = [
+    ...announced.map(({ store }) => store),
+    ...loss.testimonies.stores(),
+    ...cluster.stores.all().filter(({ isConnected }) => isConnected),
+  ];
+  const latest = new Map([...cluster.stores.all(), ...connected].map((store) => [store.storeId, store]));
+  const stateOf = ({ storeId }: StoreIdentity): StoreState =>
+    cluster.stores.get(storeId)?.lifecycle === "tombstone" ? StoreState.STORE_TOMBSTONE : StoreState.STORE_UP;
+  return {
+    stores: [...latest.values()].map((store) => storeForAll(store, stateOf(store))),
+    connected: connected.map(({ storeId }) => storeId),
+    recordsLost: loss.isOpen,
+    membersLevel: coordinator.membersLevel(),
+  };
+}
+
+/** Makes the lost stores tombstones, accepts the survivors' disks as they are, and forgets all regions. Repeatable. */
+export async function commitRecovery(
+  coordinator: Coordinator,
+  request: CommitRecoveryRequest,
+): Promise<RecoveryAckInit> {
+  const { cluster, loss, logger } = coordinator;
+  const { stores } = cluster;
+  const [survivors, lost] = [request.survivors.map(identityFromProto), request.lost.map(identityFromProto)];
+  requireCommittable(coordinator, request);
+  logger.log("warn", "forced recovery", { lost: lost.map(({ storeId }) => storeId).join() });
+  for (const store of lost) {
+    if (stores.get(store.storeId) === undefined) stores.putIdentity(store, coordinator.nowMs());
+    await coordinator.changeStore(store.storeId, () => ({ lifecycle: "tombstone" }));
+    coordinator.setPins([{ storeId: store.storeId, ranges: [] }]);
+  }
+  for (const store of survivors) {
+    stores.putIdentity(store, coordinator.nowMs());
+    stores.forgetLogFrame(store.storeId);
+    await coordinator.changeStore(store.storeId, () => ({ diskLost: false, diskLostReason: "" }));
+  }
+  await coordinator.writeBehind.flush();
+  const survey: Survey = {
+    stores: survivors.map((store) => ({ store, isHeard: true, isTaken: true, peers: 0, leaders: 0, problem: "" })),
+    regions: [],
+    gaps: [],
+    conflicts: [],
+    nextId: Math.max(request.highestId, coordinator.ids.next) + ID_MARGIN,
+    hasBegun: true,
+    replicas: request.replicas,
+    learners: Math.max(0, ...request.learners.map(({ perRegion }) => perRegion)),
+    pins: new Map(request.learners.map((learners) => [learners.storeId, pinsFromProto(learners)])),
+    featureLevel: request.featureLevel,
+  };
+  await (loss.isOpen ? loss.rebuild(survey) : loss.forgetRegions(survey));
+  return {};
+}
+
+function requireCommittable(coordinator: Coordinator, request: CommitRecoveryRequest): void {
+  const { survivors, lost, featureLevel, highestId } = request;
+  const { stores } = coordinator.cluster;
+  const refuse = (why: string): RheaError => new RheaError("OPERATION_REFUSED", `cannot recover: ${why}`);
+  if (survivors.length === 0) throw refuse("no store survives");
+  if (highestId >= 2 ** 47) throw refuse(`id ${highestId} is too large`);
+  if (featureLevel > coordinator.membersLevel()) throw refuse(`upgrade PD to feature level ${featureLevel} first`);
+  for (const { storeId } of lost)
+    if (stores.get(storeId)?.isConnected === true) throw refuse(`store ${storeId} is running, so it is not lost`);
+  for (const { storeId } of survivors) {
+    const known = stores.get(storeId);
+    if (known?.lifecycle === "tombstone") throw refuse(`store ${storeId} was removed from the cluster`);
+    if (known?.isConnected === true || !coordinator.loss.announced.has(storeId))
+      throw new RheaError("SERVER_BUSY", `store ${storeId} has not reported to PD in recovery mode yet: retry`);
+  }
+}

@@ -1,0 +1,72 @@
+/** Runs a store until shutdown, and restarts it within the process after a rejection and around a forced recovery. */
+import { RheaError, deferred } from "@rhea/common";
+import { openRecoveryPort } from "../recovery/recovery-port.js";
+import { beginAnew } from "./begin-anew.js";
+import type { StoreConfig } from "./config.js";
+import { startStore, type RunningStore, type StoreDependencies } from "./start-store.js";
+
+interface SupervisorDependencies extends Omit<StoreDependencies, "onRestart"> {
+  /** Resolves with the reason when the process is asked to stop. */
+  readonly shutdown: Promise<string>;
+  /** Called after each start, and with undefined when that store is abandoned. */
+  readonly onRunning: (store: RunningStore | undefined) => void;
+}
+
+/** Resolves after an orderly shutdown. Throws what `startStore` throws, and STALE_IDENTITY if somebody else must replace the store. */
+export async function superviseStore(initial: StoreConfig, dependencies: SupervisorDependencies): Promise<void> {
+  const { env, shutdown, fakePd, onRunning, onFatal } = dependencies;
+  const signal = { isStopped: false };
+  void shutdown.then(() => (signal.isStopped = true));
+  for (let config = initial; !signal.isStopped;) {
+    const ended = deferred<RheaError | undefined>();
+    const starting = startStore(config, {
+      ...dependencies,
+      ...(fakePd === undefined && {
+        onRestart: () => ended.resolve(undefined),
+        onFatal: (error: RheaError) => (error.code === "STALE_IDENTITY" ? ended.resolve(error) : onFatal(error)),
+      }),
+    });
+    const store = await Promise.race([starting, shutdown.then(() => undefined)]);
+    // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
+    if (store === undefined) return;
+    onRunning(store);
+    const end = await Promise.race([shutdown, ended.promise]);
+    if (typeof end === "string") {
+      env.logger.log("info", "stopping", { reason: end });
+      return store.close();
+    }
+    onRunning(undefined);
+    config = withBoundPorts(config, store);
+    if (end instanceof RheaError) await waitAsRejected(config, dependencies, store, end, () => signal.isStopped);
+    else await store.abandon();
+    await store.recovery.idle();
+  }
+}
+
+/** Waits until the store has set its data aside, enters recovery mode or is stopped. */
+async function waitAsRejected(
+  config: StoreConfig,
+  { env, onPhase = () => undefined }: SupervisorDependencies,
+  store: RunningStore,
+  refusal: RheaError,
+  isStopped: () => boolean,
+): Promise<void> {
+  const { engine, recovery, registered, identity, places } = store;
+  const isPinned = engine.kept.list().some(({ leftMs }) => leftMs === null || leftMs > config["kept.ms"]);
+  recovery.onRejected();
+  await store.abandon();
+  const port = await openRecoveryPort(config, env, store, "has a stale disk");
+  try {
+    const who = { pd: config.pd, places, identity, isPinned, store: registered, refusal };
+    await beginAnew({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
+  } finally {
+    await port.close();
+  }
+}
+
+/** Keeps ports that the kernel chose, so that callers find the store after its restart. */
+function withBoundPorts(config: StoreConfig, { address, registered: { etcdUrl } }: RunningStore): StoreConfig {
+  const pin = (wanted: string, bound = ""): string => wanted.replace(/:0$/, /:\d+$/.exec(bound)?.[0] ?? ":0");
+  const etcd = config["etcd.address"];
+  return { ...config, address: pin(config.address, address), "etcd.address": etcd && pin(etcd, etcdUrl) };
+}

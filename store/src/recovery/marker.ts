@@ -1,0 +1,28 @@
+/** The file that keeps a store in recovery mode across restarts. */
+import { RheaError, readWholeFile, replaceFile } from "@rhea/common";
+import type { RecoveryMarker } from "@rhea/proto";
+import type { IdentityDirectories } from "@rhea/raft";
+
+const FILE = "recovery.json";
+
+/** Undefined if the store is not in recovery mode. Throws CORRUPTION. */
+export async function readMarker({ disk, dataDirectory }: IdentityDirectories): Promise<RecoveryMarker | undefined> {
+  const file = `${dataDirectory}/${FILE}`;
+  if ((await disk.stat(file)) === undefined) return undefined;
+  const text = (await readWholeFile(disk, file)).toString();
+  try {
+    const { survivors, resetsAll } = JSON.parse(text) as RecoveryMarker;
+    return { survivors: survivors.map(Number), resetsAll };
+  } catch (cause) {
+    throw new RheaError("CORRUPTION", `${file}: the file is damaged; replace this store`, { cause, details: { file } });
+  }
+}
+
+export async function writeMarker({ disk, dataDirectory }: IdentityDirectories, marker: RecoveryMarker): Promise<void> {
+  await replaceFile(disk, dataDirectory, FILE, Buffer.from(JSON.stringify(marker)));
+}
+
+export async function removeMarker({ disk, dataDirectory }: IdentityDirectories): Promise<void> {
+  await disk.remove(`${dataDirectory}/${FILE}`);
+  await disk.syncDir(dataDirectory);
+}

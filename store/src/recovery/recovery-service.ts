@@ -1,0 +1,165 @@
+/** Answers `rheactl recover`, whether the store is serving, was rejected, or is in recovery mode. */
+import { RheaError, type RpcServer } from "@rhea/common";
+import {
+  RecoveryMethods,
+  Store,
+  StoreState,
+  toBytes,
+  type EnterRecoveryRequest,
+  type LeaveRecoveryRequest,
+  type RecoveryAckInit,
+  type RecoveryMarker,
+  type RepairReplicasRequest,
+  type ReplicaReportInit,
+  type StoreInit,
+  type StoreReportInit,
+  type StoreReportRequest,
+} from "@rhea/proto";
+import { LifeBook, noteTakingPart, type Identity, type IdentityDirectories } from "@rhea/raft";
+import type { StoreEnvironment } from "../engine/api.js";
+import type { StoreEngineCore } from "../engine/store-engine.js";
+import type { AddressBook } from "../pd-client/address-book.js";
+import type { LearnerBook } from "../pd-client/learner-book.js";
+import { requireCluster } from "../service/routes.js";
+import { removeMarker, writeMarker } from "./marker.js";
+import { repairReplicas } from "./repair-replicas.js";
+import { reportReplicas } from "./replica-reports.js";
+
+interface Dependencies {
+  readonly env: StoreEnvironment;
+  readonly engine: StoreEngineCore;
+  readonly identity: Identity;
+  readonly places: IdentityDirectories;
+  readonly addresses: AddressBook;
+  readonly learners: LearnerBook;
+  /** Set in recovery mode. */
+  readonly marker: RecoveryMarker | undefined;
+  readonly hasJoined: () => boolean;
+  readonly onRestart?: () => void;
+  readonly onFatal: (error: RheaError) => void;
+}
+
+/** Belongs to one start of the store: entering and leaving recovery mode both end in a restart. */
+export class RecoveryService {
+  /** This store with its addresses; set once its port is open. */
+  store: StoreInit | undefined;
+  readonly #dependencies: Dependencies;
+  /** The replicas at the time of a rejection, after which the engine is closed. */
+  #rejected: readonly ReplicaReportInit[] | undefined;
+  #isRestarting = false;
+  #lastChange: Promise<unknown> = Promise.resolve();
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Whether the store is in recovery mode. */
+  get isActive(): boolean {
+    return this.#dependencies.marker !== undefined;
+  }
+
+  get isRestarting(): boolean {
+    return this.#isRestarting;
+  }
+
+  /** Call it before the engine closes. */
+  onRejected(): void {
+    this.#rejected = reportReplicas(this.#dependencies.engine);
+  }
+
+  /** Resolves when the changes requested so far have ended. */
+  async idle(): Promise<void> {
+    await this.#lastChange;
+  }
+
+  addTo(server: RpcServer): void {
+    if (this.#dependencies.onRestart === undefined) return;
+    server.unary(RecoveryMethods.Report, (request) => this.#report(request));
+    server.unary(RecoveryMethods.Enter, (request) => this.#inTurn(request, () => this.#enter(request)));
+    server.unary(RecoveryMethods.Repair, (request) => this.#inTurn(request, () => this.#repair(request)));
+    server.unary(RecoveryMethods.Leave, (request) => this.#inTurn(request, () => this.#leave(request)));
+  }
+
+  #check({ clusterId, storeId }: StoreReportRequest): void {
+    const { identity } = this.#dependencies;
+    requireCluster(clusterId, identity);
+    if (storeId !== identity.storeId)
+      throw new RheaError("NOT_FOUND", `store ${identity.storeId} answers here, not store ${storeId}`);
+    if (this.#isRestarting || this.store === undefined)
+      throw new RheaError("SERVER_BUSY", `store ${storeId} is restarting: retry`);
+  }
+
+  /** Runs changes one at a time, since a repeated command may overtake an interrupted one. */
+  async #inTurn(request: StoreReportRequest, change: () => Promise<void>): Promise<RecoveryAckInit> {
+    const done = this.#lastChange.then(() => this.#check(request)).then(change);
+    this.#lastChange = done.catch(() => undefined); // its caller gets the error
+    await done;
+    return {};
+  }
+
+  async #report(request: StoreReportRequest): Promise<StoreReportInit> {
+    const { engine, addresses, learners, marker } = this.#dependencies;
+    await this.idle();
+    const mayBeStale = await this.#mayBeStale();
+    this.#check(request);
+    return {
+      store: this.store ?? null,
+      replicas: this.#rejected ?? reportReplicas(engine),
+      knownStores: addresses.all(),
+      marker: marker ?? null,
+      mayBeStale,
+      awaitsAdmission: engine.host.waitingGroups().length > 0,
+      featureLevel: engine.featureLevel,
+      learners: learners.told ?? null,
+    };
+  }
+
+  async #mayBeStale(): Promise<boolean> {
+    const { engine, hasJoined } = this.#dependencies;
+    if (this.#rejected !== undefined) return true;
+    return engine.host.waitingGroups().length > 0 && (!hasJoined() || (await this.#openLives()).doubt.isCopy);
+  }
+
+  async #enter({ marker }: EnterRecoveryRequest): Promise<void> {
+    const { places, identity, marker: earlier } = this.#dependencies;
+    if (marker?.survivors.includes(identity.storeId) !== true)
+      throw new RheaError("INVALID_ARGUMENT", `store ${identity.storeId} is not among the survivors`);
+    const resetsAll = marker.resetsAll || earlier?.resetsAll === true || (await this.#mayBeStale());
+    if (earlier?.resetsAll === resetsAll && earlier.survivors.join() === marker.survivors.join()) return;
+    await writeMarker(places, { survivors: marker.survivors, resetsAll });
+    this.#restart();
+  }
+
+  async #repair(request: RepairReplicasRequest): Promise<void> {
+    if (!this.isActive) throw new RheaError("OPERATION_REFUSED", `store ${request.storeId} is not in recovery mode`);
+    await repairReplicas(this.#dependencies.engine, request);
+  }
+
+  async #leave({ survivors, lost }: LeaveRecoveryRequest): Promise<void> {
+    if (!this.isActive) return;
+    const { places, identity, addresses, env } = this.#dependencies;
+    if (survivors.length > 0) {
+      const tombstones = lost.map((storeId) =>
+        Store.decode(toBytes(Store, { storeId, state: StoreState.STORE_TOMBSTONE })),
+      );
+      addresses.update([...survivors, ...tombstones]);
+      await addresses.flush();
+      await (await this.#openLives()).resetAfterRecovery(lost);
+      // Advances the incarnation at the next start, so that an image from before the recovery is stale.
+      await noteTakingPart(places, identity, false);
+    }
+    await removeMarker(places);
+    env.logger.log("warn", "leaving recovery mode", { lost: lost.join() });
+    this.#restart();
+  }
+
+  #openLives(): Promise<LifeBook> {
+    const { places, onFatal } = this.#dependencies;
+    return LifeBook.open({ disk: places.disk, directory: places.logDirectory, onFailed: onFatal });
+  }
+
+  #restart(): void {
+    this.#isRestarting = true;
+    this.#dependencies.onRestart?.();
+  }
+}

@@ -16,7 +16,7 @@ export interface RecoveryOptions {
 export interface RecoveryStore {
   readonly storeId: number;
   readonly name: string;
-  /** `stale`: its disk is rejected or unverified, and will be accepted. `recovering`: it is in recovery mode. */
+  /** `waiting`: its disk is not verified yet. `stale`: its disk was rejected, and will be accepted. `recovering`: it is in recovery mode. */
   readonly state: "up" | "waiting" | "stale" | "recovering" | "lost";
 }
 

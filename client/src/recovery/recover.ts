@@ -9,7 +9,8 @@ import type { Dependencies, Report, Survey } from "./survey.js";
 
 /** How long a step is retried. A store restarts and replays its log within this time. */
 const STEP_MS = 120_000;
-const CALL_MS = 60_000;
+const CALL_MS = 10_000;
+const REPAIR_MS = 60_000;
 /** Keeps a request with the longest keys below the limit of 2 MiB. */
 const BATCH_REGIONS = 200;
 
@@ -126,7 +127,7 @@ class Recovery {
           store,
           RecoveryMethods.Repair,
           request(own.splice(0, BATCH_REGIONS)),
-          CALL_MS,
+          REPAIR_MS,
         );
     });
   }

@@ -80,6 +80,6 @@ export function summarize(
 
 function stateOf({ marker, mayBeStale, awaitsAdmission }: Report): RecoveryStore["state"] {
   if (marker !== null) return "recovering";
-  if (mayBeStale) return "stale";
-  return awaitsAdmission ? "waiting" : "up";
+  if (awaitsAdmission) return "waiting";
+  return mayBeStale ? "stale" : "up";
 }

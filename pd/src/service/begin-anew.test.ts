@@ -88,6 +88,14 @@ describe("a store that asks to begin anew because its disk is an older image", (
     assert.equal(known().lifecycle, "up");
   });
 
+  it("keeps waiting under an operator while no quorum exists without it, so that a recovery can use its data", async () => {
+    const { world, stores } = await startCluster("operator");
+    for (const store of stores.slice(0, 2)) world.kill(store);
+    await world.time.advance(10_000);
+    const { waitsFor } = await beginAnew(world.leading, { header, store: registered(world, stores[0]!) });
+    assert.match(waitsFor ?? "", /region/);
+  });
+
   it("is refused where its newest disk runs, where it is another store, and where an operator replaces stores", async () => {
     const { world, stores } = await startCluster();
     const [store] = stores as [VirtualStore];

@@ -65,7 +65,7 @@ export interface StoreEngineOptions {
    * other voters; "members": there is no PD above these regions. Default: they take part at once, and older disks of others are known only by
    * processes that have not restarted.
    */
-  readonly admission?: AdmissionSettings["authority"];
+  readonly admission?: AdmissionSettings["authority"] | undefined;
   /** With `admission`: makes durable that this start takes part in a region, before it does. Default: every start has an incarnation of its own. */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
   /** Whether PD does not hear of this store at present. */

@@ -99,9 +99,8 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   const { disk, net, scheduler, logger } = env;
   const dataDirectory = `${config.dataDir}/data`;
   const places: IdentityDirectories = { disk, dataDirectory, logDirectory: config.logDir ?? `${config.dataDir}/log` };
-  if (fakePd === undefined && config.pd.length === 0) {
+  if (fakePd === undefined && config.pd.length === 0)
     throw new RheaError("INVALID_CONFIG", "neither pd (addresses of PD's members) nor fakePd (a file) is configured");
-  }
   const replaces = await prepareDirectories(config, places);
   onPhase?.("opening its data");
   const kv = await dependencies.openKv(`${dataDirectory}/${config.engine}`);
@@ -132,8 +131,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...books, engine, marker, hasJoined });
     const parts = { storeId: identity.storeId, identity, engine, recovery, ...files, places, hasJoined };
-    if (marker !== undefined)
-      return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
+    if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
     books.addresses.update([fullStore(store)]);
 

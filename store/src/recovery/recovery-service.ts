@@ -25,6 +25,9 @@ import { removeMarker, writeMarker } from "./marker.js";
 import { repairReplicas } from "./repair-replicas.js";
 import { reportReplicas } from "./replica-reports.js";
 
+/** Lets the response leave before the port closes. If it is lost, the caller retries. */
+const RESPONSE_MS = 50;
+
 interface Dependencies {
   readonly env: StoreEnvironment;
   readonly engine: StoreEngineCore;
@@ -138,16 +141,16 @@ export class RecoveryService {
   async #leave({ survivors, lost }: LeaveRecoveryRequest): Promise<void> {
     if (!this.isActive) return;
     const { places, identity, addresses, env } = this.#dependencies;
-    if (survivors.length > 0) {
-      const tombstones = lost.map((storeId) =>
-        Store.decode(toBytes(Store, { storeId, state: StoreState.STORE_TOMBSTONE })),
-      );
-      addresses.update([...survivors, ...tombstones]);
-      await addresses.flush();
-      await (await this.#openLives()).resetAfterRecovery(lost);
-      // Advances the incarnation at the next start, so that an image from before the recovery is stale.
-      await noteTakingPart(places, identity, false);
-    }
+    if (!survivors.some(({ storeId }) => storeId === identity.storeId))
+      throw new RheaError("INVALID_ARGUMENT", `store ${identity.storeId} is not among the survivors`);
+    const tombstones = lost.map((storeId) =>
+      Store.decode(toBytes(Store, { storeId, state: StoreState.STORE_TOMBSTONE })),
+    );
+    addresses.update([...survivors, ...tombstones]);
+    await addresses.flush();
+    await (await this.#openLives()).resetAfterRecovery(lost);
+    // Advances the incarnation at the next start, so that an image from before the recovery is stale.
+    await noteTakingPart(places, identity, false);
     await removeMarker(places);
     env.logger.log("warn", "leaving recovery mode", { lost: lost.join() });
     this.#restart();
@@ -160,6 +163,7 @@ export class RecoveryService {
 
   #restart(): void {
     this.#isRestarting = true;
-    this.#dependencies.onRestart?.();
+    const { env, onRestart } = this.#dependencies;
+    env.scheduler.setTimer(RESPONSE_MS, () => onRestart?.());
   }
 }

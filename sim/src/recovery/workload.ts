@@ -1,0 +1,106 @@
+/** Writes keys and draws numbers while regions split, merge and move, and checks them after a recovery. */
+import { createClient, type RheaClient } from "@rhea/client";
+import { InvariantError, sleep, type Scheduler } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { PutRequest, PutResponse } from "@rhea/proto/etcd";
+import { leaders } from "../world/world-checks.js";
+import { KEYSPACE, type RecoverySite } from "./site.js";
+
+const PREFIXES = ["a", "c", "e", "g", "m", "p", "s", "w"];
+
+export class Workload {
+  readonly #site: RecoverySite;
+  /** Stays connected throughout, with routes to regions that may be lost. */
+  readonly #client: RheaClient;
+  readonly #scheduler: Scheduler;
+  /** When each key was acknowledged. */
+  readonly #written = new Map<string, number>();
+  readonly #highest = new Map<string, number>();
+  #count = 0;
+  #isRunning = true;
+
+  constructor(site: RecoverySite) {
+    const { env } = site.process("client");
+    this.#site = site;
+    this.#scheduler = env.scheduler;
+    this.#client = createClient({ pd: site.pd, timeoutMs: 1_000 }, env);
+  }
+
+  async start(): Promise<void> {
+    const site = this.#site;
+    const { random } = site.stage;
+    await site.finish(site.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 60_000 }));
+    void this.#repeat(60, () => this.#put());
+    void this.#repeat(200, () => this.#drawNumbers(random.pick(PREFIXES)));
+    void this.#repeat(200, () => this.#putInKeyspace());
+    void this.#repeat(200, () => this.#changeRegion());
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+  }
+
+  /** Every region serves, no counter has gone back, and all writes acknowledged before `safeMs` exist. */
+  async check(safeMs: number): Promise<void> {
+    const site = this.#site;
+    for (const prefix of PREFIXES) await site.until("no numbers", () => this.#drawNumbers(prefix).then(() => ""));
+    await site.until("the keyspace does not serve", () => this.#putInKeyspace().then(() => ""));
+    const found = new Set(
+      (await site.finish(this.#client.scan({ timeoutMs: 30_000 }))).map(({ key }) => key.toString()),
+    );
+    const safe = [...this.#written].filter(([, atMs]) => atMs < safeMs);
+    if (safe.length === 0) throw new InvariantError("nothing was written before the disaster");
+    const [key, atMs] = safe.find(([one]) => !found.has(one)) ?? [];
+    if (key !== undefined) throw new InvariantError(`${key} is lost, written at ${atMs ?? 0} ms, before ${safeMs} ms`);
+  }
+
+  async #repeat(pauseMs: number, call: () => Promise<unknown>): Promise<void> {
+    while (this.#isRunning) {
+      await call().catch(() => this.#site.stage.count("failedCalls"));
+      await sleep(this.#scheduler, pauseMs);
+    }
+  }
+
+  async #put(): Promise<void> {
+    const { random, queue } = this.#site.stage;
+    const key = `${random.pick(PREFIXES)}${this.#count++}`;
+    await this.#client.put(key, "v");
+    this.#written.set(key, queue.nowMs);
+  }
+
+  async #drawNumbers(prefix: string): Promise<void> {
+    this.#requireRising(`sequence ${prefix}`, (await this.#client.getSequence(prefix, 1)).start);
+    const lock = this.#client.lock(prefix, { leaseMs: 1_000 });
+    await lock.lock({ waitMs: 1_000 });
+    if (lock.fencingToken > 0) this.#requireRising(`token ${prefix}`, lock.fencingToken);
+    await lock.unlock();
+  }
+
+  async #putInKeyspace(): Promise<void> {
+    const { stores, stage } = this.#site;
+    const response = await new Promise<Uint8Array>((resolve, reject) => {
+      const onEnd = (): void => reject(new InvariantError("the put failed"));
+      const line = stage.random.pick(stores).port?.call(KEYSPACE, "KV/Put", { onMessage: resolve, onEnd });
+      line?.send(toBytes(PutRequest, { key: Buffer.from("k") }));
+      this.#scheduler.setTimer(1_000, onEnd);
+    });
+    this.#requireRising("etcd revision", PutResponse.decode(response).header?.revision ?? 0);
+  }
+
+  #requireRising(name: string, value: number): void {
+    const before = this.#highest.get(name) ?? -1;
+    if (value <= before) this.#site.stage.onViolation(new InvariantError(`${name} went from ${before} to ${value}`));
+    this.#highest.set(name, value);
+  }
+
+  async #changeRegion(): Promise<unknown> {
+    const { stores, admin, stage } = this.#site;
+    const splitKey = stage.random.pick(PREFIXES);
+    const region = leaders(stores).findLast(({ descriptor }) => descriptor.start < splitKey);
+    if (region === undefined) return undefined;
+    const { regionId, descriptor } = region;
+    const fromStoreId = stage.random.pick(descriptor.peers).storeId;
+    const kinds = [{ kind: "split", splitKey }, { kind: "merge" }, { kind: "replace-peer", fromStoreId }] as const;
+    return admin.addOperation({ ...stage.random.pick(kinds), regionId }, { timeoutMs: 500 });
+  }
+}

@@ -10,6 +10,7 @@ import {
 import { identityFromProto, pinsFromProto, storeForAll, type StoreIdentity } from "../cluster/index.js";
 import { ID_MARGIN, type Survey } from "../rebuild/index.js";
 import type { Coordinator } from "./coordinator.js";
+import { takeBack } from "./left-behind.js";
 import { RECONNECT_MS } from "./region-health.js";
 
 /** Notes the address of a store that cannot register, in memory only. */
@@ -63,7 +64,11 @@ export async function commitRecovery(
   for (const store of survivors) {
     stores.putIdentity(store, coordinator.nowMs());
     stores.forgetLogFrame(store.storeId);
-    await coordinator.changeStore(store.storeId, () => ({ diskLost: false, diskLostReason: "" }));
+    await coordinator.changeStore(store.storeId, (known) => ({
+      ...takeBack(known),
+      diskLost: false,
+      diskLostReason: "",
+    }));
   }
   await coordinator.writeBehind.flush();
   const survey: Survey = {

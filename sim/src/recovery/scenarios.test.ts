@@ -106,6 +106,29 @@ describe("a forced recovery", () => {
     assert.equal((await world.recover()).isNeeded, false);
   });
 
+  it("combines a replica that missed a split with the child that moved to another store", async () => {
+    const world = await start();
+    const { site, client } = world;
+    await site.finish(site.admin.setClusterConfig({ regionBalanceLimit: 0, scatterLimit: 0 }));
+    await site.grow(4);
+    const [behind, second, third] = site.stores;
+    behind!.kill();
+    await site.pass(3_000);
+    await world.split();
+    await site.pass(3_000);
+    const move = { kind: "replace-peer", regionId: world.regionIds()[1]!, fromStoreId: behind!.storeId } as const;
+    await site.finish(Promise.all([site.admin.addOperation(move), client.put("n", "newer")]));
+    await site.pass(3_000);
+    site.lose([second!, third!]);
+    const withoutParent = site.admin.recover({ lost: ["s1", "s2", "s3"] });
+    await assert.rejects(site.finish(withoutParent), /no surviving region holds the keys from "" to "m"/);
+    behind!.start();
+    assert.equal((await world.recover()).regions.length, 2);
+    await site.grow(3);
+    await world.checkData();
+    assert.equal(String(await site.finish(client.get("n"))), "newer");
+  });
+
   it("refuses wrong stores and margins", async () => {
     const { site } = await start();
     const { admin } = site;

@@ -39,7 +39,7 @@ import { RestoreGate } from "./restore-gate.js";
 import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
-import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, sumLoads } from "./summaries.js";
+import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, listUnsure, sumLoads } from "./summaries.js";
 import type { BusyReason, HeldPeer } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
@@ -115,7 +115,7 @@ export class StoreEngineCore implements StoreEngine {
       reserveBytes: limits.reserveBytes,
       liveRegions: (range) =>
         this.#ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
-      unsureRegions: () => [...this.host.waitingGroups().map(({ groupId }) => groupId), ...this.#faultyRegions()],
+      unsureRegions: () => listUnsure(this.host.waitingGroups(), this.#regions.values()),
       resolveStore: (storeId) => options.resolveStore(storeId),
       allStores: () => (options.storeBook?.() ?? []).map(({ storeId }) => storeId ?? 0),
     });
@@ -288,10 +288,6 @@ export class StoreEngineCore implements StoreEngine {
 
   faults(): RegionFault[] {
     return listFaults(this.#regions.values(), this.#orphans.values());
-  }
-
-  #faultyRegions(): number[] {
-    return [...this.#regions.values()].flatMap(({ regionId, fault }) => (fault === undefined ? [] : [regionId]));
   }
 
   wasDestroyed(regionId: number): boolean {

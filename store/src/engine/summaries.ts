@@ -46,3 +46,9 @@ export function listFaults(regions: Iterable<Region>, orphans: Iterable<RegionFa
     if (fault !== undefined && state !== "destroyed") faults.push({ regionId, peerId, error: fault });
   return faults;
 }
+
+/** Ids of the regions that await admission or have a fault. */
+export function listUnsure(waiting: readonly { readonly groupId: number }[], regions: Iterable<Region>): number[] {
+  const faulty = [...regions].filter(({ fault }) => fault !== undefined);
+  return [...waiting.map(({ groupId }) => groupId), ...faulty.map(({ regionId }) => regionId)];
+}

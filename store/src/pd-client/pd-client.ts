@@ -141,6 +141,8 @@ export class PdClient {
         const isRecorded = await joinOrSpeak(() =>
           joinCluster({ pd, engine, store, clusterId, disk: env.disk, dataDirectory }),
         );
+        // Closed while it registered: a stream opened now would never end.
+        if (!this.#isOpen()) return;
         if (isRecorded) {
           this.#hasJoined = true;
           onJoined();

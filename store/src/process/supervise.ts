@@ -59,6 +59,9 @@ async function waitAsRejected(
   try {
     const who = { pd: config.pd, places, identity, isPinned, store: registered, refusal };
     await beginAnew({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
+  } catch (error) {
+    // A recovery that began meanwhile overrides the refusal.
+    if (!recovery.isRestarting) throw error;
   } finally {
     await port.close();
   }

@@ -52,6 +52,11 @@ describe("the plan of a forced recovery", () => {
     assert.deepEqual(plan(replicas).kept, ["7@2 .."]);
   });
 
+  it("resets a region with a member that knows only lost voters", () => {
+    const replicas = [replica(7, 1), replica(7, 4, { lastIndex: 20, confVer: 4 }, [1, 2, 4])];
+    assert.deepEqual(plan(replicas).kept, ["7@4 .."]);
+  });
+
   it("resets a merge's target before its source", () => {
     const source = replica(7, 1, { end: "m", mergingWith: 8, isFrozen: true });
     assert.deepEqual(plan([source, replica(8, 1, { start: "m", mergingWith: 7 })]).next, ["8@1"]);

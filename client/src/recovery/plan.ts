@@ -126,8 +126,11 @@ function needsReset(owner: Candidate & Range, { survivors, resetsAll, isUnderWay
   if (resetsAll || (isUnderWay && isOnlyMember(kept))) return true;
   const isAlive = ({ storeId, peerId }: Peer): boolean =>
     survivors.has(storeId) && !replicas.some((one) => one.peerId === peerId && one.isBroken);
-  if ([...kept.peers, ...newest.peers].every(isAlive)) return false;
   // The quorum may be gone once the log is applied.
-  if (kept.hasPendingConfChange) return true;
-  return [votersOf(kept), votersOf(newest)].some((voters) => 2 * voters.filter(isAlive).length <= voters.length);
+  if (kept.hasPendingConfChange && ![...kept.peers, ...newest.peers].every(isAlive)) return true;
+  // Every member's view counts: one that missed a membership change would wait for lost stores to admit it.
+  const members = replicas.filter(
+    ({ hasData, peerId }) => hasData && newest.peers.some((peer) => peer.peerId === peerId),
+  );
+  return [kept, newest, ...members].map(votersOf).some((voters) => 2 * voters.filter(isAlive).length <= voters.length);
 }

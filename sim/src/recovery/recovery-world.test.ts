@@ -1,6 +1,6 @@
 import { DISASTERS, runRecoveryWorld } from "./recovery-world.js";
 
-const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 1);
+const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 3);
 
 describe("a forced recovery under splits, merges, moves and interruptions @slow", function () {
   this.timeout(120_000);

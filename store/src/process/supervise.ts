@@ -1,5 +1,5 @@
 /** Runs a store until shutdown, and restarts it within the process after a rejection and around a forced recovery. */
-import { RheaError, deferred } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import { openRecoveryPort } from "../recovery/recovery-port.js";
 import { beginAnew } from "./begin-anew.js";
 import type { StoreConfig } from "./config.js";
@@ -18,19 +18,20 @@ export async function superviseStore(initial: StoreConfig, dependencies: Supervi
   const signal = { isStopped: false };
   void shutdown.then(() => (signal.isStopped = true));
   for (let config = initial; !signal.isStopped;) {
-    const ended = deferred<RheaError | undefined>();
+    let finish: (refusal: RheaError | undefined) => void = () => undefined;
+    const ended = new Promise<RheaError | undefined>((resolve) => (finish = resolve));
     const starting = startStore(config, {
       ...dependencies,
       ...(fakePd === undefined && {
-        onRestart: () => ended.resolve(undefined),
-        onFatal: (error: RheaError) => (error.code === "STALE_IDENTITY" ? ended.resolve(error) : onFatal(error)),
+        onRestart: () => finish(undefined),
+        onFatal: (error: RheaError) => (error.code === "STALE_IDENTITY" ? finish(error) : onFatal(error)),
       }),
     });
     const store = await Promise.race([starting, shutdown.then(() => undefined)]);
     // Stopped while it waited for PD at its first start: there is nothing yet that would have to be closed in order.
     if (store === undefined) return;
     onRunning(store);
-    const end = await Promise.race([shutdown, ended.promise]);
+    const end = await Promise.race([shutdown, ended]);
     if (typeof end === "string") {
       env.logger.log("info", "stopping", { reason: end });
       return store.close();

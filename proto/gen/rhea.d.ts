@@ -311,6 +311,8 @@ export declare const CommandKind: {
   readonly CMD_MERGE_REFUSE: 43;
   readonly CMD_MERGE_RELEASE: 44;
   readonly CMD_KEYSPACE: 45;
+  readonly CMD_RAISE: 46;
+  readonly CMD_RAISE_SEQUENCES: 47;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -459,6 +461,19 @@ export interface SweepInit {
   readonly earliest?: number | undefined;
 }
 export declare const Sweep: MessageCodec<Sweep, SweepInit>;
+export interface Raise {
+  revision: number;
+  sequenceFloor: number;
+  sequenceMargin: number;
+  keyspaceMargin: number;
+}
+export interface RaiseInit {
+  readonly revision?: number | undefined;
+  readonly sequenceFloor?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+  readonly keyspaceMargin?: number | undefined;
+}
+export declare const Raise: MessageCodec<Raise, RaiseInit>;
 export interface KeepChanges {
   forMs: number;
   withPrevious: boolean;
@@ -678,11 +693,13 @@ export interface ClientHello {
   protocolVersion: number;
   clusterId: number;
   clientId: Uint8Array;
+  forRestore: boolean;
 }
 export interface ClientHelloInit {
   readonly protocolVersion?: number | undefined;
   readonly clusterId?: number | undefined;
   readonly clientId?: Uint8Array | undefined;
+  readonly forRestore?: boolean | undefined;
 }
 export declare const ClientHello: MessageCodec<ClientHello, ClientHelloInit>;
 export interface ReadResult {
@@ -1022,6 +1039,8 @@ export interface ClusterInfoResponse {
   version: string;
   loss: PdLoss | null;
   hostClusterId: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1032,8 +1051,35 @@ export interface ClusterInfoResponseInit {
   readonly version?: string | undefined;
   readonly loss?: PdLossInit | null | undefined;
   readonly hostClusterId?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
+export interface PdRestore {
+  backup: string;
+  since: number;
+}
+export interface PdRestoreInit {
+  readonly backup?: string | undefined;
+  readonly since?: number | undefined;
+}
+export declare const PdRestore: MessageCodec<PdRestore, PdRestoreInit>;
+export interface SetRestoreRequest {
+  header: PdHeader | null;
+  backup: string;
+  end: boolean;
+  force: boolean;
+}
+export interface SetRestoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly backup?: string | undefined;
+  readonly end?: boolean | undefined;
+  readonly force?: boolean | undefined;
+}
+export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
+export interface SetRestoreResponse {}
+export interface SetRestoreResponseInit {}
+export declare const SetRestoreResponse: MessageCodec<SetRestoreResponse, SetRestoreResponseInit>;
 export interface PdLoss {
   since: number;
   evidence: string;
@@ -1396,10 +1442,12 @@ export declare const BootstrapRequest: MessageCodec<BootstrapRequest, BootstrapR
 export interface BootstrapResponse {
   won: boolean;
   region: Region | null;
+  restore: PdRestore | null;
 }
 export interface BootstrapResponseInit {
   readonly won?: boolean | undefined;
   readonly region?: RegionInit | null | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
 }
 export declare const BootstrapResponse: MessageCodec<BootstrapResponse, BootstrapResponseInit>;
 export interface AllocIdRequest {
@@ -1706,6 +1754,7 @@ export interface PdToStore {
   members: PdMember[];
   learners: StoreLearners | null;
   timestampsEndMs: number;
+  isRestoring: boolean;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1717,6 +1766,7 @@ export interface PdToStoreInit {
   readonly members?: readonly PdMemberInit[] | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly timestampsEndMs?: number | undefined;
+  readonly isRestoring?: boolean | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1788,6 +1838,18 @@ export interface TimestampsResponseInit {
   readonly count?: number | undefined;
 }
 export declare const TimestampsResponse: MessageCodec<TimestampsResponse, TimestampsResponseInit>;
+export interface RaiseTimestampsRequest {
+  header: PdHeader | null;
+  physicalMs: number;
+}
+export interface RaiseTimestampsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly physicalMs?: number | undefined;
+}
+export declare const RaiseTimestampsRequest: MessageCodec<RaiseTimestampsRequest, RaiseTimestampsRequestInit>;
+export interface RaiseTimestampsResponse {}
+export interface RaiseTimestampsResponseInit {}
+export declare const RaiseTimestampsResponse: MessageCodec<RaiseTimestampsResponse, RaiseTimestampsResponseInit>;
 export interface PdTimestampWindow {
   endMs: number;
 }
@@ -2136,11 +2198,15 @@ export interface PdBootstrapRecord {
   clusterId: number;
   firstRegion: Region | null;
   createdAt: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
   readonly firstRegion?: RegionInit | null | undefined;
   readonly createdAt?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {
@@ -2640,6 +2706,170 @@ export interface MergedRegionInit {
   readonly into?: number | undefined;
 }
 export declare const MergedRegion: MessageCodec<MergedRegion, MergedRegionInit>;
+export interface ReplicaReport {
+  region: Region | null;
+  peerId: number;
+  lastTerm: number;
+  lastIndex: number;
+  revision: number;
+  regionTimeMs: number;
+  hasData: boolean;
+  isBroken: boolean;
+  isApplying: boolean;
+  hasPendingConfChange: boolean;
+  mergingWith: number;
+  isFrozen: boolean;
+}
+export interface ReplicaReportInit {
+  readonly region?: RegionInit | null | undefined;
+  readonly peerId?: number | undefined;
+  readonly lastTerm?: number | undefined;
+  readonly lastIndex?: number | undefined;
+  readonly revision?: number | undefined;
+  readonly regionTimeMs?: number | undefined;
+  readonly hasData?: boolean | undefined;
+  readonly isBroken?: boolean | undefined;
+  readonly isApplying?: boolean | undefined;
+  readonly hasPendingConfChange?: boolean | undefined;
+  readonly mergingWith?: number | undefined;
+  readonly isFrozen?: boolean | undefined;
+}
+export declare const ReplicaReport: MessageCodec<ReplicaReport, ReplicaReportInit>;
+export interface RecoveryMarker {
+  survivors: number[];
+  resetsAll: boolean;
+}
+export interface RecoveryMarkerInit {
+  readonly survivors?: readonly number[] | undefined;
+  readonly resetsAll?: boolean | undefined;
+}
+export declare const RecoveryMarker: MessageCodec<RecoveryMarker, RecoveryMarkerInit>;
+export interface StoreReportRequest {
+  clusterId: number;
+  storeId: number;
+}
+export interface StoreReportRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+}
+export declare const StoreReportRequest: MessageCodec<StoreReportRequest, StoreReportRequestInit>;
+export interface StoreReport {
+  store: Store | null;
+  replicas: ReplicaReport[];
+  knownStores: Store[];
+  marker: RecoveryMarker | null;
+  mayBeStale: boolean;
+  awaitsAdmission: boolean;
+  featureLevel: number;
+  learners: StoreLearners | null;
+}
+export interface StoreReportInit {
+  readonly store?: StoreInit | null | undefined;
+  readonly replicas?: readonly ReplicaReportInit[] | undefined;
+  readonly knownStores?: readonly StoreInit[] | undefined;
+  readonly marker?: RecoveryMarkerInit | null | undefined;
+  readonly mayBeStale?: boolean | undefined;
+  readonly awaitsAdmission?: boolean | undefined;
+  readonly featureLevel?: number | undefined;
+  readonly learners?: StoreLearnersInit | null | undefined;
+}
+export declare const StoreReport: MessageCodec<StoreReport, StoreReportInit>;
+export interface EnterRecoveryRequest {
+  clusterId: number;
+  storeId: number;
+  marker: RecoveryMarker | null;
+}
+export interface EnterRecoveryRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly marker?: RecoveryMarkerInit | null | undefined;
+}
+export declare const EnterRecoveryRequest: MessageCodec<EnterRecoveryRequest, EnterRecoveryRequestInit>;
+export interface RepairReplicasRequest {
+  clusterId: number;
+  storeId: number;
+  reset: number[];
+  discard: Region[];
+  finish: Region[];
+  revision: number;
+  sequenceMargin: number;
+  keyspaceMargin: number;
+}
+export interface RepairReplicasRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly reset?: readonly number[] | undefined;
+  readonly discard?: readonly RegionInit[] | undefined;
+  readonly finish?: readonly RegionInit[] | undefined;
+  readonly revision?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+  readonly keyspaceMargin?: number | undefined;
+}
+export declare const RepairReplicasRequest: MessageCodec<RepairReplicasRequest, RepairReplicasRequestInit>;
+export interface LeaveRecoveryRequest {
+  clusterId: number;
+  storeId: number;
+  survivors: Store[];
+  lost: number[];
+}
+export interface LeaveRecoveryRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly survivors?: readonly StoreInit[] | undefined;
+  readonly lost?: readonly number[] | undefined;
+}
+export declare const LeaveRecoveryRequest: MessageCodec<LeaveRecoveryRequest, LeaveRecoveryRequestInit>;
+export interface RecoveryAck {}
+export interface RecoveryAckInit {}
+export declare const RecoveryAck: MessageCodec<RecoveryAck, RecoveryAckInit>;
+export interface AnnounceStoreRequest {
+  header: PdHeader | null;
+  store: Store | null;
+}
+export interface AnnounceStoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly store?: StoreInit | null | undefined;
+}
+export declare const AnnounceStoreRequest: MessageCodec<AnnounceStoreRequest, AnnounceStoreRequestInit>;
+export interface LocateStoresRequest {
+  header: PdHeader | null;
+}
+export interface LocateStoresRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+}
+export declare const LocateStoresRequest: MessageCodec<LocateStoresRequest, LocateStoresRequestInit>;
+export interface LocateStoresResponse {
+  stores: Store[];
+  connected: number[];
+  recordsLost: boolean;
+  membersLevel: number;
+}
+export interface LocateStoresResponseInit {
+  readonly stores?: readonly StoreInit[] | undefined;
+  readonly connected?: readonly number[] | undefined;
+  readonly recordsLost?: boolean | undefined;
+  readonly membersLevel?: number | undefined;
+}
+export declare const LocateStoresResponse: MessageCodec<LocateStoresResponse, LocateStoresResponseInit>;
+export interface CommitRecoveryRequest {
+  header: PdHeader | null;
+  survivors: Store[];
+  lost: Store[];
+  highestId: number;
+  featureLevel: number;
+  replicas: number;
+  learners: StoreLearners[];
+}
+export interface CommitRecoveryRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly survivors?: readonly StoreInit[] | undefined;
+  readonly lost?: readonly StoreInit[] | undefined;
+  readonly highestId?: number | undefined;
+  readonly featureLevel?: number | undefined;
+  readonly replicas?: number | undefined;
+  readonly learners?: readonly StoreLearnersInit[] | undefined;
+}
+export declare const CommitRecoveryRequest: MessageCodec<CommitRecoveryRequest, CommitRecoveryRequestInit>;
 export interface RegionDigest {
   format: number;
   index: number;

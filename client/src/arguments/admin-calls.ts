@@ -84,8 +84,13 @@ const OPERATIONS = shape({
   ...CALL_FIELDS,
 });
 
+const RECOVERY = shape({ lost: arrayOf(unchecked), fromCopies: flag, revisionMargin: number, sequenceMargin: number }, [
+  DRY_RUN,
+]);
+
 const query = asyncCall({ options: CALL });
 const storeChange = asyncCall({ storeId: unsigned, options: CHANGE });
+const restoreChange = asyncCall({ backup: string, options: shape({ force: flag, ...CALL_FIELDS }, [DRY_RUN]) });
 const memberChange = asyncCall({ name: string, options: CHANGE });
 
 export const ADMIN_CALLS = {
@@ -119,6 +124,11 @@ export const ADMIN_CALLS = {
     request: shape({ preview: [flag, "dryRun"], incomplete: [flag, "force"], since: quantity, ...CALL_FIELDS }),
   }),
   compareRegion: asyncCall({ regionId: unsigned, options: REQUEST }),
+  beginRestore: restoreChange,
+  endRestore: restoreChange,
+  raiseTimestamps: asyncCall({ physicalMs: quantity, options: REQUEST }),
+  planRecovery: asyncCall({ options: RECOVERY }),
+  recover: asyncCall({ options: RECOVERY }),
   guests: query,
   addGuest: asyncCall({ guest: GUEST, options: REQUEST }),
   removeGuest: asyncCall({ clusterId: unchecked, options: change({ force: flag }) }),

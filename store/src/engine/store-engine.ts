@@ -35,10 +35,11 @@ import type { LevelInForce } from "./feature-level.js";
 import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
+import { RestoreGate } from "./restore-gate.js";
 import { peerFault, type Recovery } from "./recovery.js";
 import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
-import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, sumLoads } from "./summaries.js";
+import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, listUnsure, sumLoads } from "./summaries.js";
 import type { BusyReason, HeldPeer } from "./summaries.js";
 import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
@@ -85,6 +86,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly comparisons: Comparisons;
   readonly merges: Merges;
   readonly keyspaces: HostedKeyspaces;
+  readonly restoreGate: RestoreGate;
   readonly #addKvService: (server: RpcServer) => void;
   readonly #context: RegionContext;
   /** The first frame that this incarnation writes: its disk was that new when it started. */
@@ -113,7 +115,7 @@ export class StoreEngineCore implements StoreEngine {
       reserveBytes: limits.reserveBytes,
       liveRegions: (range) =>
         this.#ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
-      unsureRegions: () => [...this.host.waitingGroups().map(({ groupId }) => groupId), ...this.#faultyRegions()],
+      unsureRegions: () => listUnsure(this.host.waitingGroups(), this.#regions.values()),
       resolveStore: (storeId) => options.resolveStore(storeId),
       allStores: () => (options.storeBook?.() ?? []).map(({ storeId }) => storeId ?? 0),
     });
@@ -143,6 +145,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#sweeper = new Sweeper(options.env);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
+    this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
     this.comparisons = new Comparisons({
@@ -287,10 +290,6 @@ export class StoreEngineCore implements StoreEngine {
     return listFaults(this.#regions.values(), this.#orphans.values());
   }
 
-  #faultyRegions(): number[] {
-    return [...this.#regions.values()].flatMap(({ regionId, fault }) => (fault === undefined ? [] : [regionId]));
-  }
-
   wasDestroyed(regionId: number): boolean {
     return this.#parts.log.group(regionId)?.lifecycle.state === "destroyed";
   }
@@ -348,6 +347,8 @@ export class StoreEngineCore implements StoreEngine {
   durableFrame(): number {
     return this.#parts.durableFrame() ?? 0;
   }
+
+  readonly recoveryParts = () => ({ log: this.#parts.log, ends: this.#ends });
 
   logStats(): LogStats {
     return this.#parts.log.stats();

@@ -141,6 +141,8 @@ export class PdClient {
         const isRecorded = await joinOrSpeak(() =>
           joinCluster({ pd, engine, store, clusterId, disk: env.disk, dataDirectory }),
         );
+        // Closed while it registered: a stream opened now would never end.
+        if (!this.#isOpen()) return;
         if (isRecorded) {
           this.#hasJoined = true;
           onJoined();
@@ -226,6 +228,7 @@ export class PdClient {
     if (message.config !== null) this.#takeConfig(message.config);
     if (message.learners !== null) this.#options.learners.update(message.learners);
     this.#options.timestamps.update(message.timestampsEndMs);
+    if (isRecorded) engine.restoreGate.set(message.isRestoring);
     for (const step of message.steps) this.#steps.start(step);
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;

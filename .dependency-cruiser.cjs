@@ -12,11 +12,12 @@ const ARROWS = {
   store: ["etcd", "raft", "common", "proto"],
   pd: ["store", "raft", "common", "proto"],
   client: ["common", "proto"],
+  backup: ["client", "etcd", "common", "proto"],
   embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
-  operator: ["client", "common", "proto"],
-  cli: ["client", "operator", "history", "etcd", "common", "proto"],
-  sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "history", "operator"],
+  operator: ["backup", "client", "common", "proto"],
+  cli: ["backup", "client", "operator", "history", "etcd", "common", "proto"],
+  sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
 

@@ -1,0 +1,20 @@
+/** The storage under a backup repository: a directory, an S3 prefix or memory. */
+
+export interface ObjectInfo {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/** Names are relative paths with `/` as the separator. Transient failures are retried, and all others are thrown as a `RheaError`. */
+export interface ObjectStore {
+  /** The path or URL, for messages. It contains no credentials. */
+  readonly location: string;
+  /** Atomic, and durable once it resolves. */
+  put(name: string, body: Uint8Array): Promise<void>;
+  /** Resolves to undefined if there is no such object. */
+  get(name: string): Promise<Buffer | undefined>;
+  /** All objects whose names begin with `prefix`, at any depth, in ascending order. */
+  list(prefix: string): AsyncIterable<ObjectInfo>;
+  /** Succeeds if there is no such object. */
+  delete(name: string): Promise<void>;
+}

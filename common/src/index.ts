@@ -65,3 +65,4 @@ export { fileError } from "./input/file-error.js";
 export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";
 export { decodeLeniently, decodeText, requireDecoded, toUtf8Stream } from "./input/text.js";
 export { parseDuration, parseSize } from "./input/units.js";
+export { RowBlockWriter, decodeRowBlock, encodeRowBlock, type RowChange } from "./row-block.js";

@@ -1,10 +1,13 @@
 /** What commands say on standard error beside their results: warnings and progress. With `-o json` or `yaml` these are records, as errors are. */
 import type { Writable } from "node:stream";
-import { renderRecord, type OutputFormat } from "./output.js";
+import { durationText, renderRecord, type OutputFormat } from "./output.js";
 
 const REDRAW_MS = 250;
 /** Without a terminal each report is a line that stays. */
 const LINE_MS = 2_000;
+const BAR_WIDTH = 20;
+/** An estimate from a shorter time is mostly noise. */
+const ESTIMATE_AFTER_MS = 2_000;
 
 /** Where a command prints, and how. */
 export interface Reporting {
@@ -65,5 +68,27 @@ export function startProgress(context: Reporting): Progress {
       warn(context, message, fields);
     },
     clear,
+  };
+}
+
+/**
+ * Starts a bar for one phase of the work, such as `loading [=====     ] 25% 1.0 MiB of 4.0 MiB, 6 s left`, and returns the function that
+ * updates it. `total` may be an estimate. `format` prints an amount, as `bytesText` does.
+ */
+export function progressBar(
+  { cli }: Reporting,
+  progress: Pick<Progress, "show">,
+  label: string,
+  format: (amount: number) => string = String,
+): (done: number, total: number) => void {
+  const startMs = cli.now();
+  return (done, total) => {
+    const ratio = done >= total ? 1 : done / total;
+    const elapsedMs = cli.now() - startMs;
+    const bar = cli.isTerminal ? ` [${"=".repeat(Math.floor(ratio * BAR_WIDTH)).padEnd(BAR_WIDTH)}]` : "";
+    const hasEstimate = elapsedMs >= ESTIMATE_AFTER_MS && ratio > 0 && ratio < 1;
+    const left = hasEstimate ? `, ${durationText(Math.max(1_000, elapsedMs / ratio - elapsedMs))} left` : "";
+    const amounts = `${format(done)} of ${format(Math.max(done, total))}`;
+    progress.show(`${label}${bar} ${Math.floor(ratio * 100)}% ${amounts}${left}`);
   };
 }

@@ -1,2 +1,13 @@
 export type { Cut, CutRegion, CutSource, KeyRange, RangeState, RowBlock } from "./cut/cut.js";
 export type { ObjectInfo, ObjectStore } from "./objects/object-store.js";
+export type { BackupResult, BackupStatus } from "./agent/status.js";
+export type {
+  BlockRef,
+  ClusterMetadata,
+  ObjectRef,
+  PointRange,
+  PointSelector,
+  PointSummary,
+  Repository,
+  RestorePoint,
+} from "./repository/restore-point.js";

@@ -1,0 +1,26 @@
+/** What the agent reports to programs. Times are in RFC 3339. */
+
+/** The body of the agent's `/status`. */
+export interface BackupStatus {
+  readonly earliestRestorableTime?: string;
+  /** Up to a minute old while the cluster is idle. */
+  readonly latestRestorableTime?: string;
+  readonly lastBaseTime?: string;
+  readonly lastVerifiedTime?: string;
+  /** Present while archiving, a new base, verification or retention is failing. */
+  readonly error?: string;
+}
+
+/** The output of `rheactl backup run --once -o json`. */
+export interface BackupResult {
+  /** For `rheactl restore --id`. */
+  readonly id: string;
+  readonly time: string;
+  readonly clusterId: number;
+  readonly location: string;
+  readonly regions: number;
+  readonly rows: number;
+  /** Before compression. */
+  readonly bytes: number;
+  readonly storedBytes: number;
+}

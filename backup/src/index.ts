@@ -11,3 +11,5 @@ export type {
   Repository,
   RestorePoint,
 } from "./repository/restore-point.js";
+export { memoryObjectStore } from "./objects/memory-store.js";
+export { objectCodec, type ObjectCodec } from "./objects/object-codec.js";

@@ -1,1 +1,2 @@
-export {};
+export { nodeObjectCodec } from "./node-codec.js";
+export { openObjectStore } from "./open-object-store.js";

@@ -1,0 +1,31 @@
+/** The flags with which every backup and restore command reaches its repository. */
+import type { Command } from "commander";
+import type { ObjectCodec, ObjectStore } from "@rhea/backup";
+import type { CliEnvironment } from "../environment.js";
+
+export interface RepositoryFlags {
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+  readonly encryptionKeyFile?: string;
+}
+
+export function withRepositoryFlags(command: Command): Command {
+  return command
+    .option("--s3-endpoint <url>", "an S3-compatible server; default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or AWS")
+    .option("--s3-region <region>", "the bucket's region; default: AWS_REGION or us-east-1")
+    .option("--encryption-key-file <file>", "keys from openssl rand -hex 32, one per line; the first encrypts");
+}
+
+/** Checks the flags and reads the key file, but does not access the location. `signal` cancels S3 requests. */
+export async function openRepositoryStorage(
+  { env }: Pick<CliEnvironment, "env">,
+  location: string,
+  { s3Endpoint, s3Region, encryptionKeyFile }: RepositoryFlags,
+  signal?: AbortSignal,
+): Promise<{ store: ObjectStore; codec: ObjectCodec }> {
+  const { nodeObjectCodec, openObjectStore } = await import("@rhea/backup/env-node");
+  return {
+    store: openObjectStore(location, { s3Endpoint, s3Region, env, signal }),
+    codec: nodeObjectCodec(encryptionKeyFile),
+  };
+}

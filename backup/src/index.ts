@@ -13,3 +13,8 @@ export type {
 } from "./repository/restore-point.js";
 export { memoryObjectStore } from "./objects/memory-store.js";
 export { objectCodec, type ObjectCodec } from "./objects/object-codec.js";
+export { backupOnce } from "./agent/once.js";
+export { ChainWriter } from "./agent/chain-writer.js";
+export { listBackups, listPoints } from "./repository/list.js";
+export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";
+export { verifyPoint } from "./repository/verify.js";

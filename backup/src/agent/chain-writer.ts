@@ -1,0 +1,178 @@
+/** Appends restore points to a chain, one for each round. */
+import { RheaError, type Environment } from "@rhea/common";
+import type { Cut, CutSource } from "../cut/cut.js";
+import { describeGaps } from "../repository/key-ranges.js";
+import { encodeManifest, parseManifest, type Manifest } from "../repository/manifest.js";
+import { chainName, dataName, headName, manifestEntry, newSegment, type SegmentId } from "../repository/names.js";
+import { RangeMap } from "../repository/range-map.js";
+import { objectRef } from "../repository/read-blocks.js";
+import type { ClusterMetadata, Repository } from "../repository/restore-point.js";
+import { WRITER_GRACE_MS } from "../repository/retention.js";
+import { BlockPacker } from "./block-packer.js";
+import { copyRegions } from "./copy-regions.js";
+import { planRegion, type RegionPlan } from "./plan-region.js";
+import { UploadQueue } from "./upload-queue.js";
+
+const IDLE_MANIFEST_INTERVAL_MS = 60_000;
+
+/** A chain as of its manifest `last`. */
+export interface ChainState {
+  readonly last: Manifest;
+  readonly ranges: RangeMap;
+}
+
+export interface ChainWriterOptions {
+  readonly repository: Repository;
+  readonly cuts: CutSource;
+  readonly env: Pick<Environment, "rng">;
+  /** PD's last answer. */
+  readonly metadata?: (() => ClusterMetadata | undefined) | undefined;
+  readonly isOnce?: boolean;
+  /** A chain to continue, in a new segment. */
+  readonly resume?: ChainState | undefined;
+  /** The chain whose full copies a base may refer to. */
+  readonly reuse?: () => ChainState | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** The bytes read in this round, and an estimate of its total. */
+  readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
+}
+
+export function uncovered(gaps: Cut["gaps"]): RheaError {
+  return new RheaError("UNAVAILABLE", `the backup does not cover ${describeGaps(gaps)}`);
+}
+
+function settingsOf(metadata: ClusterMetadata | undefined): string {
+  return JSON.stringify([metadata?.config, metadata?.featureLevel]);
+}
+
+export class ChainWriter {
+  readonly #options: ChainWriterOptions;
+  readonly #uploads: UploadQueue;
+  #segment: (SegmentId & { manifestCount: number; objectCount: number }) | undefined;
+  #state: ChainState | undefined;
+  /** A put that failed may have succeeded, so this manifest is retried unchanged before another cut is taken. */
+  #pending: ChainState | undefined;
+
+  constructor(options: ChainWriterOptions) {
+    this.#options = options;
+    this.#uploads = new UploadQueue(options.repository);
+    this.#state = options.resume;
+  }
+
+  /** What is durable. */
+  get state(): ChainState | undefined {
+    return this.#state;
+  }
+
+  get segment(): SegmentId | undefined {
+    return this.#segment;
+  }
+
+  get storedBytes(): number {
+    return this.#uploads.storedBytes;
+  }
+
+  /**
+   * Archives a cut, and returns the chain's state, whose last point may have gaps. It starts a new chain if the cut cannot continue this one.
+   * It may be called again after a failure, but not concurrently.
+   */
+  async round(): Promise<ChainState> {
+    await this.#flush();
+    const cut = await this.#options.cuts.take(this.#options.signal);
+    try {
+      if (cut.regions.length > 0) this.#pending = await this.#archive(cut);
+    } finally {
+      await cut.close();
+    }
+    await this.#flush();
+    if (cut.regions.length === 0 || this.#state === undefined) throw uncovered(cut.gaps);
+    return this.#state;
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#pending === undefined) return;
+    const { last, ranges } = this.#pending;
+    await this.#uploads.flush();
+    await this.#uploads.put(last.entry.name, last.content);
+    await this.#options.repository.store.put(headName(last.entry), Buffer.from(last.entry.name));
+    ranges.apply(last);
+    [this.#state, this.#pending] = [this.#pending, undefined];
+  }
+
+  /** Returns `state` if its revisions are comparable with the cut's, it has the current key, and no retention can have deleted it. */
+  #ifUsable(state: ChainState | undefined, cut: Cut): ChainState | undefined {
+    const isUsable =
+      state?.last.clusterId === cut.clusterId &&
+      state.last.keyId === this.#options.repository.codec.keyId &&
+      state.last.storeBoots.some((boot) => cut.storeBoots.includes(boot)) &&
+      Math.abs(cut.timeMs - state.last.timeMs) < WRITER_GRACE_MS / 2;
+    return isUsable ? state : undefined;
+  }
+
+  /** Returns the next manifest with the ranges that it is to be applied to, or undefined if the cluster is idle. */
+  async #archive(cut: Cut): Promise<ChainState | undefined> {
+    const { repository, env, isOnce = false, reuse, onProgress } = this.#options;
+    const state = this.#ifUsable(this.#state, cut);
+    const parent = state?.last;
+    const ranges = state?.ranges ?? new RangeMap({ keepsChanges: false });
+    const reusable = this.#state === undefined ? this.#ifUsable(reuse?.(), cut) : undefined;
+    const plans = cut.regions.map((region) => planRegion(region, ranges, reusable?.ranges));
+    const earlier = (this.#state ?? reusable)?.last;
+    const metadata =
+      this.#options.metadata?.() ?? (earlier?.clusterId === cut.clusterId ? earlier.metadata : undefined);
+    if (parent !== undefined && isIdle(parent, cut, plans, metadata)) return undefined;
+
+    // Times rise within a chain even if the clock steps back.
+    const timeMs = Math.max(Math.ceil(cut.timeMs), (parent?.timeMs ?? 0) + 1);
+    if (parent === undefined || this.#segment?.chain !== parent.entry.chain) {
+      const id = newSegment(timeMs, env.rng);
+      const chain = parent?.entry.chain ?? chainName(cut.clusterId, id, isOnce);
+      this.#segment = { chain, segment: id, manifestCount: 0, objectCount: 0 };
+    }
+    const segment = this.#segment;
+    const reused = plans.flatMap((plan) => (plan.kind === "reuse" ? plan.blocks : []));
+    const packer = new BlockPacker(reused, (content) => {
+      const name = dataName(segment, segment.objectCount++);
+      this.#uploads.add(name, content);
+      return objectRef(name, content);
+    });
+    const { updates, gaps } = await copyRegions(cut, plans, { packer, uploads: this.#uploads, onProgress });
+    // A full copy may be reused after its manifest has expired.
+    const inline = packer.finish({ mayInline: !updates.some(({ isFullCopy }) => isFullCopy) });
+    const revisions = cut.regions.map(({ revision }) => revision);
+    const body = {
+      clusterId: cut.clusterId,
+      timeMs,
+      parent: parent?.self,
+      keyId: repository.codec.keyId,
+      storeBoots: cut.storeBoots,
+      lowestRevision: revisions.reduce((a, b) => Math.min(a, b)),
+      highestRevision: revisions.reduce((a, b) => Math.max(a, b), parent?.highestRevision ?? 0),
+      metadata,
+      gaps,
+      objects: packer.objects,
+      updates,
+    };
+    const entry = manifestEntry(segment, segment.manifestCount, timeMs, gaps.length === 0);
+    // Parsing it back ensures that nothing is stored which readers would refuse.
+    const last = parseManifest(entry, encodeManifest(body, inline));
+    segment.manifestCount++;
+    return { last, ranges };
+  }
+}
+
+function isIdle(
+  last: Manifest,
+  cut: Cut,
+  plans: readonly RegionPlan[],
+  metadata: ClusterMetadata | undefined,
+): boolean {
+  const bounds = (gaps: Cut["gaps"]) => JSON.stringify(gaps, ["start", "end"]);
+  return (
+    cut.timeMs - last.timeMs < IDLE_MANIFEST_INTERVAL_MS &&
+    plans.every(({ kind }) => kind === "unchanged" || kind === "state") &&
+    bounds(cut.gaps) === bounds(last.gaps) &&
+    cut.storeBoots.every((boot) => last.storeBoots.includes(boot)) &&
+    settingsOf(metadata) === settingsOf(last.metadata)
+  );
+}

@@ -1,0 +1,31 @@
+import type { CutRegion } from "../cut/cut.js";
+import type { RangeMap } from "../repository/range-map.js";
+import type { BlockRef } from "../repository/restore-point.js";
+
+export type RegionPlan = { readonly region: CutRegion } & (
+  | { readonly kind: "unchanged" }
+  /** The rows are unchanged, but the bounds or the region's time are not. */
+  | { readonly kind: "state" }
+  | { readonly kind: "changes"; readonly sinceRevision: number }
+  | { readonly kind: "copy" }
+  /** An earlier chain has a full copy at this revision. */
+  | { readonly kind: "reuse"; readonly blocks: readonly BlockRef[] }
+);
+
+/** Decides how to bring what is archived of a region up to a cut. The maps' revisions must be comparable with the cut's. */
+export function planRegion(region: CutRegion, archived: RangeMap, reusable: RangeMap | undefined): RegionPlan {
+  const known = archived.containing(region);
+  if (known === undefined) {
+    const earlier = reusable?.containing(region);
+    const isCurrent = earlier?.revision === region.revision && earlier.lastChange === undefined;
+    return isCurrent ? { region, kind: "reuse", blocks: earlier.copy } : { region, kind: "copy" };
+  }
+  if (known.revision === region.revision) {
+    const isSame = (["start", "end", "regionTimeMs", "sequenceFloor"] as const).every(
+      (field) => known[field] === region[field],
+    );
+    return { region, kind: isSame ? "unchanged" : "state" };
+  }
+  const isTracked = region.trackedFromRevision <= known.revision && known.revision < region.revision;
+  return isTracked ? { region, kind: "changes", sinceRevision: known.revision } : { region, kind: "copy" };
+}

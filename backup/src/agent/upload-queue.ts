@@ -1,0 +1,47 @@
+import { RheaError } from "@rhea/common";
+import type { Repository } from "../repository/restore-point.js";
+
+const CONCURRENT_UPLOADS = 4;
+
+/** Encodes and stores objects in the background. A failed upload stays in memory until `flush` succeeds. */
+export class UploadQueue {
+  readonly #repository: Repository;
+  readonly #running = new Set<Promise<void>>();
+  readonly #failed: { name: string; content: Buffer; error: RheaError }[] = [];
+  storedBytes = 0;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  add(name: string, content: Buffer): void {
+    const upload: Promise<void> = this.put(name, content)
+      .catch((thrown: unknown) => void this.#failed.push({ name, content, error: RheaError.from(thrown) }))
+      .finally(() => this.#running.delete(upload));
+    this.#running.add(upload);
+  }
+
+  /** Stores an object without queueing it. */
+  async put(name: string, content: Buffer): Promise<void> {
+    const stored = await this.#repository.codec.encode(name, content);
+    await this.#repository.store.put(name, stored);
+    this.storedBytes += stored.length;
+  }
+
+  get failure(): RheaError | undefined {
+    return this.#failed[0]?.error;
+  }
+
+  /** Throws if an upload has failed. */
+  async waitForCapacity(): Promise<void> {
+    while (this.#running.size >= CONCURRENT_UPLOADS) await Promise.race(this.#running);
+    if (this.failure !== undefined) throw this.failure;
+  }
+
+  /** Retries failed uploads once, and resolves when everything is stored. */
+  async flush(): Promise<void> {
+    for (const { name, content } of this.#failed.splice(0)) this.add(name, content);
+    await Promise.all(this.#running);
+    if (this.failure !== undefined) throw this.failure;
+  }
+}

@@ -1,0 +1,27 @@
+import type { Cut, KeyRange } from "../cut/cut.js";
+
+const MAX_DESCRIBED_GAPS = 10;
+
+export function endsAfter({ end }: KeyRange, key: string): boolean {
+  return end === "" || end > key;
+}
+
+export function overlaps(a: KeyRange, b: KeyRange): boolean {
+  return endsAfter(a, b.start) && endsAfter(b, a.start);
+}
+
+export function byStart(a: KeyRange, b: KeyRange): number {
+  return a.start < b.start ? -1 : Number(a.start > b.start);
+}
+
+export function describeRange({ start, end }: KeyRange): string {
+  const quote = (key: string) =>
+    JSON.stringify(key).replace(/[\x7f-\xff]/g, (char) => `\\x${char.charCodeAt(0).toString(16)}`);
+  return `[${quote(start)}, ${end === "" ? "end" : quote(end)})`;
+}
+
+export function describeGaps(gaps: Cut["gaps"]): string {
+  const described = gaps.slice(0, MAX_DESCRIBED_GAPS).map((gap) => `${describeRange(gap)}: ${gap.reason}`);
+  if (gaps.length > described.length) described.push(`and ${gaps.length - described.length} more`);
+  return described.join("; ");
+}

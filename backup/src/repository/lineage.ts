@@ -1,0 +1,43 @@
+/** The manifests from a chain's base to one of its points. */
+import type { Chain } from "./catalog.js";
+import { readManifest, type Manifest } from "./manifest.js";
+import { manifestPrefix, parseManifestName, type ManifestEntry } from "./names.js";
+import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
+import { damaged } from "./read-blocks.js";
+import type { Repository } from "./restore-point.js";
+
+async function findLineage(
+  repository: Repository,
+  chains: readonly Chain[],
+  target: ManifestEntry,
+): Promise<ManifestEntry[]> {
+  const entries = chains.find(({ name }) => name === target.chain)?.entries ?? [];
+  const byPrefix = new Map(entries.map((entry) => [manifestPrefix(entry, entry.index), entry]));
+  const lineage: ManifestEntry[] = [];
+  let entry: ManifestEntry | undefined = target;
+  while (entry !== undefined) {
+    lineage.push(entry);
+    const listed: ManifestEntry | undefined = byPrefix.get(manifestPrefix(entry, entry.index - 1));
+    // The listing saves a sequential read for all but a segment's first manifest.
+    if (listed !== undefined && listed.timeMs < entry.timeMs) entry = listed;
+    else entry = parseManifestName((await readManifest(repository, entry)).parent?.name ?? "");
+  }
+  return lineage.reverse();
+}
+
+/** Yields the base first and `target` last, and checks that each manifest has the hash of the one before. */
+export async function* readLineage(
+  repository: Repository,
+  chains: readonly Chain[],
+  target: ManifestEntry,
+): AsyncGenerator<Manifest> {
+  const lineage = await findLineage(repository, chains, target);
+  let previous: Manifest["parent"];
+  for await (const manifest of readAhead(lineage, CONCURRENT_REQUESTS, (entry) => readManifest(repository, entry))) {
+    const { parent, self } = manifest;
+    if (parent !== undefined && parent.sha256 !== previous?.sha256)
+      throw damaged(parent.name, `does not match the SHA-256 in ${self.name}`);
+    previous = self;
+    yield manifest;
+  }
+}

@@ -1,0 +1,95 @@
+/** Object names. They carry what listing and retention need, and sort by time. A name that does not parse here is never deleted. */
+import type { Rng } from "@rhea/common";
+
+const TIME = String.raw`\d{8}T\d{9}Z`;
+const SEGMENT = `${TIME}-[0-9a-f]{8}`;
+const CHAIN = String.raw`\d{1,16}-${SEGMENT}(?:-once)?`;
+const MANIFEST = new RegExp(String.raw`^manifests/(${CHAIN})/(${SEGMENT})/(\d{10})-(${TIME})-(complete|partial)$`);
+const HEAD = new RegExp(`^heads/(${CHAIN})/(${SEGMENT})$`);
+const DATA = new RegExp(String.raw`^data/(${CHAIN})/${SEGMENT}-\d{10}$`);
+
+/** A chain is a base and its increments. A segment is the part of a chain that one agent process wrote. */
+export interface SegmentId {
+  readonly chain: string;
+  readonly segment: string;
+}
+
+export interface ManifestEntry extends SegmentId {
+  readonly name: string;
+  /** Counts from 0 in each segment. */
+  readonly index: number;
+  readonly timeMs: number;
+  readonly isComplete: boolean;
+}
+
+export function rfc3339(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+const compactTime = (timeMs: number): string => rfc3339(timeMs).replace(/[-:.]/g, "");
+const padded = (index: number): string => String(index).padStart(10, "0");
+
+/** The time with which a segment's or a point's id begins. */
+export function timeOf(id: string): number {
+  return Date.parse(id.replace(/^(....)(..)(..)T(..)(..)(..)(...)Z.*/, "$1-$2-$3T$4:$5:$6.$7Z"));
+}
+
+export function newSegment(timeMs: number, rng: Pick<Rng, "bytes">): string {
+  return `${compactTime(timeMs)}-${rng.bytes(4).toString("hex")}`;
+}
+
+export function chainName(clusterId: number, baseSegment: string, isOnce: boolean): string {
+  return `${clusterId}-${baseSegment}${isOnce ? "-once" : ""}`;
+}
+
+export function parseChain(chain: string): {
+  clusterId: number;
+  baseSegment: string;
+  startMs: number;
+  isOnce: boolean;
+} {
+  const [cluster, time = "", random = "", once] = chain.split("-");
+  return {
+    clusterId: Number(cluster),
+    baseSegment: `${time}-${random}`,
+    startMs: timeOf(time),
+    isOnce: once !== undefined,
+  };
+}
+
+export function pointId({ timeMs, segment }: ManifestEntry): string {
+  return `${compactTime(timeMs)}-${segment.slice(-8)}`;
+}
+
+export function manifestPrefix({ chain, segment }: SegmentId, index: number): string {
+  return `manifests/${chain}/${segment}/${padded(index)}-`;
+}
+
+export function manifestEntry(id: SegmentId, index: number, timeMs: number, isComplete: boolean): ManifestEntry {
+  const name = `${manifestPrefix(id, index)}${compactTime(timeMs)}-${isComplete ? "complete" : "partial"}`;
+  return { chain: id.chain, segment: id.segment, name, index, timeMs, isComplete };
+}
+
+export function parseManifestName(name: string): ManifestEntry | undefined {
+  const [, chain, segment = "", index, time = "", kind] = MANIFEST.exec(name) ?? [];
+  const timeMs = timeOf(time);
+  if (chain === undefined || Number.isNaN(timeMs)) return undefined;
+  return { chain, segment, name, index: Number(index), timeMs, isComplete: kind === "complete" };
+}
+
+export function headName({ chain, segment }: SegmentId): string {
+  return `heads/${chain}/${segment}`;
+}
+
+export function parseHeadName(name: string): SegmentId | undefined {
+  const [, chain, segment = ""] = HEAD.exec(name) ?? [];
+  return chain === undefined ? undefined : { chain, segment };
+}
+
+export function dataName({ chain, segment }: SegmentId, index: number): string {
+  return `data/${chain}/${segment}-${padded(index)}`;
+}
+
+export function chainOfData(name: string): string | undefined {
+  return DATA.exec(name)?.[1];
+}

@@ -1,0 +1,72 @@
+/** Checked reads. A missing or altered object is a CORRUPTION that names it. */
+import { createHash } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
+import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "./restore-point.js";
+
+const READ_AHEAD_BYTES = 16 << 20;
+
+export function damaged(name: string, problem: string): RheaError {
+  return new RheaError("CORRUPTION", `backup object ${name} ${problem}`, { details: { file: name } });
+}
+
+export function missing(name: string): RheaError {
+  return damaged(name, "is missing: put it back, or choose another point (rheactl backup list)");
+}
+
+export function objectRef(name: string, content: Uint8Array): ObjectRef {
+  return { name, bytes: content.length, sha256: createHash("sha256").update(content).digest("hex") };
+}
+
+export async function readObject({ store, codec }: Repository, name: string): Promise<Buffer> {
+  const stored = await store.get(name);
+  if (stored === undefined) throw missing(name);
+  return codec.decode(name, stored);
+}
+
+export function sliceBlock(content: Buffer, { offset, bytes }: BlockRef): Buffer {
+  return content.subarray(offset, offset + bytes);
+}
+
+/** Yields each request with the content of its object. */
+export function readObjects<T extends { readonly object: ObjectRef }>(
+  repository: Repository,
+  requests: Iterable<T>,
+): AsyncIterable<readonly [T, Buffer]> {
+  const load = async (request: T) => {
+    const { name, sha256 } = request.object;
+    const content = await readObject(repository, name);
+    if (objectRef(name, content).sha256 !== sha256) throw damaged(name, "does not match the SHA-256 in its manifest");
+    return [request, content] as const;
+  };
+  const minBytes = READ_AHEAD_BYTES / CONCURRENT_REQUESTS;
+  return readAhead(requests, READ_AHEAD_BYTES, load, ({ object }) => Math.max(object.bytes, minBytes));
+}
+
+/** Yields blocks in the given order. Consecutive blocks of one object share a read. */
+export async function* readBlocks(repository: Repository, blocks: readonly BlockRef[]): AsyncGenerator<Buffer> {
+  const runs: { object: ObjectRef; blocks: BlockRef[] }[] = [];
+  for (const block of blocks) {
+    const last = runs.at(-1);
+    if (last?.object.name === block.object.name) last.blocks.push(block);
+    else runs.push({ object: block.object, blocks: [block] });
+  }
+  for await (const [run, content] of readObjects(repository, runs))
+    for (const block of run.blocks) yield sliceBlock(content, block);
+}
+
+/** Yields the blocks of `ranges`, reading each object once. Ranges are interleaved, and each range's blocks keep their order. */
+export async function* readPoint(
+  repository: Repository,
+  point: RestorePoint,
+  ranges: readonly PointRange[] = point.ranges,
+): AsyncGenerator<{ range: PointRange; block: BlockRef; bytes: Buffer }> {
+  const requests = new Map<string, { object: ObjectRef; uses: { range: PointRange; block: BlockRef }[] }>(
+    point.objects.map((object) => [object.name, { object, uses: [] }]),
+  );
+  for (const range of ranges)
+    for (const block of range.blocks) requests.get(block.object.name)?.uses.push({ range, block });
+  const needed = [...requests.values()].filter(({ uses }) => uses.length > 0);
+  for await (const [{ uses }, content] of readObjects(repository, needed))
+    for (const { range, block } of uses) yield { range, block, bytes: sliceBlock(content, block) };
+}

@@ -1,0 +1,47 @@
+/** Turns a time or an id into a restore point. */
+import { RheaError } from "@rhea/common";
+import { listChains } from "./catalog.js";
+import { readLineage } from "./lineage.js";
+import { readManifest, type Manifest } from "./manifest.js";
+import { pointId } from "./names.js";
+import { parseTime } from "./parse-time.js";
+import { RangeMap } from "./range-map.js";
+import { mapConcurrently } from "./read-ahead.js";
+import type { ObjectRef, PointSelector, PointSummary, Repository, RestorePoint } from "./restore-point.js";
+import { describeWindows, groupByCluster, selectPoint } from "./select-point.js";
+
+function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }: Manifest): PointSummary {
+  return { id: pointId(entry), clusterId, timeMs, gaps, highestRevision, metadata };
+}
+
+/**
+ * Reads and checks the point's manifests, but not its data objects. Throws NOT_FOUND, INVALID_ARGUMENT for a time outside the window or an
+ * ambiguous cluster, CORRUPTION or VERSION_UNSUPPORTED.
+ */
+export async function resolvePoint(repository: Repository, selector: PointSelector = {}): Promise<RestorePoint> {
+  const chains = await listChains(repository.store, selector.clusterId);
+  const target = await selectPoint(repository, chains, selector);
+  const map = new RangeMap({ keepsChanges: true });
+  const objects: ObjectRef[] = [];
+  for await (const manifest of readLineage(repository, chains, target.entry)) {
+    map.apply(manifest);
+    for (const object of [...manifest.objects, manifest.self]) objects.push(object);
+  }
+  return { ...summarize(target), ranges: map.pointRanges(target), objects };
+}
+
+/** The newest point of each cluster, complete or not, oldest first. */
+export async function newestPoints(repository: Repository): Promise<PointSummary[]> {
+  const clusters = groupByCluster(await listChains(repository.store));
+  return mapConcurrently(clusters, async ({ last }) => summarize(await readManifest(repository, last)));
+}
+
+/** As {@link parseTime}, with the restorable window in its error. */
+export async function parseAt({ store }: Repository, text: string, nowMs: number): Promise<number> {
+  try {
+    return parseTime(text, nowMs);
+  } catch (cause) {
+    const { code, message } = RheaError.from(cause);
+    throw new RheaError(code, `${message}; ${describeWindows(await listChains(store))}`, { cause });
+  }
+}

@@ -5,6 +5,247 @@ export interface MessageCodec<T, Init> {
   encode(message: Init, writer?: object): { finish(): Uint8Array };
   decode(bytes: Uint8Array): T;
 }
+export interface BackupProbeRequest {
+  clusterId: number;
+  storeId: number;
+  cutId: string;
+}
+export interface BackupProbeRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly cutId?: string | undefined;
+}
+export declare const BackupProbeRequest: MessageCodec<BackupProbeRequest, BackupProbeRequestInit>;
+export interface BackupProbeResponse {}
+export interface BackupProbeResponseInit {}
+export declare const BackupProbeResponse: MessageCodec<BackupProbeResponse, BackupProbeResponseInit>;
+export interface HoldCutRequest {
+  clusterId: number;
+  storeId: number;
+  cutId: string;
+  holdMs: number;
+}
+export interface HoldCutRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly cutId?: string | undefined;
+  readonly holdMs?: number | undefined;
+}
+export declare const HoldCutRequest: MessageCodec<HoldCutRequest, HoldCutRequestInit>;
+export interface HoldCutResponse {}
+export interface HoldCutResponseInit {}
+export declare const HoldCutResponse: MessageCodec<HoldCutResponse, HoldCutResponseInit>;
+export interface ReleaseCutRequest {
+  clusterId: number;
+  storeId: number;
+  cutId: string;
+}
+export interface ReleaseCutRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly cutId?: string | undefined;
+}
+export declare const ReleaseCutRequest: MessageCodec<ReleaseCutRequest, ReleaseCutRequestInit>;
+export interface ReleaseCutResponse {
+  boot: string;
+  leaders: CutLeader[];
+  replicas: CutReplica[];
+  needsLongerHold: boolean;
+}
+export interface ReleaseCutResponseInit {
+  readonly boot?: string | undefined;
+  readonly leaders?: readonly CutLeaderInit[] | undefined;
+  readonly replicas?: readonly CutReplicaInit[] | undefined;
+  readonly needsLongerHold?: boolean | undefined;
+}
+export declare const ReleaseCutResponse: MessageCodec<ReleaseCutResponse, ReleaseCutResponseInit>;
+export interface CutReplica {
+  regionId: number;
+  peerId: number;
+  term: number;
+}
+export interface CutReplicaInit {
+  readonly regionId?: number | undefined;
+  readonly peerId?: number | undefined;
+  readonly term?: number | undefined;
+}
+export declare const CutReplica: MessageCodec<CutReplica, CutReplicaInit>;
+export interface CutLeader {
+  region: Region | null;
+  term: number;
+  drained: boolean;
+  unchanged: boolean;
+  merge: CutMerge | null;
+  revision: number;
+  trackedFromRevision: number;
+  regionTimeMs: number;
+  sequenceFloor: number;
+  approximateBytes: number;
+}
+export interface CutLeaderInit {
+  readonly region?: RegionInit | null | undefined;
+  readonly term?: number | undefined;
+  readonly drained?: boolean | undefined;
+  readonly unchanged?: boolean | undefined;
+  readonly merge?: CutMergeInit | null | undefined;
+  readonly revision?: number | undefined;
+  readonly trackedFromRevision?: number | undefined;
+  readonly regionTimeMs?: number | undefined;
+  readonly sequenceFloor?: number | undefined;
+  readonly approximateBytes?: number | undefined;
+}
+export declare const CutLeader: MessageCodec<CutLeader, CutLeaderInit>;
+export interface CutMerge {
+  targetId: number;
+  attempt: number;
+}
+export interface CutMergeInit {
+  readonly targetId?: number | undefined;
+  readonly attempt?: number | undefined;
+}
+export declare const CutMerge: MessageCodec<CutMerge, CutMergeInit>;
+export interface ReadCutRequest {
+  cutId: string;
+  regionId: number;
+  sinceRevision: number | null;
+  readerId: number;
+  blockIndex: number;
+}
+export interface ReadCutRequestInit {
+  readonly cutId?: string | undefined;
+  readonly regionId?: number | undefined;
+  readonly sinceRevision?: number | null | undefined;
+  readonly readerId?: number | undefined;
+  readonly blockIndex?: number | undefined;
+}
+export declare const ReadCutRequest: MessageCodec<ReadCutRequest, ReadCutRequestInit>;
+export interface ReadCutResponse {
+  block: Uint8Array;
+  rowCount: number;
+  last: boolean;
+}
+export interface ReadCutResponseInit {
+  readonly block?: Uint8Array | undefined;
+  readonly rowCount?: number | undefined;
+  readonly last?: boolean | undefined;
+}
+export declare const ReadCutResponse: MessageCodec<ReadCutResponse, ReadCutResponseInit>;
+export interface CloseCutRequest {
+  cutId: string;
+}
+export interface CloseCutRequestInit {
+  readonly cutId?: string | undefined;
+}
+export declare const CloseCutRequest: MessageCodec<CloseCutRequest, CloseCutRequestInit>;
+export interface CloseCutResponse {}
+export interface CloseCutResponseInit {}
+export declare const CloseCutResponse: MessageCodec<CloseCutResponse, CloseCutResponseInit>;
+export interface RegionEpoch {
+  confVer: number;
+  version: number;
+}
+export interface RegionEpochInit {
+  readonly confVer?: number | undefined;
+  readonly version?: number | undefined;
+}
+export declare const RegionEpoch: MessageCodec<RegionEpoch, RegionEpochInit>;
+export declare const PeerRole: {
+  readonly VOTER: 0;
+  readonly LEARNER: 1;
+  readonly INCOMING_VOTER: 2;
+  readonly DEMOTING_VOTER: 3;
+};
+export type PeerRole = (typeof PeerRole)[keyof typeof PeerRole];
+export interface Peer {
+  peerId: number;
+  storeId: number;
+  role: PeerRole;
+}
+export interface PeerInit {
+  readonly peerId?: number | undefined;
+  readonly storeId?: number | undefined;
+  readonly role?: PeerRole | undefined;
+}
+export declare const Peer: MessageCodec<Peer, PeerInit>;
+export interface Region {
+  regionId: number;
+  startKey: Uint8Array;
+  endKey: Uint8Array;
+  epoch: RegionEpoch | null;
+  peers: Peer[];
+}
+export interface RegionInit {
+  readonly regionId?: number | undefined;
+  readonly startKey?: Uint8Array | undefined;
+  readonly endKey?: Uint8Array | undefined;
+  readonly epoch?: RegionEpochInit | null | undefined;
+  readonly peers?: readonly PeerInit[] | undefined;
+}
+export declare const Region: MessageCodec<Region, RegionInit>;
+export declare const StoreState: {
+  readonly STORE_UP: 0;
+  readonly STORE_DISCONNECTED: 1;
+  readonly STORE_DOWN: 2;
+  readonly STORE_DRAINING: 3;
+  readonly STORE_TOMBSTONE: 4;
+};
+export type StoreState = (typeof StoreState)[keyof typeof StoreState];
+export interface Store {
+  storeId: number;
+  name: string;
+  address: string;
+  statusAddress: string;
+  uuid: Uint8Array;
+  incarnation: number;
+  bootNonce: Uint8Array;
+  state: StoreState;
+  labels: Record<string, string>;
+  version: string;
+  featureLevel: number;
+  raftAddress: string;
+  diskLost: boolean;
+  etcdUrl: string;
+}
+export interface StoreInit {
+  readonly storeId?: number | undefined;
+  readonly name?: string | undefined;
+  readonly address?: string | undefined;
+  readonly statusAddress?: string | undefined;
+  readonly uuid?: Uint8Array | undefined;
+  readonly incarnation?: number | undefined;
+  readonly bootNonce?: Uint8Array | undefined;
+  readonly state?: StoreState | undefined;
+  readonly labels?: Record<string, string> | undefined;
+  readonly version?: string | undefined;
+  readonly featureLevel?: number | undefined;
+  readonly raftAddress?: string | undefined;
+  readonly diskLost?: boolean | undefined;
+  readonly etcdUrl?: string | undefined;
+}
+export declare const Store: MessageCodec<Store, StoreInit>;
+export interface Error {
+  code: string;
+  message: string;
+  regionId: number;
+  currentRegions: Region[];
+  leader: Peer | null;
+  leaderAddress: string;
+  retryAfterMs: number;
+  maybeApplied: boolean;
+  issueAt: number;
+}
+export interface ErrorInit {
+  readonly code?: string | undefined;
+  readonly message?: string | undefined;
+  readonly regionId?: number | undefined;
+  readonly currentRegions?: readonly RegionInit[] | undefined;
+  readonly leader?: PeerInit | null | undefined;
+  readonly leaderAddress?: string | undefined;
+  readonly retryAfterMs?: number | undefined;
+  readonly maybeApplied?: boolean | undefined;
+  readonly issueAt?: number | undefined;
+}
+export declare const Error: MessageCodec<Error, ErrorInit>;
 export interface KeyspaceSettings {
   quotaBytes: number | null;
   historyMs: number | null;
@@ -841,112 +1082,6 @@ export interface KeptRowInit {
   readonly ttlMs?: number | undefined;
 }
 export declare const KeptRow: MessageCodec<KeptRow, KeptRowInit>;
-export interface RegionEpoch {
-  confVer: number;
-  version: number;
-}
-export interface RegionEpochInit {
-  readonly confVer?: number | undefined;
-  readonly version?: number | undefined;
-}
-export declare const RegionEpoch: MessageCodec<RegionEpoch, RegionEpochInit>;
-export declare const PeerRole: {
-  readonly VOTER: 0;
-  readonly LEARNER: 1;
-  readonly INCOMING_VOTER: 2;
-  readonly DEMOTING_VOTER: 3;
-};
-export type PeerRole = (typeof PeerRole)[keyof typeof PeerRole];
-export interface Peer {
-  peerId: number;
-  storeId: number;
-  role: PeerRole;
-}
-export interface PeerInit {
-  readonly peerId?: number | undefined;
-  readonly storeId?: number | undefined;
-  readonly role?: PeerRole | undefined;
-}
-export declare const Peer: MessageCodec<Peer, PeerInit>;
-export interface Region {
-  regionId: number;
-  startKey: Uint8Array;
-  endKey: Uint8Array;
-  epoch: RegionEpoch | null;
-  peers: Peer[];
-}
-export interface RegionInit {
-  readonly regionId?: number | undefined;
-  readonly startKey?: Uint8Array | undefined;
-  readonly endKey?: Uint8Array | undefined;
-  readonly epoch?: RegionEpochInit | null | undefined;
-  readonly peers?: readonly PeerInit[] | undefined;
-}
-export declare const Region: MessageCodec<Region, RegionInit>;
-export declare const StoreState: {
-  readonly STORE_UP: 0;
-  readonly STORE_DISCONNECTED: 1;
-  readonly STORE_DOWN: 2;
-  readonly STORE_DRAINING: 3;
-  readonly STORE_TOMBSTONE: 4;
-};
-export type StoreState = (typeof StoreState)[keyof typeof StoreState];
-export interface Store {
-  storeId: number;
-  name: string;
-  address: string;
-  statusAddress: string;
-  uuid: Uint8Array;
-  incarnation: number;
-  bootNonce: Uint8Array;
-  state: StoreState;
-  labels: Record<string, string>;
-  version: string;
-  featureLevel: number;
-  raftAddress: string;
-  diskLost: boolean;
-  etcdUrl: string;
-}
-export interface StoreInit {
-  readonly storeId?: number | undefined;
-  readonly name?: string | undefined;
-  readonly address?: string | undefined;
-  readonly statusAddress?: string | undefined;
-  readonly uuid?: Uint8Array | undefined;
-  readonly incarnation?: number | undefined;
-  readonly bootNonce?: Uint8Array | undefined;
-  readonly state?: StoreState | undefined;
-  readonly labels?: Record<string, string> | undefined;
-  readonly version?: string | undefined;
-  readonly featureLevel?: number | undefined;
-  readonly raftAddress?: string | undefined;
-  readonly diskLost?: boolean | undefined;
-  readonly etcdUrl?: string | undefined;
-}
-export declare const Store: MessageCodec<Store, StoreInit>;
-export interface Error {
-  code: string;
-  message: string;
-  regionId: number;
-  currentRegions: Region[];
-  leader: Peer | null;
-  leaderAddress: string;
-  retryAfterMs: number;
-  maybeApplied: boolean;
-  issueAt: number;
-}
-export interface ErrorInit {
-  readonly code?: string | undefined;
-  readonly message?: string | undefined;
-  readonly regionId?: number | undefined;
-  readonly currentRegions?: readonly RegionInit[] | undefined;
-  readonly leader?: PeerInit | null | undefined;
-  readonly leaderAddress?: string | undefined;
-  readonly retryAfterMs?: number | undefined;
-  readonly maybeApplied?: boolean | undefined;
-  readonly issueAt?: number | undefined;
-}
-export declare const Error: MessageCodec<Error, ErrorInit>;
 export interface PdHeader {
   clusterId: number;
 }

@@ -3,6 +3,7 @@
  * nothing of ours. `X` is a decoded message (all fields present), `XInit` what the encoder of `X` accepts.
  */
 export {
+  BackupMethods,
   CliMethods,
   KeyspaceMethods,
   KvMethods,
@@ -23,7 +24,15 @@ export {
   keyspaceAt,
   keyspaceRange,
 } from "./keyspaces.js";
-export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
+export {
+  LIMITS,
+  LOCK_LIMITS,
+  MAX_CUT_HOLD_MS,
+  PROCEDURE_LIMITS,
+  TIMESTAMP_LIMITS,
+  WATCH_LIMITS,
+  maxKeysOf,
+} from "./limits.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export {
   TooManyFields,

@@ -63,3 +63,6 @@ export const PROCEDURE_LIMITS = {
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
   return kind === CommandKind.CMD_EXECUTE ? PROCEDURE_LIMITS.keys : LIMITS.writtenKeys;
 }
+
+/** The longest that a backup may pause a store's writes. */
+export const MAX_CUT_HOLD_MS = 3_200;

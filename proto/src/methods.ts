@@ -84,6 +84,15 @@ export const VerifyMethods = {
   Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, EQUALS),
 };
 
+/** Cuts: a backup agent to every store. */
+export const BackupMethods = {
+  Probe: method("/rhea.Backup/Probe", "unary", pb.BackupProbeRequest, pb.BackupProbeResponse, ADMINS),
+  Hold: method("/rhea.Backup/Hold", "unary", pb.HoldCutRequest, pb.HoldCutResponse, ADMINS),
+  Release: method("/rhea.Backup/Release", "unary", pb.ReleaseCutRequest, pb.ReleaseCutResponse, ADMINS),
+  Read: method("/rhea.Backup/Read", "unary", pb.ReadCutRequest, pb.ReadCutResponse, ADMINS),
+  Close: method("/rhea.Backup/Close", "unary", pb.CloseCutRequest, pb.CloseCutResponse, ADMINS),
+};
+
 /** Keyspaces: administrators to any store, and stores to each other. */
 export const KeyspaceMethods = {
   Manage: method("/rhea.Keyspaces/Manage", "unary", pb.ManageKeyspaceRequest, pb.KeyspaceInfo, ADMINS),

@@ -2,6 +2,8 @@
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
+import { CutService } from "../backup/cut-service.js";
+import { TrackingBudget } from "../backup/tracking-budget.js";
 import { ChangeLogs } from "../changelog/change-logs.js";
 import { Sweeper } from "../expiry/sweeper.js";
 import { raftPeersOf, type RegionDescriptor } from "../format/descriptor.js";
@@ -82,6 +84,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #chores = new Chores();
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
+  readonly #cuts: CutService;
   readonly comparisons: Comparisons;
   readonly merges: Merges;
   readonly keyspaces: HostedKeyspaces;
@@ -145,6 +148,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService = createKvService(this, options, parts.replies);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
+    this.#cuts = new CutService(options, this.#context, this.#regions);
     this.comparisons = new Comparisons({
       env: options.env,
       clusterId: options.clusterId,
@@ -301,6 +305,7 @@ export class StoreEngineCore implements StoreEngine {
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
+    this.#cuts.addService(server);
     this.keyspaces.all.addService(server);
     this.#context.procedures.addService(server);
   }
@@ -361,6 +366,7 @@ export class StoreEngineCore implements StoreEngine {
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();
+    await this.#cuts.close();
     await this.changeLogs.close();
     for (const region of this.#regions.values()) {
       region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
@@ -501,6 +507,7 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       changeLogs: this.changeLogs,
+      trackingBudget: new TrackingBudget(),
       hotRanges: this.hotRanges,
       merges: this.merges,
       keyspaces: this.keyspaces,
@@ -591,6 +598,7 @@ export class StoreEngineCore implements StoreEngine {
       expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
       this.merges.tick(regions);
       this.#sweeper.tick(regions);
+      this.#cuts.tick();
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();
     });

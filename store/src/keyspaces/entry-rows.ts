@@ -1,4 +1,5 @@
 /** The rows of the entry under way. The engine must never get a part of them: the entry would be applied again on top of that. */
+import type { ChangedKeys } from "../backup/changed-keys.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 
@@ -28,6 +29,16 @@ export class EntryRows {
     this.bytes += key.length + (value?.length ?? 0);
     const mayPack = ++this.count > LOOSE_ROWS && value !== undefined && !this.#loose.has(key);
     if (!mayPack || !(this.#packed ??= new PackedLayer()).tryAppend(key, value)) this.#loose.set(key, value);
+  }
+
+  /** Records the keys as written by `revision`. Packed rows can be millions, so they are recorded as one range. */
+  track(changedKeys: ChangedKeys, revision: number): void {
+    const tracked = changedKeys.begin(revision);
+    if (tracked === undefined) return;
+    for (const key of this.#loose.keys()) tracked.add(key);
+    const packed = this.#packed;
+    if (packed === undefined || packed.size === 0) return;
+    tracked.addRange({ start: packed.keyAt(0), end: `${packed.keyAt(packed.size - 1)}\0` });
   }
 
   /** Nothing may be put afterwards. */

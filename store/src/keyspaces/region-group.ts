@@ -165,6 +165,7 @@ export class RegionGroup implements Group, Rows {
     if (this.#pending.count === 0) return;
     this.#pending.publish();
     this.#region.revision++;
+    this.#pending.track(this.#region.changedKeys, this.#region.revision);
     load.wrote(this.#pending.count, this.#pending.bytes);
     load.know({ bytes: size.bytes, keys: size.rowCount, rowBytes: 0 });
     this.#pending = new EntryRows(context.overlay);

@@ -188,10 +188,11 @@ export class Overlay {
   }
 
   /** Reads keys as applied at this moment, until it is closed. */
-  pin(): Pick<KvSnapshot, "get" | "close"> {
+  pin(): KvSnapshot {
     const [layers, below] = [this.#sealedLayers(), this.#kv.snapshot()];
     return {
       get: (key) => (layers.findLast((layer) => layer.has(key)) ?? below).get(key),
+      iterate: (range) => mergeIterator(layers, below.iterate(range), range),
       close: () => below.close(),
     };
   }

@@ -44,6 +44,7 @@ export async function deleteRange(
   });
   return () => {
     region.revision++;
+    region.changedKeys.begin(region.revision)?.addRange(range);
     region.load.deleteUncounted();
   };
 }

@@ -2,6 +2,8 @@
 import { InvariantError, type RheaError } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
+import { ChangedKeys } from "../backup/changed-keys.js";
+import type { TrackingBudget } from "../backup/tracking-budget.js";
 import type { ChangeLogs } from "../changelog/change-logs.js";
 import { RegionChanges } from "../changelog/region-changes.js";
 import { WatchWaits } from "../changelog/watch-waits.js";
@@ -77,6 +79,7 @@ export interface RegionContext extends StoreView {
   readonly room: DiskRoom;
   readonly host: RaftHost;
   readonly changeLogs: ChangeLogs;
+  readonly trackingBudget: TrackingBudget;
   readonly merges: RegionMerges;
   readonly keyspaces: RegionKeyspaces;
   /** What was fixed for comparisons of replicas. */
@@ -117,6 +120,8 @@ export class Region implements RegionView, OverlayParticipant {
   readonly lockWaits: LockWaits = new LockWaits(this);
   readonly watchWaits: WatchWaits = new WatchWaits(this);
   readonly load: RegionLoad;
+  /** For incremental backups, which rely on every change to a row raising `revision`. */
+  readonly changedKeys: ChangedKeys;
   /** Of the leases under which it records its changes. */
   readonly renewals: RegionView["renewals"];
   changes: RegionChanges;
@@ -170,6 +175,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.unfinished = unfinishedIn(stored);
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
+    this.changedKeys = new ChangedKeys(context.trackingBudget);
     this.#timePush = new OwnCommand(this.proposals);
     this.renewals = { plain: new OwnCommand(this.proposals), withPrevious: new OwnCommand(this.proposals) };
     this.changes = new RegionChanges(this, record.recording);

@@ -66,6 +66,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
     return undefined;
   }
   const child = new Region(context, stored);
+  child.changedKeys.inherit(parent.changedKeys);
   context.ranges.add(child);
   child.markRecordDirty();
   context.overlay.markSplit(child.regionId, parent.regionId);

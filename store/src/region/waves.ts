@@ -24,6 +24,7 @@ export class Waves {
   readonly #scheduler: Scheduler;
   #tasks = new Set<WaveTask>();
   #isScheduled = false;
+  readonly #pauses = new Set<() => void>();
   #wave = this.#newWave();
   /** Of the newest wave. */
   #rounds = 0;
@@ -39,6 +40,15 @@ export class Waves {
   schedule(task: WaveTask): void {
     this.#tasks.add(task);
     if (this.#timer === undefined) this.#runSoon();
+  }
+
+  /** Starts no wave until the returned function is called. Pauses may overlap, and resuming twice does no harm. */
+  pause(): () => void {
+    const resume = (): void => {
+      if (this.#pauses.delete(resume)) this.#release();
+    };
+    this.#pauses.add(resume);
+    return resume;
   }
 
   /** A task says that it has begun a round for so many operations. */
@@ -70,9 +80,10 @@ export class Waves {
   }
 
   #run(): void {
+    this.#isScheduled = false;
+    if (this.#pauses.size > 0) return;
     const tasks = this.#tasks;
     this.#tasks = new Set();
-    this.#isScheduled = false;
     this.#wave = this.#newWave();
     this.#rounds = this.#costMs = 0;
     for (const task of tasks) task.runWave();

@@ -12,7 +12,9 @@ export interface Row {
 export function writeRevision(region: Region, rows: readonly Row[]): void {
   region.revision++;
   region.changes.recordWrites(rows);
+  const tracked = region.changedKeys.begin(region.revision);
   for (const { key, envelope } of rows) {
+    tracked?.add(key);
     region.context.overlay.put(key, envelope);
     region.lockWaits.onWrite(key, envelope);
     region.context.hotRanges.note(region, key, envelope?.length ?? 0);

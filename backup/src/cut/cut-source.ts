@@ -1,0 +1,99 @@
+/** Takes cuts: probes the stores, holds their writes, releases them, and retries until every range is covered. */
+import { RheaError, sleep, type Environment } from "@rhea/common";
+import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
+import type { Cut, CutSource } from "./cut.js";
+import { openCut } from "./open-cut.js";
+import { selectRegions } from "./select-regions.js";
+import { StoreLinks, type StoreDirectory, type StoreLink } from "./store-links.js";
+
+/** A hold ends with the release, usually after a few milliseconds. This limit matters when a store or the agent stalls. */
+const MIN_HOLD_MS = 200;
+const PROBE_TIMEOUT_MS = { first: 500, longest: 2_000 } as const;
+const RELEASE_TIMEOUT_MS = 1_000;
+const RETRY_STEP_MS = 25;
+/** Between attempts, writes flow this many times as long as they were paused. */
+const RETRY_PER_PAUSE_RATIO = 4;
+
+type CutEnvironment = Pick<Environment, "net" | "clock" | "scheduler" | "rng">;
+
+export interface CutSourceOptions {
+  readonly admin: StoreDirectory;
+  /** Its network must carry an administrator's credentials. */
+  readonly env: CutEnvironment;
+  /** How long `take` tries for a complete cut. Default 4,000. */
+  readonly retryMs?: number;
+}
+
+interface Attempt {
+  readonly cut: Cut;
+  readonly pausedMs: number;
+  readonly needsLongerHold: boolean;
+}
+
+/**
+ * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, PERMISSION_DENIED or CANCELLED.
+ * `close` ends the connections to the stores, and leaves `admin` open.
+ */
+export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): CutSource & { close(): void } {
+  const { clock, scheduler } = env;
+  const stores = new StoreLinks(admin, env.net);
+  let holdMs = MIN_HOLD_MS;
+
+  async function take(signal?: AbortSignal): Promise<Cut> {
+    await stores.refresh(signal);
+    const deadlineMs = clock.monotonicMs() + retryMs;
+    for (let count = 1; signal?.aborted !== true; count++) {
+      const { reachable, failures } = await stores.probe(
+        Math.min(count * PROBE_TIMEOUT_MS.first, PROBE_TIMEOUT_MS.longest),
+      );
+      const { cut, pausedMs, needsLongerHold } = await attempt(env, stores.clusterId, reachable, holdMs);
+      if (!needsLongerHold && pausedMs < holdMs / 8) holdMs = Math.max(MIN_HOLD_MS, holdMs / 2);
+      if (cut.gaps.length === 0) return cut;
+      if (needsLongerHold) holdMs = Math.min(MAX_CUT_HOLD_MS, 2 * holdMs);
+      const delayMs = Math.max(count * RETRY_STEP_MS, RETRY_PER_PAUSE_RATIO * pausedMs);
+      if (clock.monotonicMs() + delayMs >= deadlineMs) {
+        if (reachable.length > 0) return cut;
+        throw new RheaError("UNAVAILABLE", `no store can be reached for a backup: ${failures[0] ?? "PD lists none"}`);
+      }
+      void cut.close();
+      await sleep(scheduler, delayMs);
+    }
+    throw new RheaError("CANCELLED", "the backup was cancelled");
+  }
+
+  return { take, close: () => stores.close() };
+}
+
+async function attempt(
+  env: CutEnvironment,
+  clusterId: number,
+  links: readonly StoreLink[],
+  holdMs: number,
+): Promise<Attempt> {
+  const { clock, rng } = env;
+  const cutId = rng.bytes(12).toString("hex");
+  const beganMs = clock.monotonicMs();
+  // Stores answer after half of the hold at the latest. The last quarter is left for the release.
+  const holds = await Promise.allSettled(
+    links.map(({ id, control }) =>
+      control.unary(BackupMethods.Hold, { ...id, cutId, holdMs }, { timeoutMs: 0.75 * holdMs }),
+    ),
+  );
+  const timeMs = Math.floor(clock.wallMs());
+  const pausedMs = Math.min(holdMs, clock.monotonicMs() - beganMs);
+  const releases = await Promise.allSettled(
+    links.map(async ({ id, control }, at) => ({
+      storeId: id.storeId,
+      wasHeld: holds[at]?.status === "fulfilled",
+      ...(await control.unary(BackupMethods.Release, { ...id, cutId }, { timeoutMs: RELEASE_TIMEOUT_MS + holdMs })),
+    })),
+  );
+  const reports = releases.flatMap((release) => (release.status === "fulfilled" ? [release.value] : []));
+  const { regions, gaps, storeIds } = selectRegions(reports);
+  const storeBoots = reports.map(({ boot }) => boot).sort();
+  return {
+    cut: { clusterId, timeMs, storeBoots, regions, gaps, ...openCut(env, cutId, links, storeIds) },
+    pausedMs,
+    needsLongerHold: reports.some(({ wasHeld, needsLongerHold }) => needsLongerHold || !wasHeld),
+  };
+}

@@ -1,0 +1,85 @@
+/** The connections to a cluster's stores. PD lists the stores, and its last list serves while it is down. */
+import type { Admin } from "@rhea/client";
+import { RheaError, isUnknownCall, type Net, type RpcChannel } from "@rhea/common";
+import { BackupMethods } from "@rhea/proto";
+
+const REFRESH_TIMEOUT_MS = 1_000;
+
+export type StoreDirectory = Pick<Admin, "stores" | "clusterInfo">;
+
+export interface StoreLink {
+  readonly id: { readonly clusterId: number; readonly storeId: number };
+  readonly control: RpcChannel;
+  /** A connection of its own, so that a release never waits behind another cut's blocks. */
+  readonly data: RpcChannel;
+}
+
+export class StoreLinks {
+  /** 0 until PD has answered. */
+  clusterId = 0;
+  readonly #admin: StoreDirectory;
+  readonly #net: Net;
+  #links = new Map<string, StoreLink>();
+
+  constructor(admin: StoreDirectory, net: Net) {
+    this.#admin = admin;
+    this.#net = net;
+  }
+
+  /** Throws PD's error, unless PD is merely unreachable and the stores are known. */
+  async refresh(signal: AbortSignal | undefined): Promise<void> {
+    const isKnown = this.#links.size > 0;
+    const options = isKnown ? { signal, timeoutMs: REFRESH_TIMEOUT_MS } : { signal };
+    try {
+      const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
+      this.clusterId = info.clusterId;
+      this.#connect(stores.flatMap(({ store }) => (store === null || store.diskLost ? [] : [store])));
+    } catch (cause) {
+      const error = RheaError.from(cause);
+      if (!isKnown || ["CANCELLED", "PERMISSION_DENIED", "CLUSTER_MISMATCH"].includes(error.code)) throw error;
+    }
+  }
+
+  /** Returns the stores that answer in time. Throws if a store is too old for backups, or refuses the caller. */
+  async probe(timeoutMs: number): Promise<{ reachable: StoreLink[]; failures: string[] }> {
+    const reachable: StoreLink[] = [];
+    const failures: string[] = [];
+    const probes = [...this.#links.values()].map(async (link) => {
+      const store = `store ${link.id.storeId} at ${link.control.address}`;
+      try {
+        await link.control.unary(BackupMethods.Probe, link.id, { timeoutMs });
+        reachable.push(link);
+      } catch (cause) {
+        const error = RheaError.from(cause);
+        if (error.code === "PERMISSION_DENIED") throw error;
+        if (isUnknownCall(error))
+          throw new RheaError("VERSION_UNSUPPORTED", `${store} does not support backups: upgrade all stores first`, {
+            cause,
+          });
+        failures.push(`${store}: ${error.message}`);
+      }
+    });
+    await Promise.all(probes);
+    return { reachable, failures };
+  }
+
+  close(): void {
+    this.#connect([]);
+  }
+
+  #connect(stores: readonly { readonly storeId: number; readonly address: string }[]): void {
+    const { clusterId } = this;
+    const former = this.#links;
+    this.#links = new Map();
+    for (const { storeId, address } of stores) {
+      const key = `${clusterId}/${storeId}/${address}`;
+      const id = { clusterId, storeId };
+      this.#links.set(
+        key,
+        former.get(key) ?? { id, control: this.#net.connect(address), data: this.#net.connect(address) },
+      );
+      former.delete(key);
+    }
+    for (const { control, data } of former.values()) for (const channel of [control, data]) channel.close();
+  }
+}

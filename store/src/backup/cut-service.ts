@@ -1,0 +1,141 @@
+/** Serves a backup agent's calls, and owns the store's open cuts. */
+import { RheaError, type RpcServer } from "@rhea/common";
+import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
+import type { HoldCutRequest, ReadCutRequest, ReadCutResponseInit, ReleaseCutResponseInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../engine/api.js";
+import type { Region, RegionContext } from "../region/region.js";
+import { requireCluster } from "../service/routes.js";
+import { pinRegion, reportLeader, reportReplicas } from "./cut-report.js";
+import { PinnedCut } from "./pinned-cut.js";
+import { WriteHold } from "./write-hold.js";
+
+/** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck must not keep it for long. */
+const MAX_IDLE_SECONDS = 60;
+const MAX_OPEN_CUTS = 16;
+
+interface OpenCut {
+  readonly hold: WriteHold;
+  /** Set by the release. */
+  pinned?: PinnedCut;
+  idleSeconds: number;
+}
+
+export class CutService {
+  readonly #options: StoreEngineOptions;
+  readonly #context: RegionContext;
+  readonly #regions: ReadonlyMap<number, Region>;
+  /** Least recently used first. */
+  readonly #cuts = new Map<string, OpenCut>();
+
+  constructor(options: StoreEngineOptions, context: RegionContext, regions: ReadonlyMap<number, Region>) {
+    this.#options = options;
+    this.#context = context;
+    this.#regions = regions;
+  }
+
+  addService(server: RpcServer): void {
+    server.unary(BackupMethods.Probe, async (request) => {
+      this.#requireOwn(request);
+      this.#context.trackingBudget.renew();
+      this.#touch(request.cutId);
+      return {};
+    });
+    server.unary(BackupMethods.Hold, async (request) => {
+      this.#requireOwn(request);
+      await this.#hold(request);
+      return {};
+    });
+    server.unary(BackupMethods.Release, async (request) => {
+      this.#requireOwn(request);
+      return this.#release(request.cutId);
+    });
+    server.unary(BackupMethods.Read, (request) => this.#read(request));
+    server.unary(BackupMethods.Close, async ({ cutId }) => {
+      await this.#drop(cutId);
+      return {};
+    });
+  }
+
+  /** Call it once a second. */
+  tick(): void {
+    this.#context.trackingBudget.tick();
+    for (const [cutId, cut] of this.#cuts) if (++cut.idleSeconds > MAX_IDLE_SECONDS) void this.#drop(cutId);
+  }
+
+  async close(): Promise<void> {
+    for (const cutId of this.#cuts.keys()) await this.#drop(cutId);
+  }
+
+  #requireOwn({ clusterId, storeId }: Pick<HoldCutRequest, "clusterId" | "storeId">): void {
+    requireCluster(clusterId, this.#options);
+    if (storeId === this.#options.storeId) return;
+    throw new RheaError(
+      "NOT_FOUND",
+      `store ${storeId} was expected at this address, but this is store ${this.#options.storeId}`,
+    );
+  }
+
+  async #hold({ cutId, holdMs }: HoldCutRequest): Promise<void> {
+    if (holdMs > MAX_CUT_HOLD_MS)
+      throw new RheaError("INVALID_ARGUMENT", `a hold of ${holdMs} ms exceeds the limit of ${MAX_CUT_HOLD_MS} ms`);
+    if (this.#cuts.has(cutId)) throw new RheaError("ALREADY_EXISTS", "the cut's id is in use; choose a random one");
+    const [oldest] = this.#cuts.keys();
+    if (oldest !== undefined && this.#cuts.size >= MAX_OPEN_CUTS) void this.#drop(oldest);
+    const hold = new WriteHold(this.#context, holdMs);
+    this.#cuts.set(cutId, { hold, idleSeconds: 0 });
+    await hold.drain(this.#regions);
+  }
+
+  /** Runs in one turn, so that the report describes the snapshot. A store that missed the hold still reports its terms. */
+  #release(cutId: string): ReleaseCutResponseInit {
+    const { env, overlay, host, storeId } = this.#context;
+    const boot = `${storeId}-${Buffer.from(this.#options.bootNonce).toString("hex", 0, 16)}`;
+    const replicas = reportReplicas(this.#regions.values(), host);
+    const cut = this.#touch(cutId);
+    if (cut === undefined || cut.pinned !== undefined) return { boot, replicas };
+    const { hold } = cut;
+    hold.end();
+    const led = [...this.#regions.values()].filter(({ isLeader, hasLeft }) => isLeader && !hasLeft);
+    cut.pinned = new PinnedCut(env, overlay.pin(), new Map(led.map((region) => [region.regionId, pinRegion(region)])));
+    return {
+      boot,
+      replicas,
+      leaders: led.map((region) => reportLeader(region, hold)),
+      needsLongerHold: hold.wasTooShort,
+    };
+  }
+
+  async #read(request: ReadCutRequest): Promise<ReadCutResponseInit> {
+    const pinned = this.#touch(request.cutId)?.pinned;
+    if (pinned === undefined) {
+      const why = `it restarted, or the cut was not read for ${MAX_IDLE_SECONDS} s`;
+      throw new RheaError("NOT_FOUND", `store ${this.#options.storeId} no longer has the cut: ${why}; take a new one`);
+    }
+    try {
+      return await pinned.read(request);
+    } catch (cause) {
+      const error = RheaError.from(cause);
+      // The next cut then reads from a sound replica.
+      if (error.code === "CORRUPTION") this.#regions.get(request.regionId)?.reportFault(error);
+      throw error;
+    }
+  }
+
+  #touch(cutId: string): OpenCut | undefined {
+    const cut = this.#cuts.get(cutId);
+    if (cut === undefined) return undefined;
+    cut.idleSeconds = 0;
+    this.#cuts.delete(cutId);
+    this.#cuts.set(cutId, cut);
+    return cut;
+  }
+
+  async #drop(cutId: string): Promise<void> {
+    const cut = this.#cuts.get(cutId);
+    this.#cuts.delete(cutId);
+    cut?.hold.end();
+    await cut?.pinned?.close().catch((error: unknown) => {
+      this.#context.env.logger.log("warn", "could not close a backup's snapshot", { error: String(error) });
+    });
+  }
+}

@@ -1,0 +1,135 @@
+/** Encodes a pinned region's rows, or its changes since a revision, as row blocks. */
+import { RowBlockWriter, firstWhere, isInRange, type Environment } from "@rhea/common";
+import { SLICE_MS, nextTurn } from "../engine/pacer.js";
+import type { KeyRange } from "../format/descriptor.js";
+import { DATA, KEYSPACES, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
+import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";
+import type { KeyHistory } from "./changed-keys.js";
+
+const NAMESPACES = [DATA, KEYSPACES, SEQUENCES] as const;
+/** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
+const BLOCK_BYTES = 1_000_000;
+const SLICE_ROWS = 1_024;
+const MIN_SLICE_MS = 0.25;
+/** On a saturated store, turns are long. A slice grows with them, or reading would fall behind the writes. */
+const SLICE_PER_WAIT_RATIO = 0.3;
+const READS_PER_CLOCK_CHECK = 8;
+/** Beyond this many distinct keys, a key that was written repeatedly may be sent more than once. */
+const MAX_REMEMBERED_KEYS = 1 << 17;
+
+export interface PinnedRegion {
+  readonly range: KeyRange;
+  readonly revision: number;
+  readonly history: KeyHistory;
+}
+
+type Time = Pick<Environment, "clock" | "scheduler">;
+type FullBlocks = AsyncGenerator<RowBlockWriter, void>;
+/** Yields the full blocks and returns the last one, which may be empty. */
+export type Blocks = AsyncGenerator<RowBlockWriter, RowBlockWriter | undefined>;
+
+/** Throws CORRUPTION for a row that fails its checksum. */
+export async function* readBlocks(
+  env: Time,
+  snapshot: KvSnapshot,
+  region: PinnedRegion,
+  sinceRevision: number | undefined,
+): Blocks {
+  const reader = new RegionReader(env, snapshot, region);
+  yield* sinceRevision === undefined ? reader.all() : reader.changes(sinceRevision);
+  return reader.takeBlock();
+}
+
+/** Every row comes from the snapshot, so changes need no order, and sending too many is harmless. */
+class RegionReader {
+  readonly #env: Time;
+  readonly #snapshot: KvSnapshot;
+  readonly #region: PinnedRegion;
+  readonly #ranges: readonly KvRange[];
+  #block = new RowBlockWriter();
+  #sliceEndMs: number;
+
+  constructor(env: Time, snapshot: KvSnapshot, region: PinnedRegion) {
+    this.#env = env;
+    this.#snapshot = snapshot;
+    this.#region = region;
+    this.#ranges = NAMESPACES.map((namespace) => namespaceRange(namespace, region.range.start, region.range.end));
+    this.#sliceEndMs = env.clock.monotonicMs() + MIN_SLICE_MS;
+  }
+
+  takeBlock(): RowBlockWriter {
+    const block = this.#block;
+    this.#block = new RowBlockWriter();
+    return block;
+  }
+
+  async *all(): FullBlocks {
+    for (const range of this.#ranges) yield* this.#scan(range);
+  }
+
+  async *changes(since: number): FullBlocks {
+    const { history, revision } = this.#region;
+    const chunks = history.chunks.slice(firstWhere(history.chunks, ({ lastRevision }) => lastRevision > since));
+    const sent = new Set<string>();
+    for (const chunk of chunks) {
+      const keys = chunk.between(since, revision);
+      if (keys === undefined) {
+        // The chunk was evicted after the cut had promised it.
+        for (const range of this.#ranges) yield* this.#replace(range);
+        return;
+      }
+      if (sent.size > MAX_REMEMBERED_KEYS) sent.clear();
+      for (const key of keys) {
+        if (sent.size === sent.add(typeof key === "string" ? key : JSON.stringify(key)).size) continue;
+        if (typeof key !== "string") yield* this.#replace(key);
+        else if (this.#owns(key)) this.#add(key, this.#snapshot.get(key));
+        if (this.#block.byteLength >= BLOCK_BYTES) yield this.takeBlock();
+        if (sent.size % READS_PER_CLOCK_CHECK === 0 && this.#isSliceOver()) await this.#nextSlice();
+      }
+      if (this.#isSliceOver()) await this.#nextSlice();
+    }
+  }
+
+  #owns(key: string): boolean {
+    return this.#ranges.some(({ start, end }) => isInRange(key, start, end));
+  }
+
+  /** Deletes the region's part of a range, and sends the rows that it has now. */
+  async *#replace(range: KvRange): FullBlocks {
+    for (const own of this.#ranges) {
+      const start = range.start > own.start ? range.start : own.start;
+      const end = range.end < own.end ? range.end : own.end;
+      if (start >= end) continue;
+      this.#block.add({ kind: "deleteRange", start, end });
+      yield* this.#scan({ start, end });
+    }
+  }
+
+  async *#scan(range: KvRange): FullBlocks {
+    for await (const rows of inSlices(this.#snapshot.iterate(range), SLICE_ROWS)) {
+      for (const { key, value } of rows) {
+        this.#add(key, value);
+        if (this.#block.byteLength >= BLOCK_BYTES) yield this.takeBlock();
+      }
+      if (this.#isSliceOver()) await this.#nextSlice();
+    }
+  }
+
+  #add(key: string, envelope: Buffer | undefined): void {
+    if (envelope === undefined) this.#block.add({ kind: "delete", key });
+    else this.#block.add({ kind: "put", key, value: decodeEnvelope(key, envelope), expiresAtMs: expiryOf(envelope) });
+  }
+
+  #isSliceOver(): boolean {
+    return this.#env.clock.monotonicMs() >= this.#sliceEndMs;
+  }
+
+  async #nextSlice(): Promise<void> {
+    const { clock, scheduler } = this.#env;
+    const yieldedMs = clock.monotonicMs();
+    await nextTurn(scheduler);
+    const nowMs = clock.monotonicMs();
+    this.#sliceEndMs = nowMs + Math.min(SLICE_MS, Math.max(MIN_SLICE_MS, SLICE_PER_WAIT_RATIO * (nowMs - yieldedMs)));
+  }
+}

@@ -18,3 +18,4 @@ export { ChainWriter } from "./agent/chain-writer.js";
 export { listBackups, listPoints } from "./repository/list.js";
 export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
+export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";

@@ -4,6 +4,7 @@
  */
 export { folderPerTest } from "./env-node/folder-per-test.js";
 export { freePort } from "./env-node/free-port.js";
+export { hasSeaweedFs, startSeaweedFs, type SeaweedFs } from "./env-node/seaweedfs.js";
 export { EventQueue } from "./event-queue.js";
 export { polling, rejection } from "./outcomes.js";
 export { createProcessTime, pickPace, type ProcessTime } from "./process-time.js";

@@ -1,0 +1,67 @@
+/** Turns error responses into errors that name the cause. The error's code decides whether the request is retried. */
+import { RheaError, type ErrorCode } from "@rhea/common";
+import type { HttpResponse } from "./http.js";
+import { child, childText, parseXml } from "./xml.js";
+
+/** S3's limit on the age of a signature. */
+const MAX_SKEW_MS = 15 * 60_000;
+const THROTTLED = ["SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded"];
+const TRANSIENT = ["RequestTimeout", "IncompleteBody", "BadDigest", "OperationAborted", "IDPCommunicationError"];
+const KNOWN = new Map<string, [ErrorCode, string]>([
+  ["NoSuchBucket", ["NOT_FOUND", "the bucket does not exist: create it, or check its name and the endpoint"]],
+  ["InvalidAccessKeyId", ["PERMISSION_DENIED", "wrong credentials: check AWS_ACCESS_KEY_ID and the endpoint"]],
+  ["SignatureDoesNotMatch", ["PERMISSION_DENIED", "wrong credentials: check AWS_SECRET_ACCESS_KEY"]],
+  ["InvalidToken", ["PERMISSION_DENIED", "wrong credentials: check AWS_SESSION_TOKEN"]],
+  ["ExpiredToken", ["PERMISSION_DENIED", "the credentials have expired: renew them"]],
+]);
+
+interface Failure {
+  /** The service's error code, or empty. */
+  readonly code: string;
+  /** The bucket's region, or empty. */
+  readonly region: string;
+  /** The status, code and message on one line. */
+  readonly summary: string;
+  readonly isThrottled: boolean;
+  readonly isTransient: boolean;
+}
+
+export function parseFailure({ status, headers, body }: HttpResponse): Failure {
+  const document = parseXml(body);
+  const error = child(document, "Error") ?? child(document, "ErrorResponse", "Error");
+  const code = childText(error, "Code");
+  const detail = code === "" ? body.toString("utf8", 0, 120) : `${code}: ${childText(error, "Message")}`;
+  const isThrottled = status === 429 || THROTTLED.includes(code);
+  return {
+    code,
+    region: childText(headers, "x-amz-bucket-region") || childText(error, "Region"),
+    summary: `HTTP ${status} ${detail.replace(/[\s\p{Cc}]+/gu, " ").slice(0, 500)}`.trim(),
+    isThrottled,
+    isTransient: isThrottled || status === 408 || (status >= 500 && status !== 501) || TRANSIENT.includes(code),
+  };
+}
+
+/** `region` is the one the request was signed for, and `permission` the IAM action that it needs. */
+export function s3Error(response: HttpResponse, region: string, permission: string): RheaError {
+  const { status, headers } = response;
+  const failure = parseFailure(response);
+  const error = (code: ErrorCode, cause: string) => new RheaError(code, `${cause} (${failure.summary})`);
+  if (failure.isThrottled) return error("SERVER_BUSY", "the server is throttling requests");
+  if (failure.isTransient) return error("UNAVAILABLE", "the server failed");
+  const isSkewed = Math.abs(Date.parse(headers.date ?? "") - Date.now()) > MAX_SKEW_MS;
+  if (failure.code === "RequestTimeTooSkewed" || (status === 403 && isSkewed)) {
+    const times = `it is ${new Date().toUTCString()} here and ${headers.date ?? "another time"} on the server`;
+    return error("INVALID_CONFIG", `clock skew: ${times}: synchronize the clocks`);
+  }
+  const known = KNOWN.get(failure.code);
+  if (known) return error(...known);
+  if (status === 401 || status === 403)
+    return error("PERMISSION_DENIED", `access denied: the credentials need ${permission}`);
+  if (/^[\w-]+$/.test(failure.region) && failure.region !== region) {
+    return error("INVALID_CONFIG", `wrong region ${region}: pass --s3-region ${failure.region}, or set AWS_REGION`);
+  }
+  if (status >= 300 && status < 400)
+    return error("INVALID_CONFIG", "the server redirects: check the endpoint and region");
+  if (failure.code === "") return error("INVALID_CONFIG", "the response is not from an S3 API: check the endpoint");
+  return error("OPERATION_REFUSED", "the server refused the request");
+}

@@ -311,10 +311,25 @@ export declare const KeyspaceAction: {
   readonly KEYSPACE_CREATE: 1;
   readonly KEYSPACE_CONFIGURE: 2;
   readonly KEYSPACE_DELETE: 3;
+  readonly KEYSPACE_LOAD_AUTH: 10;
+  readonly KEYSPACE_SET_PASSWORD: 11;
   readonly KEYSPACE_LOAD: 4;
   readonly KEYSPACE_OPEN: 5;
 };
 export type KeyspaceAction = (typeof KeyspaceAction)[keyof typeof KeyspaceAction];
+export interface KeyspaceAuth {
+  isEnabled: boolean;
+  revision: number;
+  users: Uint8Array[];
+  roles: Uint8Array[];
+}
+export interface KeyspaceAuthInit {
+  readonly isEnabled?: boolean | undefined;
+  readonly revision?: number | undefined;
+  readonly users?: readonly Uint8Array[] | undefined;
+  readonly roles?: readonly Uint8Array[] | undefined;
+}
+export declare const KeyspaceAuth: MessageCodec<KeyspaceAuth, KeyspaceAuthInit>;
 export interface ManageKeyspaceRequest {
   clusterId: number;
   name: string;
@@ -323,6 +338,9 @@ export interface ManageKeyspaceRequest {
   settings: KeyspaceSettings | null;
   owner: string | null;
   forLoading: boolean;
+  auth: KeyspaceAuth | null;
+  user: string;
+  passwordHash: string;
   leases: Uint8Array[];
   keys: Uint8Array[];
   revision: number;
@@ -335,6 +353,9 @@ export interface ManageKeyspaceRequestInit {
   readonly settings?: KeyspaceSettingsInit | null | undefined;
   readonly owner?: string | null | undefined;
   readonly forLoading?: boolean | undefined;
+  readonly auth?: KeyspaceAuthInit | null | undefined;
+  readonly user?: string | undefined;
+  readonly passwordHash?: string | undefined;
   readonly leases?: readonly Uint8Array[] | undefined;
   readonly keys?: readonly Uint8Array[] | undefined;
   readonly revision?: number | undefined;
@@ -482,11 +503,13 @@ export interface KeyspaceUser {
   password: Uint8Array;
   roles: string[];
   refusesPassword: boolean;
+  bcryptHash: Uint8Array | null;
 }
 export interface KeyspaceUserInit {
   readonly password?: Uint8Array | undefined;
   readonly roles?: readonly string[] | undefined;
   readonly refusesPassword?: boolean | undefined;
+  readonly bcryptHash?: Uint8Array | null | undefined;
 }
 export declare const KeyspaceUser: MessageCodec<KeyspaceUser, KeyspaceUserInit>;
 export interface KeyspaceRole {
@@ -529,6 +552,8 @@ export declare const CommandKind: {
   readonly CMD_MERGE_REFUSE: 43;
   readonly CMD_MERGE_RELEASE: 44;
   readonly CMD_KEYSPACE: 45;
+  readonly CMD_RAISE: 46;
+  readonly CMD_RAISE_SEQUENCES: 47;
 };
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 export interface KeyValue {
@@ -677,6 +702,19 @@ export interface SweepInit {
   readonly earliest?: number | undefined;
 }
 export declare const Sweep: MessageCodec<Sweep, SweepInit>;
+export interface Raise {
+  revision: number;
+  sequenceFloor: number;
+  sequenceMargin: number;
+  keyspaceMargin: number;
+}
+export interface RaiseInit {
+  readonly revision?: number | undefined;
+  readonly sequenceFloor?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+  readonly keyspaceMargin?: number | undefined;
+}
+export declare const Raise: MessageCodec<Raise, RaiseInit>;
 export interface KeepChanges {
   forMs: number;
   withPrevious: boolean;
@@ -896,11 +934,13 @@ export interface ClientHello {
   protocolVersion: number;
   clusterId: number;
   clientId: Uint8Array;
+  forRestore: boolean;
 }
 export interface ClientHelloInit {
   readonly protocolVersion?: number | undefined;
   readonly clusterId?: number | undefined;
   readonly clientId?: Uint8Array | undefined;
+  readonly forRestore?: boolean | undefined;
 }
 export declare const ClientHello: MessageCodec<ClientHello, ClientHelloInit>;
 export interface ReadResult {
@@ -1134,6 +1174,8 @@ export interface ClusterInfoResponse {
   version: string;
   loss: PdLoss | null;
   hostClusterId: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface ClusterInfoResponseInit {
   readonly clusterId?: number | undefined;
@@ -1144,8 +1186,35 @@ export interface ClusterInfoResponseInit {
   readonly version?: string | undefined;
   readonly loss?: PdLossInit | null | undefined;
   readonly hostClusterId?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, ClusterInfoResponseInit>;
+export interface PdRestore {
+  backup: string;
+  since: number;
+}
+export interface PdRestoreInit {
+  readonly backup?: string | undefined;
+  readonly since?: number | undefined;
+}
+export declare const PdRestore: MessageCodec<PdRestore, PdRestoreInit>;
+export interface SetRestoreRequest {
+  header: PdHeader | null;
+  backup: string;
+  end: boolean;
+  force: boolean;
+}
+export interface SetRestoreRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly backup?: string | undefined;
+  readonly end?: boolean | undefined;
+  readonly force?: boolean | undefined;
+}
+export declare const SetRestoreRequest: MessageCodec<SetRestoreRequest, SetRestoreRequestInit>;
+export interface SetRestoreResponse {}
+export interface SetRestoreResponseInit {}
+export declare const SetRestoreResponse: MessageCodec<SetRestoreResponse, SetRestoreResponseInit>;
 export interface PdLoss {
   since: number;
   evidence: string;
@@ -1508,10 +1577,12 @@ export declare const BootstrapRequest: MessageCodec<BootstrapRequest, BootstrapR
 export interface BootstrapResponse {
   won: boolean;
   region: Region | null;
+  restore: PdRestore | null;
 }
 export interface BootstrapResponseInit {
   readonly won?: boolean | undefined;
   readonly region?: RegionInit | null | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
 }
 export declare const BootstrapResponse: MessageCodec<BootstrapResponse, BootstrapResponseInit>;
 export interface AllocIdRequest {
@@ -1818,6 +1889,7 @@ export interface PdToStore {
   members: PdMember[];
   learners: StoreLearners | null;
   timestampsEndMs: number;
+  isRestoring: boolean;
 }
 export interface PdToStoreInit {
   readonly error?: ErrorInit | null | undefined;
@@ -1829,6 +1901,7 @@ export interface PdToStoreInit {
   readonly members?: readonly PdMemberInit[] | undefined;
   readonly learners?: StoreLearnersInit | null | undefined;
   readonly timestampsEndMs?: number | undefined;
+  readonly isRestoring?: boolean | undefined;
 }
 export declare const PdToStore: MessageCodec<PdToStore, PdToStoreInit>;
 export interface DestroyPeer {
@@ -1900,6 +1973,18 @@ export interface TimestampsResponseInit {
   readonly count?: number | undefined;
 }
 export declare const TimestampsResponse: MessageCodec<TimestampsResponse, TimestampsResponseInit>;
+export interface RaiseTimestampsRequest {
+  header: PdHeader | null;
+  physicalMs: number;
+}
+export interface RaiseTimestampsRequestInit {
+  readonly header?: PdHeaderInit | null | undefined;
+  readonly physicalMs?: number | undefined;
+}
+export declare const RaiseTimestampsRequest: MessageCodec<RaiseTimestampsRequest, RaiseTimestampsRequestInit>;
+export interface RaiseTimestampsResponse {}
+export interface RaiseTimestampsResponseInit {}
+export declare const RaiseTimestampsResponse: MessageCodec<RaiseTimestampsResponse, RaiseTimestampsResponseInit>;
 export interface PdTimestampWindow {
   endMs: number;
 }
@@ -2248,11 +2333,15 @@ export interface PdBootstrapRecord {
   clusterId: number;
   firstRegion: Region | null;
   createdAt: number;
+  restore: PdRestore | null;
+  restoredFrom: string;
 }
 export interface PdBootstrapRecordInit {
   readonly clusterId?: number | undefined;
   readonly firstRegion?: RegionInit | null | undefined;
   readonly createdAt?: number | undefined;
+  readonly restore?: PdRestoreInit | null | undefined;
+  readonly restoredFrom?: string | undefined;
 }
 export declare const PdBootstrapRecord: MessageCodec<PdBootstrapRecord, PdBootstrapRecordInit>;
 export interface PdIdWindow {

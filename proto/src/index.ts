@@ -20,6 +20,7 @@ export {
   KEYSPACE_AUTH_LEVEL,
   KEYSPACES_LEVEL,
   MERGE_LEVEL,
+  RAISE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
 } from "./feature-level.js";
 export {
@@ -40,6 +41,7 @@ export {
   WATCH_LIMITS,
   maxKeysOf,
 } from "./limits.js";
+export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export {
   TooManyFields,

@@ -36,14 +36,32 @@ function chunkSize(plainBytes: number): number {
   return Math.min(plainBytes + constants.Z_MIN_CHUNK, 16 << 20);
 }
 
-/** Undefined if compression saves too little. Large inputs are sampled first, because gzip is slowest on random data. */
-async function compress(plain: Uint8Array, gzip: ZlibFunction): Promise<Buffer | undefined> {
+/**
+ * Picks a zlib strategy from samples of a large input, or undefined if they do not compress. The search for matches is slowest
+ * where it finds none, as in ciphertext or base64, so it is skipped if Huffman coding alone does as well.
+ */
+async function chooseStrategy(plain: Uint8Array, gzip: ZlibFunction): Promise<number | undefined> {
+  const { Z_BEST_SPEED: level, Z_DEFAULT_STRATEGY, Z_HUFFMAN_ONLY } = constants;
   const stride = Math.floor(plain.length / SAMPLES);
-  if (stride > 2 * SAMPLE_BYTES) {
-    const samples = Array.from({ length: SAMPLES }, (_, i) => plain.subarray(i * stride, i * stride + SAMPLE_BYTES));
-    if ((await compress(Buffer.concat(samples), gzip)) === undefined) return undefined;
-  }
-  const compressed = await gzip(plain, { level: constants.Z_BEST_SPEED, chunkSize: chunkSize(plain.length >>> 2) });
+  if (stride < 4 * SAMPLE_BYTES) return Z_DEFAULT_STRATEGY;
+  const sample = Buffer.concat(
+    Array.from({ length: SAMPLES }, (_, i) => plain.subarray(i * stride, i * stride + SAMPLE_BYTES)),
+  );
+  const withMatches = await gzip(sample, { level });
+  if (withMatches.length >= sample.length * MAX_COMPRESSED_RATIO) return undefined;
+  const withoutMatches = await gzip(sample, { level, strategy: Z_HUFFMAN_ONLY });
+  return withMatches.length < withoutMatches.length * MAX_COMPRESSED_RATIO ? Z_DEFAULT_STRATEGY : Z_HUFFMAN_ONLY;
+}
+
+/** Undefined if compression saves too little. */
+async function compress(plain: Uint8Array, gzip: ZlibFunction): Promise<Buffer | undefined> {
+  const strategy = await chooseStrategy(plain, gzip);
+  if (strategy === undefined) return undefined;
+  const compressed = await gzip(plain, {
+    level: constants.Z_BEST_SPEED,
+    strategy,
+    chunkSize: chunkSize(plain.length >>> 2),
+  });
   return compressed.length < plain.length * MAX_COMPRESSED_RATIO ? compressed : undefined;
 }
 

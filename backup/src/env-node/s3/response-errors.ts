@@ -56,7 +56,7 @@ export function s3Error(response: HttpResponse, region: string, permission: stri
   const known = KNOWN.get(failure.code);
   if (known) return error(...known);
   if (status === 401 || status === 403)
-    return error("PERMISSION_DENIED", `access denied: the credentials need ${permission}`);
+    return error("PERMISSION_DENIED", `access denied: the bucket must exist, and the credentials need ${permission}`);
   if (/^[\w-]+$/.test(failure.region) && failure.region !== region) {
     return error("INVALID_CONFIG", `wrong region ${region}: pass --s3-region ${failure.region}, or set AWS_REGION`);
   }

@@ -16,6 +16,8 @@ export interface Target {
   /** The address to really connect to, of a tunnel; absent: the address itself. */
   readonly dial?: ((address: string) => string) | undefined;
   readonly timeoutMs: number;
+  /** The client is served while the cluster is closed for a restore. */
+  readonly forRestore?: boolean;
 }
 
 /** A terminal that a command has taken over. */

@@ -24,6 +24,7 @@ import { addKeyspaceCommands } from "./keyspace-program.js";
 import { warn } from "./notes.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
+import { addRestoreCommand } from "./restore-program.js";
 
 interface GlobalOptions {
   readonly pd?: string;
@@ -60,8 +61,9 @@ async function runCommand(
       progress: options.progress,
       timeoutMs,
       client: async () => (open.client ??= await cli.connect(await target())),
-      async anotherClient() {
-        const client = await (cli.connectAnother?.(await target()) ?? cli.connect(await target()));
+      async anotherClient(overrides) {
+        const wanted = { ...(await target()), ...overrides };
+        const client = await (cli.connectAnother?.(wanted) ?? cli.connect(wanted));
         others.push(client);
         return client;
       },
@@ -106,6 +108,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addClusterCommands(program, run);
   addChangeCommands(program, run);
   addKeyspaceCommands(program, run);
+  addRestoreCommand(program, run);
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);

@@ -68,5 +68,6 @@ export async function* readPoint(
     for (const block of range.blocks) requests.get(block.object.name)?.uses.push({ range, block });
   const needed = [...requests.values()].filter(({ uses }) => uses.length > 0);
   for await (const [{ uses }, content] of readObjects(repository, needed))
-    for (const { range, block } of uses) yield { range, block, bytes: sliceBlock(content, block) };
+    for (const { range, block } of uses.sort((a, b) => a.block.offset - b.block.offset))
+      yield { range, block, bytes: sliceBlock(content, block) };
 }

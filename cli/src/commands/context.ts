@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { RheaError, invisibleHint } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
-import type { CliEnvironment } from "../environment.js";
+import type { CliEnvironment, Target } from "../environment.js";
 import { renderDocument, renderTable, write, type OutputFormat } from "../output.js";
 
 export interface CommandContext {
@@ -14,7 +14,7 @@ export interface CommandContext {
   /** Connects to the stores and PD; closed when the command ends. */
   client(): Promise<RheaClient>;
   /** Connects a further client, which shares nothing with the others; closed when the command ends. */
-  anotherClient(): Promise<RheaClient>;
+  anotherClient(overrides?: Partial<Pick<Target, "forRestore" | "timeoutMs">>): Promise<RheaClient>;
   /** Connects to PD alone; closed when the command ends. */
   admin(): Promise<Admin>;
 }

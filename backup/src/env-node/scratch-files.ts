@@ -1,0 +1,34 @@
+import { randomUUID } from "node:crypto";
+import { open, unlink } from "node:fs/promises";
+import { join } from "node:path";
+import { RheaError } from "@rhea/common";
+import type { Scratch } from "../restore/scratch.js";
+
+/** Scratch files hold decrypted rows, so each is unlinked as soon as it is open: nothing is left behind, even after a kill. */
+export function scratchFiles(directory: string): Scratch {
+  const fail = (cause: unknown): never => {
+    const advice = "choose a writable directory with free space (--scratch-dir)";
+    const message = `scratch file in ${directory}: ${RheaError.from(cause).message}: ${advice}`;
+    throw new RheaError("DISK_FAILED", message, { cause });
+  };
+  return {
+    async createFile() {
+      const path = join(directory, `rhea-restore-${randomUUID()}`);
+      const file = await open(path, "ax+", 0o600).catch(fail);
+      await unlink(path).catch(fail);
+      let size = 0;
+      const reader = (position: number, length: number) => async (): Promise<Buffer> => {
+        const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, position).catch(fail);
+        return bytesRead === length ? buffer : fail(`read ${bytesRead} of ${length} bytes`);
+      };
+      return {
+        async append(block) {
+          await file.appendFile(block).catch(fail);
+          size += block.length;
+          return reader(size - block.length, block.length);
+        },
+        close: () => file.close(),
+      };
+    },
+  };
+}

@@ -1,0 +1,161 @@
+/** Folds a restore point into sorted rows. Full copies are sorted already and are streamed; only the increments go through scratch space. */
+import { decodeRowBlock, firstWhere, type RowChange } from "@rhea/common";
+import type { KeyRange } from "../cut/cut.js";
+import { readBlocks, readPoint } from "../repository/read-blocks.js";
+import type { BlockRef, PointRange, Repository, RestorePoint } from "../repository/restore-point.js";
+import { ChangeSorter } from "./change-sorter.js";
+import { changesIn, containsKey, intersectionOf, overlapping, overlay, unionOf } from "./layers.js";
+import type { Batches, KeyChange, Layer } from "./layers.js";
+import { memoryScratch, type Scratch } from "./scratch.js";
+
+/** The first character of an engine key. */
+export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
+export const ALL_KEYS: KeyRange = { start: "", end: "" };
+
+export interface FoldedRow {
+  /** The user's key in Latin-1, without the namespace. */
+  readonly key: string;
+  readonly value: Buffer;
+  /** The time that the row had left at the point. Undefined if it never expires. */
+  readonly ttlMs: number | undefined;
+}
+
+export interface FoldOptions {
+  /** Default: all keys. */
+  readonly range?: KeyRange;
+  /** Default: all namespaces. */
+  readonly namespaces?: readonly string[];
+  /** Default: memory. */
+  readonly scratch?: Scratch;
+  /** How many bytes of increments are sorted in memory at a time. */
+  readonly memtableBytes?: number;
+  readonly onProgress?: (doneBytes: number, totalBytes: number) => void;
+}
+
+export interface FoldedPoint {
+  /** The point's ranges that overlap the folded range. */
+  readonly ranges: readonly PointRange[];
+  /** An upper bound on the bytes of keys and values in the values' namespace. */
+  readonly valueBytes: number;
+  /** The unexpired rows of a namespace in key order. Can be called repeatedly. */
+  rows(namespace: string, range?: KeyRange): Batches<FoldedRow>;
+  /** Frees the scratch space. */
+  close(): Promise<void>;
+}
+
+/** The engine keys that a block of a full copy contributes. */
+interface CopySpan extends KeyRange {
+  readonly block: BlockRef;
+}
+
+function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
+  const afterNamespace = String.fromCharCode(namespace.charCodeAt(0) + 1);
+  return { start: namespace + start, end: end === "" ? afterNamespace : namespace + end };
+}
+
+const isSameBlock = (a: BlockRef, b: BlockRef): boolean => a.offset === b.offset && a.object.name === b.object.name;
+
+/** Reads and checks every object that the range needs, so a damaged backup fails here. */
+export async function foldPoint(
+  repository: Repository,
+  point: RestorePoint,
+  options: FoldOptions = {},
+): Promise<FoldedPoint> {
+  const { range: wanted = ALL_KEYS, namespaces = Object.values(NAMESPACE) } = options;
+  const clipsOf = (range: KeyRange): KeyRange[] =>
+    namespaces.flatMap((each) => intersectionOf(engineRange(each, range), engineRange(each, wanted)) ?? []);
+  const ranges = point.ranges.filter((range) => clipsOf(range).length > 0);
+  const totalBytes = ranges.reduce((sum, { blocks }) => blocks.reduce((part, { bytes }) => part + bytes, sum), 0);
+  const sorter = new ChangeSorter(options.scratch ?? memoryScratch(), options.memtableBytes);
+  const spans: CopySpan[] = [];
+  let [doneBytes, valueBytes] = [0, 0];
+  try {
+    for await (const { block, bytes, isCopy, owners } of distinctBlocks(repository, point, ranges)) {
+      const clips = unionOf(owners.flatMap(clipsOf));
+      const rows = clipRows(decodeRowBlock(bytes), clips);
+      if (isCopy) spans.push(...clips.flatMap((clip) => spansOf(block, changesIn(rows, clip))));
+      else await sorter.add(rows);
+      for (const row of rows)
+        if (row.kind === "put" && row.key.startsWith(NAMESPACE.values))
+          valueBytes += row.key.length - 1 + row.value.length;
+      doneBytes += block.bytes * owners.length;
+      options.onProgress?.(doneBytes, totalBytes);
+    }
+    const [copies, changes] = [copyLayer(repository, spans), await sorter.finish()];
+    const layer = changes === undefined ? copies : overlay(copies, changes);
+    return {
+      ranges,
+      valueBytes,
+      rows: (namespace, range = wanted) => liveRows(layer.read(engineRange(namespace, range)), ranges),
+      close: () => sorter.close(),
+    };
+  } catch (error) {
+    await sorter.close();
+    throw error;
+  }
+}
+
+/** The ranges that a split has made share their older blocks. Decoding those once keeps the time linear. */
+async function* distinctBlocks(repository: Repository, point: RestorePoint, ranges: readonly PointRange[]) {
+  const blocksRead = new Map<PointRange, number>();
+  let group: { block: BlockRef; bytes: Buffer; isCopy: boolean; owners: PointRange[] } | undefined;
+  for await (const { range, block, bytes } of readPoint(repository, point, ranges)) {
+    const index = blocksRead.get(range) ?? 0;
+    blocksRead.set(range, index + 1);
+    const isCopy = index < range.copyBlockCount;
+    if (group?.isCopy === isCopy && isSameBlock(group.block, block)) {
+      group.owners.push(range);
+      continue;
+    }
+    if (group !== undefined) yield group;
+    group = { block, bytes, isCopy, owners: [range] };
+  }
+  if (group !== undefined) yield group;
+}
+
+function clipRows(rows: Iterable<RowChange>, clips: readonly KeyRange[]): RowChange[] {
+  const clipped: RowChange[] = [];
+  for (const row of rows) {
+    if (row.kind === "deleteRange")
+      for (const part of clips.flatMap((clip) => intersectionOf(clip, row) ?? [])) clipped.push({ ...row, ...part });
+    else if (containsKey(clips, row.key)) clipped.push(row);
+  }
+  return clipped;
+}
+
+function spansOf(block: BlockRef, rows: readonly KeyChange[]): CopySpan[] {
+  const [first, last] = [rows[0], rows.at(-1)];
+  return first === undefined || last === undefined ? [] : [{ block, start: first.key, end: `${last.key}\0` }];
+}
+
+function copyLayer(repository: Repository, unsorted: readonly CopySpan[]): Layer {
+  const spans = unsorted.toSorted((a, b) => (a.start < b.start ? -1 : 1));
+  return {
+    deletedRanges: [],
+    async *read(range) {
+      const needed = overlapping(spans, range);
+      const blocks = needed.map(({ block }) => block);
+      let index = 0;
+      for await (const bytes of readBlocks(repository, blocks)) {
+        const span = needed[index++];
+        const clip = span && intersectionOf(span, range);
+        if (clip !== undefined) yield changesIn(decodeRowBlock(bytes), clip);
+      }
+    },
+  };
+}
+
+async function* liveRows(batches: Batches<KeyChange>, ranges: readonly PointRange[]): Batches<FoldedRow> {
+  const regionTimeAt = (key: string): number =>
+    ranges[firstWhere(ranges, ({ start }) => start > key) - 1]?.regionTimeMs ?? 0;
+  for await (const batch of batches) {
+    const rows: FoldedRow[] = [];
+    for (const row of batch) {
+      if (row.kind !== "put") continue;
+      const key = row.key.slice(1);
+      const ttlMs = row.expiresAtMs === Infinity ? undefined : Math.ceil(row.expiresAtMs - regionTimeAt(key));
+      if (ttlMs === undefined || ttlMs > 0) rows.push({ key, value: row.value, ttlMs });
+    }
+    yield rows;
+  }
+}

@@ -1,0 +1,99 @@
+/** Pipelines writes of distinct keys, with a bound on those in flight. */
+import type { RheaClient } from "@rhea/client";
+import { RheaError, fromLatin1 } from "@rhea/common";
+import type { FoldedRow } from "./fold.js";
+
+const COMMAND = { rows: 1_024, bytes: 256 << 10 };
+const IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 };
+/** Makes small rows count for the memory and work that they take. */
+const ROW_OVERHEAD = 128;
+
+const sizeOf = ({ key, value }: FoldedRow): number => key.length + value.length + ROW_OVERHEAD;
+
+function* commandsOf(rows: readonly FoldedRow[]): Generator<readonly FoldedRow[]> {
+  let [start, bytes] = [0, 0];
+  for (const [index, row] of rows.entries()) {
+    bytes += sizeOf(row);
+    if (index + 1 < rows.length && index + 1 - start < COMMAND.rows && bytes < COMMAND.bytes) continue;
+    yield rows.slice(start, index + 1);
+    [start, bytes] = [index + 1, 0];
+  }
+}
+
+/** A method resolves once its writes are sent, and throws if an earlier write has failed. Await each call before the next. */
+export class KeyWriter {
+  /** How many keys `putIfAbsent` found with a value. */
+  presentCount = 0;
+  readonly #client: RheaClient;
+  #commands = 0;
+  #bytes = 0;
+  #error: RheaError | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(client: RheaClient) {
+    this.#client = client;
+  }
+
+  async put(rows: readonly FoldedRow[]): Promise<void> {
+    // A command has one TTL.
+    const byTtl = new Map<number | undefined, FoldedRow[]>();
+    for (const row of rows) {
+      const group = byTtl.get(row.ttlMs);
+      if (group === undefined) byTtl.set(row.ttlMs, [row]);
+      else group.push(row);
+    }
+    for (const [ttlMs, group] of byTtl) {
+      for (const part of commandsOf(group)) {
+        const entries = part.map(({ key, value }) => ({ key: fromLatin1(key), value }));
+        const only = entries.length === 1 ? entries[0] : undefined;
+        const write = only
+          ? this.#client.put(only.key, only.value, { ttlMs })
+          : this.#client.putAll(entries, { ttlMs });
+        await this.#track(part, write);
+      }
+    }
+  }
+
+  async putIfAbsent(rows: readonly FoldedRow[]): Promise<void> {
+    for (const row of rows) {
+      const write = this.#client.putIfAbsent(fromLatin1(row.key), row.value, { ttlMs: row.ttlMs }).then((previous) => {
+        if (previous !== undefined) this.presentCount++;
+      });
+      await this.#track([row], write);
+    }
+  }
+
+  async delete(rows: readonly FoldedRow[]): Promise<void> {
+    for (const part of commandsOf(rows))
+      await this.#track(part, this.#client.deleteAll(part.map(({ key }) => fromLatin1(key))));
+  }
+
+  /** Resolves when every write has succeeded. */
+  async drain(): Promise<void> {
+    while (this.#commands > 0) await this.#nextResult();
+    if (this.#error !== undefined) throw this.#error;
+  }
+
+  async #track(rows: readonly FoldedRow[], write: Promise<void>): Promise<void> {
+    const bytes = rows.reduce((sum, row) => sum + sizeOf(row), 0);
+    this.#commands++;
+    this.#bytes += bytes;
+    const settle = (): void => {
+      this.#commands--;
+      this.#bytes -= bytes;
+      this.#wake?.();
+    };
+    void write.then(settle, (thrown: unknown) => {
+      this.#error ??= RheaError.from(thrown);
+      settle();
+    });
+    while (this.#commands >= IN_FLIGHT.commands || this.#bytes >= IN_FLIGHT.bytes) await this.#nextResult();
+    if (this.#error !== undefined) throw this.#error;
+  }
+
+  #nextResult(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+}

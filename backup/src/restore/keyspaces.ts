@@ -1,0 +1,155 @@
+/** Restores etcd keyspaces: keys and leases from the chosen point, with the users, roles and client CAs of the newest. */
+import { RheaError } from "@rhea/common";
+import { loadKeyspace, readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
+import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
+import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
+import { marginsAfter } from "./counters.js";
+import { NAMESPACE } from "./fold.js";
+import type { RestoreDependencies, RestoreRequest } from "./request.js";
+import type { OpenPoint, RestoreSource } from "./source.js";
+import { isInUse, type RestoreTarget } from "./target.js";
+
+const POLL_MS = 100;
+const DELETION_TIMEOUT_MS = 30 * 60_000;
+
+export interface KeyspaceStep {
+  readonly name: string;
+  /** `keep`: an interrupted run has restored it, and clients may have written to it since. */
+  readonly action: "create" | "replace" | "delete" | "keep";
+  readonly live: KeyspaceInfo | undefined;
+  readonly load?: {
+    readonly contents: KeyspaceContents;
+    readonly settings: KeyspaceSettingsInit;
+    readonly owner: string;
+    /** The first revision that it serves. */
+    readonly revision: number;
+  };
+}
+
+interface Planning {
+  readonly request: RestoreRequest;
+  readonly source: RestoreSource;
+  readonly target: RestoreTarget;
+  readonly nowMs: number;
+  readonly warnings: string[];
+}
+
+function readContents(folded: OpenPoint, name: string): Promise<KeyspaceContents | undefined> {
+  const range = keyspaceRange(name);
+  return readKeyspaceRows(async function* () {
+    for await (const batch of folded.rows(NAMESPACE.keyspaces, range))
+      for (const { key, value } of batch) yield { key: key.slice(range.start.length), value };
+  });
+}
+
+async function planLoad(
+  planning: Planning,
+  from: string,
+  name: string,
+  archived: KeyspaceContents,
+): Promise<KeyspaceStep> {
+  const { request, source, target, nowMs, warnings } = planning;
+  const { chosen, newest } = source;
+  const live = target.keyspaces.find((each) => each.name === name);
+  const isUsed = live !== undefined && isInUse(live);
+  if (isUsed && target.unfinished === chosen.point.id) return { name, action: "keep", live };
+  const found = newest === chosen ? archived : await readContents(newest, from);
+  const later = found?.state === KeyspaceState.KEYSPACE_SERVING ? found : undefined;
+  // A keyspace that was deleted and created again is another one, and may not have authentication on.
+  const rights = later?.id === archived.id ? later : undefined;
+  const { auth, settings: rightsSettings } = rights ?? archived;
+  if (rights === undefined && (auth.isEnabled || (rightsSettings?.clientCas?.certificates ?? []).length > 0))
+    warnings.push(
+      `keyspace ${from} was deleted or replaced after this point: rights revoked since the point come back`,
+    );
+  if (live?.isAuthEnabled === true && !auth.isEnabled)
+    warnings.push(`keyspace ${name} has authentication on, and will have it OFF, as in the backup`);
+  const above = (revision: number, timeMs: number): number =>
+    revision + Math.max(1, marginsAfter(request, nowMs - timeMs).revisions);
+  const revision = Math.max(
+    rights === undefined ? above(archived.revision, chosen.point.timeMs) : 0,
+    later === undefined ? 0 : above(later.revision, newest.point.timeMs),
+    live === undefined ? 0 : above(live.revision, nowMs),
+  );
+  if (revision > KEYSPACE_LOAD_LIMITS.revision)
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `keyspace ${name} would begin at revision ${revision}: lower --revision-margin`,
+    );
+  // A client CA is bound to its keyspace's name. Those that the target trusts now are newer than any in the backup.
+  const liveCas = live?.settings?.clientCas;
+  const keepsCas = isUsed || from !== name || (liveCas?.certificates.length ?? 0) > 0;
+  const settings = { ...archived.settings, clientCas: keepsCas ? liveCas : rightsSettings?.clientCas };
+  const { scope } = request;
+  const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
+  const load = { contents: { ...archived, auth }, settings, owner, revision };
+  return { name, action: live === undefined ? "create" : "replace", live, load };
+}
+
+/** Changes nothing, but adds to `planning.warnings`. Throws NOT_FOUND for a keyspace that the point lacks. */
+export async function planKeyspaces(planning: Planning): Promise<KeyspaceStep[]> {
+  const { request, source, target, warnings } = planning;
+  const { scope } = request;
+  if (scope.kind === "prefix") return [];
+  const names = source.chosen.point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []);
+  const steps: KeyspaceStep[] = [];
+  for (const from of scope.kind === "keyspace" ? [scope.from] : names) {
+    const archived = await readContents(source.chosen, from);
+    if (archived?.state === KeyspaceState.KEYSPACE_SERVING)
+      steps.push(await planLoad(planning, from, scope.kind === "keyspace" ? scope.to : from, archived));
+    else if (scope.kind === "keyspace") {
+      const others = names
+        .filter((name) => name !== from)
+        .slice(0, 20)
+        .join(", ");
+      const advice = `if it was deleted, choose an earlier point with --at${others === "" ? "" : `; this one has ${others}`}`;
+      throw new RheaError("NOT_FOUND", `restore point ${source.chosen.point.id} has no keyspace ${from}: ${advice}`);
+    } else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
+      warnings.push(`keyspace ${from} is skipped, because it was still loading at this point`);
+  }
+  if (request.onConflict !== "replace" || target.unfinished === source.chosen.point.id) return steps;
+  const surplus = target.keyspaces.filter((live) => !steps.some(({ name }) => name === live.name));
+  return [...surplus.map((live): KeyspaceStep => ({ name: live.name, action: "delete", live })), ...steps];
+}
+
+async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceInfo): Promise<void> {
+  const { keyspaces } = dependencies.client.admin;
+  const report = dependencies.startPhase(`deleting keyspace ${live.name}`, "bytes");
+  let current = await keyspaces.describe(live.name);
+  if (current !== undefined && isInUse(current) && !isInUse(live))
+    throw new RheaError("ALREADY_EXISTS", `keyspace ${live.name} has been written to meanwhile: stop its clients`);
+  await keyspaces.delete(live);
+  for (let waitedMs = 0; (current = await keyspaces.describe(live.name))?.id === live.id; waitedMs += POLL_MS) {
+    if (waitedMs > DELETION_TIMEOUT_MS)
+      throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${live.name} is still being deleted`);
+    report(Math.max(0, live.bytes - current.bytes), live.bytes);
+    await dependencies.sleep(POLL_MS);
+  }
+}
+
+export async function applyKeyspaceStep(dependencies: RestoreDependencies, step: KeyspaceStep): Promise<void> {
+  const { name, action, live, load } = step;
+  if (action !== "keep" && live !== undefined) await deleteAndWait(dependencies, live);
+  if (load === undefined) return;
+  const { keyspaces } = dependencies.client.admin;
+  const { contents, settings, owner, revision } = load;
+  const report = dependencies.startPhase(`restoring keyspace ${name}`, "count");
+  // A keyspace may have been over its quota, so the quota applies only once it is loaded.
+  const finish = async (): Promise<number> => {
+    const loading = await keyspaces.describe(name);
+    const quotaBytes = settings.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default;
+    if (loading !== undefined) await keyspaces.configure(loading, { quotaBytes });
+    return contents.revision;
+  };
+  await loadKeyspace(
+    keyspaces,
+    name,
+    { ...contents, finish },
+    {
+      settings: { ...settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max },
+      owner,
+      bumpRevision: revision - contents.revision,
+      onProgress: ({ keys }) => report(keys, contents.keyCount),
+    },
+  );
+}

@@ -1,0 +1,55 @@
+/** What a restore is asked to do, and what it works with. */
+import type { RheaClient } from "@rhea/client";
+import { keyspaceRange } from "@rhea/proto";
+import type { KeyRange } from "../cut/cut.js";
+import type { PointSelector, Repository } from "../repository/restore-point.js";
+import { ALL_KEYS } from "./fold.js";
+import type { Scratch } from "./scratch.js";
+
+/** Prefixes are Latin-1. */
+export type RestoreScope =
+  | { readonly kind: "cluster" }
+  | { readonly kind: "prefix"; readonly from: string; readonly to: string }
+  | { readonly kind: "keyspace"; readonly from: string; readonly to: string; readonly owner?: string | undefined };
+
+/** What to do if the target has data: fail, make it equal to the backup, or add only the keys that it lacks. */
+export type ConflictPolicy = "refuse" | "replace" | "if-absent";
+
+export interface RestoreRequest {
+  readonly selector: PointSelector;
+  readonly scope: RestoreScope;
+  readonly onConflict: ConflictPolicy;
+  /** Default: see `defaultMargins`. */
+  readonly revisionMargin?: number | undefined;
+  readonly sequenceMargin?: number | undefined;
+}
+
+export interface RestoreDependencies {
+  readonly repository: Repository;
+  /** An administrator's. For a cluster restore it must be connected with `forRestore`. */
+  readonly client: RheaClient;
+  readonly scratch: Scratch;
+  /** Unix time. */
+  nowMs(): number;
+  sleep(ms: number): Promise<void>;
+  /** Announces a phase, and returns the function that reports its progress. */
+  startPhase(label: string, unit: "bytes" | "count"): (done: number, total: number) => void;
+}
+
+export function prefixRange(prefix: string): KeyRange {
+  const stem = prefix.replace(/\xff+$/, "");
+  const end = stem === "" ? "" : stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1);
+  return { start: prefix, end };
+}
+
+/** The part of the backup that a scope reads. */
+export function sourceRange(scope: RestoreScope): KeyRange {
+  if (scope.kind === "cluster") return ALL_KEYS;
+  return scope.kind === "prefix" ? prefixRange(scope.from) : keyspaceRange(scope.from);
+}
+
+export const targetPrefix = (scope: RestoreScope): string => (scope.kind === "prefix" ? scope.to : "");
+
+export function targetKey(scope: RestoreScope, key: string): string {
+  return scope.kind === "prefix" && scope.from !== scope.to ? scope.to + key.slice(scope.from.length) : key;
+}

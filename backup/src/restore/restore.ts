@@ -1,0 +1,114 @@
+/** A restore in two steps: planning checks the backup and the target and changes nothing, and applying can be repeated after any interruption. */
+import { RheaError, fromLatin1 } from "@rhea/common";
+import type { ClusterConfigInit } from "@rhea/proto";
+import { resolvePoint } from "../repository/resolve.js";
+import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
+import { NAMESPACE } from "./fold.js";
+import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
+import { applyKeyspaceStep, planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
+import { preSplit } from "./pre-split.js";
+import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
+import { planSettings } from "./settings.js";
+import { openSource, type RestoreSource } from "./source.js";
+import { isInUse, type RestoreTarget } from "./target.js";
+
+/** Close its `source` when done. */
+export interface RestorePlan extends CounterPlan {
+  readonly target: RestoreTarget;
+  readonly sequenceCount: number;
+  readonly keyspaces: readonly KeyspaceStep[];
+  /** The settings and users that will change. */
+  readonly config: ClusterConfigInit;
+  readonly warnings: readonly string[];
+}
+
+/** Throws ALREADY_EXISTS if the target has data that the request does not allow for. */
+export async function planRestore(
+  dependencies: RestoreDependencies,
+  asked: RestoreRequest,
+  target: RestoreTarget,
+): Promise<RestorePlan> {
+  const point = await resolvePoint(dependencies.repository, {
+    ...asked.selector,
+    covering: [sourceRange(asked.scope)],
+  });
+  if (target.conflict !== undefined && asked.onConflict === "refuse")
+    throw new RheaError("ALREADY_EXISTS", target.conflict);
+  // Behind a closed gate there is only what the interrupted run has written, or was told to replace.
+  const request: RestoreRequest = target.unfinished === undefined ? asked : { ...asked, onConflict: "replace" };
+  const source = await openSource(dependencies, request, point);
+  try {
+    return await planFrom(request, source, target, dependencies.nowMs());
+  } catch (error) {
+    await source.close();
+    throw error;
+  }
+}
+
+async function planFrom(
+  request: RestoreRequest,
+  source: RestoreSource,
+  target: RestoreTarget,
+  nowMs: number,
+): Promise<RestorePlan> {
+  const { scope, revisionMargin, sequenceMargin } = request;
+  const [point, newest] = [source.chosen.point, source.newest.point];
+  const isSameCluster = target.info.clusterId === newest.clusterId;
+  const hasLiveCounters = scope.kind === "prefix" && isSameCluster && (revisionMargin ?? sequenceMargin) === undefined;
+  const counters = { request, source, hasLiveCounters, margins: marginsAfter(request, nowMs - newest.timeMs) };
+  let sequenceCount = 0;
+  for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
+  const warnings = [...source.warnings];
+  if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
+    const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
+    const message = `${problem}: if they were deleted, choose an earlier point with --at`;
+    if (sequenceCount === 0) throw new RheaError("NOT_FOUND", message);
+    warnings.push(message);
+  }
+  const keyspaces = await planKeyspaces({ request, source, target, nowMs, warnings });
+  const plan = { ...counters, target, sequenceCount, keyspaces, warnings };
+  if (scope.kind !== "cluster") return { ...plan, config: {} };
+  const users =
+    isSameCluster && target.conflict !== undefined ? undefined : (newest.metadata ?? point.metadata)?.config.users;
+  const settings = planSettings((point.metadata ?? newest.metadata)?.config, users, target.info.config ?? {});
+  return { ...plan, config: settings.config, warnings: [...warnings, ...settings.warnings] };
+}
+
+/** Says whether the prefix has keys. Throws if one of them is invalid under the new prefix. */
+async function checkPrefixKeys({ scope }: RestoreRequest, { chosen }: RestoreSource): Promise<boolean> {
+  const keysGrow = scope.kind === "prefix" && scope.to.length > scope.from.length;
+  let hasKeys = false;
+  for await (const batch of chosen.rows(NAMESPACE.values)) {
+    for (const row of batch) renamed(scope, row);
+    hasKeys ||= batch.length > 0;
+    if (hasKeys && !keysGrow) break;
+  }
+  return hasKeys;
+}
+
+/** A rerun keeps the keyspaces that serve only under the plain id, which says that all of them came from that point. */
+function gateMarker({ source, keyspaces }: RestorePlan): string {
+  const isReplacing = keyspaces.some(({ action, live }) => action !== "keep" && live !== undefined && isInUse(live));
+  return source.chosen.point.id + (isReplacing ? " (replacing keyspaces)" : "");
+}
+
+export async function applyRestore(
+  dependencies: RestoreDependencies,
+  plan: RestorePlan,
+): Promise<{ readonly keys: KeyCounts; readonly warnings: readonly string[] }> {
+  const { client } = dependencies;
+  const { request, source, target } = plan;
+  const { kind } = request.scope;
+  const warnings: string[] = [];
+  if (kind === "cluster") {
+    await client.admin.beginRestore(gateMarker(plan), { force: target.unfinished !== undefined });
+    if (Object.keys(plan.config).length > 0) await client.admin.setClusterConfig(plan.config);
+    if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
+  }
+  // Counters come first: a prefix has no gate, so clients can see its keys at once.
+  if (kind !== "keyspace") await restoreCounters(client, plan, dependencies.nowMs());
+  const keys = await restoreKeys(dependencies, request, source.chosen);
+  for (const step of plan.keyspaces) await applyKeyspaceStep(dependencies, step);
+  if (kind === "cluster") await client.admin.endRestore(gateMarker(plan));
+  return { keys, warnings };
+}

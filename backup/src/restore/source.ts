@@ -1,0 +1,81 @@
+/** The backup's side of a restore: the chosen point for the data, and the newest point for counters and rights. */
+import { RheaError } from "@rhea/common";
+import type { KeyRange } from "../cut/cut.js";
+import { newestPoints, resolvePoint } from "../repository/resolve.js";
+import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";
+import { NAMESPACE, foldPoint, type FoldedPoint } from "./fold.js";
+import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
+
+export interface OpenPoint extends FoldedPoint {
+  readonly point: RestorePoint;
+}
+
+export interface RestoreSource {
+  readonly chosen: OpenPoint;
+  /** The same as `chosen` if there is no later point. Otherwise it has no values. */
+  readonly newest: OpenPoint;
+  /** The newest point of each cluster in the repository. */
+  readonly heads: readonly PointSummary[];
+  readonly warnings: readonly string[];
+  close(): Promise<void>;
+}
+
+const NAMESPACES_OF = {
+  cluster: Object.values(NAMESPACE),
+  prefix: [NAMESPACE.values, NAMESPACE.sequences],
+  keyspace: [NAMESPACE.keyspaces],
+} as const;
+
+/** The newest point of the same cluster, or of one that was restored from it. */
+async function resolveNewest(
+  repository: Repository,
+  { clusterId }: RestorePoint,
+  range: KeyRange,
+): Promise<RestorePoint> {
+  try {
+    return await resolvePoint(repository, { covering: [range] });
+  } catch (thrown) {
+    const hasUnrelatedClusters = RheaError.from(thrown).code === "INVALID_ARGUMENT";
+    if (hasUnrelatedClusters) return resolvePoint(repository, { covering: [range], clusterId });
+    throw thrown;
+  }
+}
+
+/** Reads and checks all objects that the restore needs. */
+export async function openSource(
+  dependencies: RestoreDependencies,
+  { scope }: RestoreRequest,
+  point: RestorePoint,
+): Promise<RestoreSource> {
+  const { repository, scratch } = dependencies;
+  const range = sourceRange(scope);
+  const open = async (each: RestorePoint, label: string, namespaces: readonly string[]): Promise<OpenPoint> => {
+    const onProgress = dependencies.startPhase(label, "bytes");
+    return { ...(await foldPoint(repository, each, { range, namespaces, scratch, onProgress })), point: each };
+  };
+  const chosen = await open(point, "checking the backup", NAMESPACES_OF[scope.kind]);
+  const warnings: string[] = [];
+  let newest = chosen;
+  let heads: readonly PointSummary[] = [];
+  try {
+    heads = await newestPoints(repository);
+    if (heads.some(({ timeMs }) => timeMs > point.timeMs)) {
+      const later = await resolveNewest(repository, point, range);
+      const namespaces = NAMESPACES_OF[scope.kind].filter((each) => each !== NAMESPACE.values);
+      if (later.timeMs > point.timeMs) newest = await open(later, "reading the newest counters and rights", namespaces);
+    }
+  } catch (thrown) {
+    const { code, message } = RheaError.from(thrown);
+    // Damage to the newest point is a common reason to restore an older one.
+    if (code !== "CORRUPTION" && code !== "NOT_FOUND") {
+      await chosen.close();
+      throw thrown;
+    }
+    warnings.push(`rights revoked after this point come back, because the newest point is unreadable: ${message}`);
+  }
+  const close = async (): Promise<void> => {
+    await chosen.close();
+    await newest.close();
+  };
+  return { chosen, newest, heads, warnings, close };
+}

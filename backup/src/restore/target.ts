@@ -1,0 +1,64 @@
+/** Inspects the cluster that a restore would write to. */
+import type { RheaClient } from "@rhea/client";
+import { RheaError, fromLatin1 } from "@rhea/common";
+import { KeyspaceState, RAISE_LEVEL, type ClusterInfoResponse, type KeyspaceInfo } from "@rhea/proto";
+import { targetPrefix, type RestoreScope } from "./request.js";
+
+export interface RestoreTarget {
+  readonly info: ClusterInfoResponse;
+  /** Those within the scope, in any state. */
+  readonly keyspaces: readonly KeyspaceInfo[];
+  /** The gate's marker, if a cluster restore has begun and not finished. */
+  readonly unfinished: string | undefined;
+  /** Says which data is in the way and what to do. Undefined if there is none. */
+  readonly conflict: string | undefined;
+}
+
+/** False for a keyspace that was never written to, such as a `default` that a health check created. */
+export function isInUse({ state, revision, keys, leases, isAuthEnabled }: KeyspaceInfo): boolean {
+  return state === KeyspaceState.KEYSPACE_SERVING && (revision > 1 || keys + leases > 0 || isAuthEnabled);
+}
+
+const quote = (key: Buffer): string => JSON.stringify(key.subarray(0, 80).toString());
+
+async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: readonly KeyspaceInfo[]) {
+  const used = keyspaces.find(isInUse);
+  const replace = "--replace to make it equal to the backup";
+  if (scope.kind === "keyspace")
+    return used && `keyspace ${used.name} exists, with ${used.keys} keys: use --as for another name, or ${replace}`;
+  const prefix = fromLatin1(targetPrefix(scope));
+  const [first] = await client.scan({ prefix, limit: 1, returnValue: false });
+  if (scope.kind === "prefix") {
+    const advice = `use --if-absent to add only missing keys, --to-prefix for another place, or ${replace}`;
+    return first && `prefix ${quote(prefix)} has data, such as key ${quote(first.key)}: ${advice}`;
+  }
+  const hasData = (what: string): string =>
+    `the cluster has data, such as ${what}: restore into an empty one, choose a --prefix or --keyspace, or use ${replace}`;
+  if (first !== undefined) return hasData(`key ${quote(first.key)}`);
+  for await (const { key } of client.sequences()) return hasData(`sequence ${quote(key)}`);
+  return used && hasData(`keyspace ${used.name}`);
+}
+
+/** Throws if the cluster cannot take this restore, whatever its data. */
+export async function inspectTarget(client: RheaClient, scope: RestoreScope): Promise<RestoreTarget> {
+  const { admin } = client;
+  const info = await admin.clusterInfo();
+  if (info.featureLevel < RAISE_LEVEL) {
+    const why = `the cluster is at feature level ${info.featureLevel}, and a restore needs ${RAISE_LEVEL}`;
+    throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
+  }
+  if (info.restore !== null && scope.kind !== "cluster")
+    throw new RheaError(
+      "OPERATION_REFUSED",
+      "the cluster is closed for a restore of the whole cluster: finish that first",
+    );
+  const names = scope.kind === "cluster" ? await admin.keyspaces.names() : scope.kind === "keyspace" ? [scope.to] : [];
+  const keyspaces: KeyspaceInfo[] = [];
+  for (const name of names) {
+    const keyspace = await admin.keyspaces.describe(name);
+    if (keyspace !== undefined) keyspaces.push(keyspace);
+  }
+  const unfinished = info.restore?.backup === "" ? undefined : info.restore?.backup;
+  const conflict = unfinished === undefined ? await findConflict(client, scope, keyspaces) : undefined;
+  return { info, keyspaces, unfinished, conflict };
+}

@@ -1,0 +1,60 @@
+/** Turns the flags of `restore` into a request. */
+import type { RestoreRequest, RestoreScope } from "@rhea/backup";
+import { RheaError, toLatin1 } from "@rhea/common";
+import { flawOfKeyspaceName } from "@rhea/proto";
+import { numberWithin, optionalNumber } from "../commands/context.js";
+import type { RepositoryFlags } from "./repository-flags.js";
+
+export interface RestoreFlags extends RepositoryFlags {
+  readonly from: string;
+  readonly at?: string;
+  readonly id?: string;
+  readonly sourceCluster?: string;
+  readonly prefix?: string;
+  readonly toPrefix?: string;
+  readonly keyspace?: string;
+  readonly as?: string;
+  readonly owner?: string;
+  readonly replace?: boolean;
+  readonly ifAbsent?: boolean;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly skipIfRestored?: boolean;
+  readonly revisionMargin?: string;
+  readonly sequenceMargin?: string;
+  readonly scratchDir?: string;
+}
+
+/** Leaves room for several restores below 2^52, the highest revision. */
+const MAX_MARGIN = 1e15;
+
+function refuse(message: string): never {
+  throw new RheaError("INVALID_ARGUMENT", message);
+}
+
+function scopeOf({ prefix, toPrefix, keyspace, as, owner, ifAbsent, skipIfRestored }: RestoreFlags): RestoreScope {
+  if (prefix === undefined && toPrefix !== undefined) refuse("--to-prefix needs --prefix");
+  if (prefix === undefined && ifAbsent === true)
+    refuse('--if-absent needs --prefix; --prefix "" is all keys outside keyspaces');
+  if (keyspace === undefined && (as ?? owner) !== undefined) refuse("--as and --owner need --keyspace");
+  if (prefix !== undefined)
+    return { kind: "prefix", from: toLatin1(Buffer.from(prefix)), to: toLatin1(Buffer.from(toPrefix ?? prefix)) };
+  if (keyspace === undefined) return { kind: "cluster" };
+  if (skipIfRestored === true && owner === undefined)
+    refuse("--skip-if-restored needs --owner to recognise the keyspace");
+  const flaw = flawOfKeyspaceName(keyspace) ?? flawOfKeyspaceName(as ?? keyspace);
+  return flaw === undefined ? { kind: "keyspace", from: keyspace, to: as ?? keyspace, owner } : refuse(flaw);
+}
+
+/** Leaves out `--at`, which is checked against the repository. Throws INVALID_ARGUMENT. */
+export function requestOf(flags: RestoreFlags): RestoreRequest {
+  const margin = (text: string | undefined, flag: string): number | undefined =>
+    text === undefined ? undefined : numberWithin(text, flag, 0, MAX_MARGIN);
+  return {
+    selector: { id: flags.id, clusterId: optionalNumber(flags.sourceCluster, "--source-cluster") },
+    scope: scopeOf(flags),
+    onConflict: flags.replace === true ? "replace" : flags.ifAbsent === true ? "if-absent" : "refuse",
+    revisionMargin: margin(flags.revisionMargin, "--revision-margin"),
+    sequenceMargin: margin(flags.sequenceMargin, "--sequence-margin"),
+  };
+}

@@ -1,0 +1,108 @@
+/** The plan and the result of `restore`, as text and as records. */
+import type { KeyCounts, KeyspaceStep, RestorePlan, RestoreScope } from "@rhea/backup";
+import { fromLatin1 } from "@rhea/common";
+import { bytesText, durationText, keyText } from "../output.js";
+
+/** What a restore would do to the keys, with the first few of each kind. */
+export interface Preview {
+  readonly keys: KeyCounts;
+  readonly examples: Readonly<Record<"added" | "changed" | "deleted", readonly string[]>>;
+}
+
+const timeText = (ms: number): string => new Date(ms).toISOString();
+const count = (value: number): string => value.toLocaleString("en-US");
+
+export function scopeText(scope: RestoreScope): string {
+  if (scope.kind === "cluster") return "the whole cluster";
+  const name = (text: string): string => (scope.kind === "prefix" ? `"${keyText(fromLatin1(text))}"` : text);
+  return `${scope.kind} ${name(scope.from)}${scope.to === scope.from ? "" : ` as ${name(scope.to)}`}`;
+}
+
+export function countsText({ added, changed, deleted, unchanged, kept }: KeyCounts): string {
+  const text = `${count(added)} added, ${count(changed)} changed, ${count(deleted)} deleted, ${count(unchanged)} unchanged`;
+  return kept === 0 ? text : `${text}, ${count(kept)} later writes kept`;
+}
+
+function keyLines({ source }: RestorePlan, preview: Preview | undefined): string[] {
+  if (preview === undefined) return [`up to ${bytesText(source.chosen.valueBytes)}`];
+  const examples = (outcome: keyof Preview["examples"], sign: string): string[] => {
+    const keys = preview.examples[outcome];
+    const more = preview.keys[outcome] - keys.length;
+    return [...keys.map((key) => `${sign} ${key}`), ...(more > 0 ? [`  and ${count(more)} more`] : [])];
+  };
+  return [
+    countsText(preview.keys),
+    ...examples("added", "+"),
+    ...examples("changed", "~"),
+    ...examples("deleted", "-"),
+  ];
+}
+
+function keyspaceLine({ name, action, live, load }: KeyspaceStep): string {
+  const head = `${action} ${name}${live === undefined ? "" : ` (now ${count(live.keys)} keys)`}`;
+  if (load === undefined) return head;
+  const { keyCount, leases, auth } = load.contents;
+  const rights = `${auth.users.length} users, auth ${auth.isEnabled ? "on" : "off"}`;
+  return `${head}: ${count(keyCount)} keys, ${count(leases.length)} leases, ${rights}, revision ${load.revision}`;
+}
+
+function marginsLine({ request, margins, hasLiveCounters }: RestorePlan): string {
+  const [revisions, sequences] = [count(margins.revisions), count(margins.sequences)];
+  if (request.scope.kind === "keyspace") return `revisions +${revisions}`;
+  if (hasLiveCounters) return `live counters stay; sequences that are behind the backup +${sequences}`;
+  return `fencing tokens and revisions +${revisions}, sequences +${sequences}, timestamps +1 min`;
+}
+
+function settingsOf({ config }: RestorePlan) {
+  const { users, ...settings } = config;
+  return { settings, users: (users?.list ?? []).map(({ name }) => name ?? "") };
+}
+
+function effectLines({ request, target }: RestorePlan): string[] {
+  const isLosingWrites = target.conflict !== undefined && request.onConflict === "replace";
+  return [
+    ...(target.unfinished === undefined ? [] : [`continues the unfinished restore of ${target.unfinished}`]),
+    ...(isLosingWrites ? ["the target has data: everything written to it after this point is LOST"] : []),
+    ...(request.scope.kind === "cluster" ? ["the cluster refuses clients until the restore has finished"] : []),
+  ];
+}
+
+export function planText(plan: RestorePlan, preview: Preview | undefined, nowMs: number): string {
+  const { request, source, target, keyspaces } = plan;
+  const { id, timeMs, clusterId } = source.chosen.point;
+  const { settings, users } = settingsOf(plan);
+  const hasKeys = request.scope.kind !== "keyspace";
+  const hasRights = users.length > 0 || keyspaces.some(({ load }) => load !== undefined);
+  const sections: Record<string, readonly string[]> = {
+    Restore: [`${scopeText(request.scope)}, into cluster ${target.info.clusterId}`],
+    Point: [`${timeText(timeMs)} (${durationText(Math.max(0, nowMs - timeMs))} ago) of cluster ${clusterId}`, id],
+    Keys: hasKeys ? keyLines(plan, preview) : [],
+    Sequences: hasKeys ? [count(plan.sequenceCount)] : [],
+    Keyspaces: keyspaces.map(keyspaceLine),
+    Settings: Object.entries(settings).map(([name, value]) => `${name}=${String(value)}`),
+    Users: users.length > 0 ? [users.join(", ")] : [],
+    Rights: hasRights ? [`as of ${timeText(source.newest.point.timeMs)}: repeat any later revocation`] : [],
+    Margins: [marginsLine(plan)],
+    Note: effectLines(plan),
+  };
+  return Object.entries(sections)
+    .flatMap(([title, lines]) => lines.map((line, index) => `${(index === 0 ? `${title}:` : "").padEnd(11)}${line}\n`))
+    .join("");
+}
+
+export function planRecord(plan: RestorePlan) {
+  const { id, timeMs, clusterId } = plan.source.chosen.point;
+  return {
+    point: { id, time: timeText(timeMs), clusterId },
+    rightsTime: timeText(plan.source.newest.point.timeMs),
+    sequences: plan.sequenceCount,
+    keyspaces: plan.keyspaces.map(({ name, action, live, load }) => ({
+      name,
+      action,
+      keys: load?.contents.keyCount ?? live?.keys,
+      revision: load?.revision ?? live?.revision,
+    })),
+    ...settingsOf(plan),
+    margins: plan.hasLiveCounters ? { ...plan.margins, revisions: 0 } : plan.margins,
+  };
+}

@@ -1,0 +1,112 @@
+/** `restore`: plans, shows the plan, asks, and applies it. */
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { applyRestore, compareKeys, inspectTarget, isInUse, parseAt, planRestore } from "@rhea/backup";
+import type { RestoreDependencies, RestorePlan, RestoreScope, RestoreTarget } from "@rhea/backup";
+import { scratchFiles } from "@rhea/backup/env-node";
+import { RheaError, fromLatin1 } from "@rhea/common";
+import { ask, printText, type CommandContext } from "../commands/context.js";
+import { progressBar, startProgress, type Progress } from "../notes.js";
+import { bytesText, keyText } from "../output.js";
+import { openRepositoryStorage } from "./repository-flags.js";
+import { requestOf, type RestoreFlags } from "./restore-flags.js";
+import { countsText, planRecord, planText, scopeText, type Preview } from "./restore-report.js";
+
+const MAX_EXAMPLES = 20;
+/** A long load should outlast an election or a write stall. */
+const MIN_TIMEOUT_MS = 60_000;
+
+interface RestoreRun {
+  readonly context: CommandContext;
+  readonly flags: RestoreFlags;
+  readonly progress: Progress;
+  readonly dependencies: RestoreDependencies;
+}
+
+export async function restore(context: CommandContext, flags: RestoreFlags): Promise<void> {
+  const { cli } = context;
+  const request = requestOf(flags);
+  const { scope } = request;
+  const repository = await openRepositoryStorage(cli, flags.from, flags);
+  const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, Date.now());
+  const forRestore = scope.kind === "cluster";
+  const target = await inspectTarget(await context.anotherClient({ forRestore }), scope);
+  if (flags.skipIfRestored === true && isRestored(scope, target))
+    return printText(context, { result: "already-restored" }, "no restore is pending: nothing was changed\n");
+  const progress = startProgress(context);
+  const dependencies: RestoreDependencies = {
+    repository,
+    client: await context.anotherClient({ forRestore, timeoutMs: Math.max(context.timeoutMs, MIN_TIMEOUT_MS) }),
+    scratch: scratchFiles(resolve(cli.cwd, flags.scratchDir ?? tmpdir())),
+    nowMs: () => Date.now(),
+    sleep: (ms) => cli.sleep(ms),
+    startPhase: (label, unit) => progressBar(context, progress, label, unit === "bytes" ? bytesText : String),
+  };
+  let { onConflict } = request;
+  if (flags.dryRun === true && onConflict === "refuse" && target.conflict !== undefined) {
+    progress.warn(`showing what --replace would do, because ${target.conflict}`);
+    onConflict = "replace";
+  }
+  try {
+    const selector = { ...request.selector, atMs };
+    const plan = await planRestore(dependencies, { ...request, selector, onConflict }, target);
+    await showAndApply({ context, flags, progress, dependencies }, plan).finally(() => plan.source.close());
+  } finally {
+    progress.clear();
+  }
+}
+
+function isRestored(scope: RestoreScope, { info, keyspaces }: RestoreTarget): boolean {
+  if (scope.kind !== "keyspace") return info.restore === null;
+  return keyspaces.some((keyspace) => isInUse(keyspace) && keyspace.owner === scope.owner);
+}
+
+async function previewOf(dependencies: RestoreDependencies, { request, source }: RestorePlan): Promise<Preview> {
+  const examples: Record<keyof Preview["examples"], string[]> = { added: [], changed: [], deleted: [] };
+  const keys = await compareKeys(dependencies, request, source.chosen, {
+    label: "comparing keys",
+    onBatch(batch) {
+      for (const { outcome, row } of batch)
+        if (examples[outcome].length < MAX_EXAMPLES) examples[outcome].push(keyText(fromLatin1(row.key)));
+    },
+  });
+  return { keys, examples };
+}
+
+async function showAndApply({ context, flags, progress, dependencies }: RestoreRun, plan: RestorePlan): Promise<void> {
+  const { cli } = context;
+  const { dryRun = false, yes = false } = flags;
+  const { scope } = plan.request;
+  // Comparing reads everything once more, so it is done only for somebody who decides by it.
+  const needsPreview = dryRun || (!yes && cli.isTerminal && plan.target.conflict !== undefined);
+  const preview = needsPreview ? await previewOf(dependencies, plan) : undefined;
+  const text = planText(plan, preview, Date.now());
+  progress.clear();
+  if (!dryRun && (context.output === "table" || (!yes && cli.isTerminal))) cli.stderr.write(text);
+  for (const warning of plan.warnings) progress.warn(warning);
+  if (dryRun)
+    return printText(
+      context,
+      { result: "dry-run", ...planRecord(plan), ...preview },
+      `${text}dry run: nothing was changed\n`,
+    );
+  if (!yes && !(cli.isTerminal && (await ask(cli, "Type yes to restore: ")) === "yes"))
+    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  const startMs = cli.now();
+  const { keys, warnings } = await applyRestore(dependencies, plan).catch((cause: unknown) => {
+    const { code, message } = RheaError.from(cause);
+    throw new RheaError(code, `${message}; the restore is incomplete: ${rerunAdvice(plan)}`, { cause });
+  });
+  for (const warning of warnings) progress.warn(warning);
+  progress.clear();
+  const seconds = Math.round((cli.now() - startMs) / 10) / 100;
+  const record = { result: "restored", ...planRecord(plan), keys, seconds };
+  const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
+  await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
+}
+
+/** Names the point, because a running agent has archived the incomplete state as the newest. */
+function rerunAdvice({ request, source }: RestorePlan): string {
+  const isPartlyFilled = request.scope.kind === "prefix" && request.onConflict === "refuse";
+  return `run it again with --id ${source.chosen.point.id}${isPartlyFilled ? " --if-absent" : ""}`;
+}

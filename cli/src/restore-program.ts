@@ -1,0 +1,47 @@
+/** The command line of `restore`. Its code is in `backup/`, and is loaded when it runs. */
+import { Option, type Command } from "commander";
+import { withRepositoryFlags } from "./backup/repository-flags.js";
+import { lazy, type Runner } from "./commands/context.js";
+
+const HELP = `
+Examples:
+  rheactl restore --from s3://backups/prod
+  rheactl restore --from ./backups --keyspace team-a --as team-a-copy
+  rheactl restore --from ./backups --prefix users/ --at "10m ago" --if-absent
+
+The backup and the target are checked before anything is changed. The default
+margins are 1,000,000 revisions and 10,000 sequence numbers for each second
+since the newest restore point, plus one hour.`;
+
+export function addRestoreCommand(program: Command, run: Runner): void {
+  const command = program
+    .command("restore")
+    .description("restore the cluster, a prefix or a keyspace from a backup")
+    .requiredOption("--from <dir>", "a directory or s3://BUCKET/PREFIX")
+    .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
+    .addOption(new Option("--id <id>", "the point with this id, from backup list").conflicts("at"))
+    .option("--source-cluster <id>", "whose backup to use, if several clusters share the location")
+    .option("--prefix <prefix>", "only keys and sequences with this prefix")
+    .option("--to-prefix <prefix>", "replace --prefix with this in the restored keys")
+    .addOption(new Option("--keyspace <name>", "only this etcd keyspace").conflicts(["prefix", "sequenceMargin"]))
+    .option("--as <name>", "restore --keyspace under this name")
+    .option("--owner <text>", "who manages the restored --keyspace")
+    .option("--replace", "make a target that has data equal to the backup; later writes are lost")
+    .addOption(
+      new Option("--if-absent", "add only the keys that --prefix lacks; later writes stay").conflicts("replace"),
+    )
+    .option("--dry-run", "show what would be added, changed and deleted")
+    .option("--yes", "do not ask for confirmation")
+    .addOption(
+      new Option(
+        "--skip-if-restored",
+        "for jobs: succeed at once if the cluster awaits no restore, or the keyspace serves and has this --owner",
+      ).conflicts(["prefix", "replace"]),
+    )
+    .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
+    .option("--sequence-margin <n>", "added to sequences")
+    .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");
+  withRepositoryFlags(command)
+    .addHelpText("after", HELP)
+    .action(run(lazy(async () => (await import("./backup/restore.js")).restore)));
+}

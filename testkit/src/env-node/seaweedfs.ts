@@ -76,7 +76,10 @@ async function isReady(endpoint: string, filerPort: number): Promise<boolean> {
   );
 }
 
-/** The S3 gateway listens on `host`, an IPv4 address of this machine. All other components listen on loopback. */
+/**
+ * The S3 gateway listens on `host`, an IPv4 address of this machine. All other components listen on loopback.
+ * SeaweedFS 4.18 delays uploads for its first 15 s, so start it before other slow setup.
+ */
 export async function startSeaweedFs({ host = "127.0.0.1" }: { host?: string } = {}): Promise<SeaweedFs> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-s3-"));
   const secretKey = randomUUID();

@@ -21,6 +21,7 @@ describe("the S3 store on SeaweedFS (needs weed on the PATH) @slow", () => {
     if (!hasSeaweedFs()) this.skip();
     this.timeout(90_000);
     server = await startSeaweedFs();
+    await open().put("warm-up", body);
   });
   beforeEach(() => prefix++);
   after(() => server?.close());

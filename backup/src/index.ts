@@ -13,7 +13,9 @@ export type {
 } from "./repository/restore-point.js";
 export { memoryObjectStore } from "./objects/memory-store.js";
 export { objectCodec, type ObjectCodec } from "./objects/object-codec.js";
-export { backupOnce } from "./agent/once.js";
+export { BackupAgent } from "./agent/agent.js";
+export { parseSchedule } from "./agent/schedule.js";
+export { backupOnce, type BackupOptions } from "./agent/once.js";
 export { ChainWriter } from "./agent/chain-writer.js";
 export { listBackups, listPoints } from "./repository/list.js";
 export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";

@@ -65,5 +65,7 @@ export function checkConnectionFlags(program: Command, isClusterFixed: boolean, 
   const [used, ...unused] = ["--pd", "--cluster-file", "--data-dir"].filter((flag) => given.includes(flag));
   if (program.args[0] === "offline")
     warn(`${given.join(", ")}: not used, because offline commands connect to no cluster`);
+  else if (program.args[0] === "backup" && program.args[1] !== "run")
+    warn(`${given.join(", ")}: not used, because this command reads only the backup`);
   else if (unused.length > 0) warn(`${unused.join(", ")}: not used, because ${used} is given`);
 }

@@ -15,7 +15,9 @@ let yaml: typeof Yaml | undefined;
 /** Aligns columns; numbers to the right. The last column is not padded. */
 export function renderTable(headers: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const lines = [headers, ...rows].map((row) => row.map(String));
-  const widths = headers.map((_, column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)));
+  const widths = headers.map((_, column) =>
+    lines.reduce((width, line) => Math.max(width, line[column]?.length ?? 0), 0),
+  );
   const isNumeric = headers.map((_, column) => rows.length > 0 && rows.every((row) => typeof row[column] === "number"));
   const renderLine = (line: readonly string[]): string =>
     line

@@ -19,6 +19,7 @@ import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import { checkConnectionFlags } from "./flag-rules.js";
+import { addBackupCommands } from "./backup-program.js";
 import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
 import { warn } from "./notes.js";
@@ -60,6 +61,7 @@ async function runCommand(
       output,
       progress: options.progress,
       timeoutMs,
+      target,
       client: async () => (open.client ??= await cli.connect(await target())),
       async anotherClient(overrides) {
         const wanted = { ...(await target()), ...overrides };
@@ -109,6 +111,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addChangeCommands(program, run);
   addKeyspaceCommands(program, run);
   addRestoreCommand(program, run);
+  addBackupCommands(program, run);
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);

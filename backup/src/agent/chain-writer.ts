@@ -68,6 +68,15 @@ export class ChainWriter {
     return this.#segment;
   }
 
+  /** Whether a base is being copied that has no manifest yet. */
+  get isStartingChain(): boolean {
+    return this.#segment !== undefined && this.#segment.chain !== this.#state?.last.entry.chain;
+  }
+
+  get hasPendingManifest(): boolean {
+    return this.#pending !== undefined;
+  }
+
   get storedBytes(): number {
     return this.#uploads.storedBytes;
   }

@@ -2,6 +2,7 @@
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { pointId, rfc3339 } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
+import { cancellable } from "./cancellation.js";
 import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
 import type { BackupResult } from "./status.js";
 
@@ -16,11 +17,16 @@ export interface BackupOptions extends Pick<ChainWriterOptions, "repository" | "
 /** Retries regions that fail, keeping what was copied. Throws UNAVAILABLE with the ranges that it could not cover. */
 export async function backupOnce(options: BackupOptions): Promise<BackupResult> {
   const metadata = await options.readMetadata();
-  const writer = new ChainWriter({ ...options, metadata: () => metadata, isOnce: true });
+  const repository = cancellable(options.repository, options.signal);
+  const writer = new ChainWriter({ ...options, repository, metadata: () => metadata, isOnce: true });
   const totals = { rows: 0, bytes: 0 };
   for (let round = 1; ; round++) {
     const before = writer.state;
-    const state = await writer.round();
+    const state = await writer.round().catch((thrown: unknown) => {
+      // The destination has retried by itself. A cluster that answered before may be restarting.
+      if (before === undefined || writer.hasPendingManifest || !RheaError.from(thrown).retryable) throw thrown;
+      return before;
+    });
     const { last, ranges } = state;
     for (const { rowCount, bytes } of state === before ? [] : last.updates.flatMap(({ blocks }) => blocks)) {
       totals.rows += rowCount;
@@ -36,7 +42,6 @@ export async function backupOnce(options: BackupOptions): Promise<BackupResult> 
         ...totals,
         storedBytes: writer.storedBytes,
       };
-    if (options.signal?.aborted === true) throw new RheaError("CANCELLED", "the backup was interrupted");
     if (round === MAX_ROUNDS) throw uncovered(last.gaps);
     await sleep(options.env.scheduler, RETRY_DELAY_MS);
   }

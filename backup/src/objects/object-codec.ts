@@ -6,6 +6,8 @@ import type { EncryptionKey } from "./encryption-keys.js";
 import { HEADER_BYTES, SALT_BYTES, corruptObject, decodeHeader, encodeHeader } from "./object-header.js";
 
 export interface ObjectCodec {
+  /** Of the key that encrypts, if any. */
+  readonly keyId?: string | undefined;
   encode(name: string, plain: Uint8Array): Promise<Buffer>;
   /**
    * The result may share memory with `stored`. Throws CORRUPTION (truncated, altered or renamed), VERSION_UNSUPPORTED (a newer format)
@@ -115,6 +117,8 @@ export function objectCodec(options: ObjectCodecOptions = {}): ObjectCodec {
   const { gzip, gunzip } = options.zlib ?? { gzip: gzipSync, gunzip: gunzipSync };
   const keys = options.encryption?.keys ?? [];
   return {
+    keyId: keys[0]?.id,
+
     async encode(name, plain) {
       const compressed = await compress(plain, gzip);
       const payload = compressed ?? plain;

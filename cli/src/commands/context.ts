@@ -11,6 +11,8 @@ export interface CommandContext {
   /** `--progress` or `--no-progress`; absent: on a terminal. */
   readonly progress?: boolean | undefined;
   readonly timeoutMs: number;
+  /** For commands that make connections of their own. */
+  target(): Promise<Target>;
   /** Connects to the stores and PD; closed when the command ends. */
   client(): Promise<RheaClient>;
   /** Connects a further client, which shares nothing with the others; closed when the command ends. */

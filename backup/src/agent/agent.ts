@@ -1,0 +1,206 @@
+/** Continuous archiving. Three loops run side by side, so that neither PD nor maintenance delays a restore point. */
+import { RheaError, type Environment } from "@rhea/common";
+import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
+import type { ClusterMetadata } from "../repository/restore-point.js";
+import { applyRetention } from "../repository/retention.js";
+import { verifyPoint } from "../repository/verify.js";
+import { cancellable, pause } from "./cancellation.js";
+import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
+import type { BackupOptions } from "./once.js";
+import { loadNewestChain } from "./resume.js";
+import type { Schedule } from "./schedule.js";
+import type { BackupStatus } from "./status.js";
+import { TaskFailures } from "./task-failures.js";
+
+const HOUR_MS = 3_600_000;
+const VERIFY_INTERVAL_MS = 6 * HOUR_MS;
+const MAINTENANCE_POLL_MS = 1_000;
+const MAINTENANCE_RETRY_MS = 60_000;
+const METADATA_WAIT_MS = 3_000;
+/** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */
+const MAX_CHANGE_BLOCKS = 1_000_000;
+
+export interface AgentOptions extends BackupOptions {
+  readonly env: Pick<Environment, "clock" | "scheduler" | "rng" | "logger">;
+  /** Stops the agent. */
+  readonly signal: AbortSignal;
+  /** From the start of one round to the start of the next. */
+  readonly intervalMs: number;
+  /** When to take a new base. */
+  readonly schedule: Schedule;
+  readonly retentionMs: number;
+}
+
+export class BackupAgent {
+  readonly #options: AgentOptions;
+  readonly #failures: TaskFailures;
+  readonly #metadataFailures: TaskFailures;
+  readonly #ownSegments = new Set<string>();
+  /** When each maintenance task may run next, in monotonic time. */
+  readonly #dueMs = { base: 0, verification: 0, retention: 0 };
+  #metadata: ClusterMetadata | undefined;
+  #clusterId: number | undefined;
+  #writer: ChainWriter | undefined;
+  /** The base being built. It replaces `#writer` once it has caught up. */
+  #nextWriter: ChainWriter | undefined;
+  /** The newest complete point. */
+  #latest: ManifestEntry | undefined;
+  #earliestMs: number | undefined;
+  #verifiedMs: number | undefined;
+  /** The last chain that failed verification, and how many did in a row. */
+  #damage: { chain: string; count: number } | undefined;
+
+  constructor(options: AgentOptions) {
+    this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
+    this.#failures = new TaskFailures(options.env, options.signal);
+    this.#metadataFailures = new TaskFailures(options.env, options.signal);
+  }
+
+  status(): BackupStatus {
+    const latest = this.#latest;
+    const error = this.#failures.summary;
+    return {
+      ...(latest !== undefined && {
+        earliestRestorableTime: rfc3339(this.#earliestMs ?? latest.timeMs),
+        latestRestorableTime: rfc3339(latest.timeMs),
+        lastBaseTime: rfc3339(parseChain(latest.chain).startMs),
+      }),
+      ...(this.#verifiedMs !== undefined && { lastVerifiedTime: rfc3339(this.#verifiedMs) }),
+      ...(error !== "" && { error }),
+    };
+  }
+
+  /** Resolves after `signal` is aborted. All failures are reported and retried. */
+  async run(): Promise<void> {
+    const { env, signal, intervalMs, readMetadata } = this.#options;
+    const refreshMetadata = () =>
+      this.#metadataFailures.attempt("reading settings from PD", async () => {
+        this.#metadata = await readMetadata();
+      });
+    await Promise.race([refreshMetadata(), pause(env.scheduler, METADATA_WAIT_MS, signal)]);
+    void this.#repeat(intervalMs, refreshMetadata);
+    await Promise.all([
+      this.#repeat(intervalMs, () => this.#failures.attempt("archiving", () => this.#archive())),
+      this.#repeat(MAINTENANCE_POLL_MS, () => this.#maintain()),
+    ]);
+  }
+
+  async #repeat(intervalMs: number, work: () => Promise<unknown>): Promise<void> {
+    const { env, signal } = this.#options;
+    while (!signal.aborted) {
+      const nextMs = env.clock.monotonicMs() + intervalMs;
+      await work();
+      await pause(env.scheduler, nextMs - env.clock.monotonicMs(), signal);
+    }
+  }
+
+  #newWriter(start: Pick<ChainWriterOptions, "resume" | "reuse">): ChainWriter {
+    return new ChainWriter({ ...this.#options, ...start, metadata: () => this.#metadata });
+  }
+
+  async #archive(): Promise<void> {
+    const { repository, cuts, signal, env } = this.#options;
+    if (this.#clusterId === undefined) {
+      // This cut also keeps the stores tracking changes while the chain is loaded.
+      const cut = await cuts.take(signal);
+      this.#clusterId = cut.clusterId;
+      await cut.close();
+    }
+    this.#writer ??= this.#newWriter({ resume: await loadNewestChain(repository, this.#clusterId, env.logger) });
+    const writer = this.#writer;
+    const entry = await this.#completeRound(writer);
+    if (writer === this.#writer) this.#publish(entry);
+  }
+
+  async #completeRound(writer: ChainWriter): Promise<ManifestEntry> {
+    const { last } = await writer.round();
+    if (writer.segment !== undefined) this.#ownSegments.add(writer.segment.segment);
+    if (!last.entry.isComplete) throw uncovered(last.gaps);
+    return last.entry;
+  }
+
+  #publish(entry: ManifestEntry): void {
+    if (entry.chain !== this.#latest?.chain) {
+      this.#options.env.logger.log("info", "the chain is restorable", { chain: entry.chain, point: pointId(entry) });
+      this.#dueMs.verification = 0;
+    }
+    this.#latest = entry;
+    this.#earliestMs ??= entry.timeMs;
+  }
+
+  async #maintain(): Promise<void> {
+    const { env, retentionMs, intervalMs } = this.#options;
+    const runIfDue = async (
+      task: "base" | "verification" | "retention",
+      pauseMs: number,
+      work: () => Promise<void>,
+    ) => {
+      if (env.clock.monotonicMs() < this.#dueMs[task]) return;
+      this.#dueMs[task] = env.clock.monotonicMs() + pauseMs;
+      if (await this.#failures.attempt(task, work)) return;
+      this.#dueMs[task] = env.clock.monotonicMs() + Math.min(pauseMs, MAINTENANCE_RETRY_MS);
+    };
+    if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
+    const latest = this.#latest;
+    if (latest !== undefined && latest.chain !== this.#damage?.chain)
+      await runIfDue("verification", VERIFY_INTERVAL_MS, () => this.#verify(latest));
+    // While the newest chain is damaged, an expired one may be the last good backup.
+    const clusterId = this.#clusterId;
+    if (clusterId !== undefined && this.#writer !== undefined && this.#damage === undefined)
+      await runIfDue("retention", Math.min(HOUR_MS, retentionMs), () => this.#expire(clusterId));
+  }
+
+  #needsBase(): boolean {
+    if (this.#nextWriter !== undefined) return true;
+    const state = this.#writer?.state;
+    const chain = this.#latest?.chain;
+    if (chain === undefined || state?.last.entry.chain !== chain || this.#writer?.isStartingChain === true)
+      return false;
+    const isScheduled = this.#options.schedule(parseChain(chain).startMs) <= this.#options.env.clock.wallMs();
+    return isScheduled || chain === this.#damage?.chain || state.ranges.changeCount > MAX_CHANGE_BLOCKS;
+  }
+
+  async #buildBase(): Promise<void> {
+    const reuse = () => (this.#damage === undefined ? this.#writer?.state : undefined);
+    const writer = (this.#nextWriter ??= this.#newWriter({ reuse }));
+    await this.#completeRound(writer);
+    // The first round may take minutes. The second catches up with the running chain.
+    this.#publish(await this.#completeRound(writer));
+    [this.#writer, this.#nextWriter] = [writer, undefined];
+  }
+
+  async #verify(entry: ManifestEntry): Promise<void> {
+    const { repository, env } = this.#options;
+    try {
+      const { id, objects, bytes } = await verifyPoint(repository, {
+        id: pointId(entry),
+        clusterId: parseChain(entry.chain).clusterId,
+      });
+      env.logger.log("info", "verified", { point: id, objects, bytes });
+      this.#verifiedMs = env.clock.wallMs();
+      this.#damage = undefined;
+    } catch (thrown) {
+      const { code } = RheaError.from(thrown);
+      if (code !== "CORRUPTION" && code !== "NOT_FOUND") throw thrown;
+      const count = this.#damage?.count ?? 0;
+      this.#damage = { chain: entry.chain, count: count + 1 };
+      this.#nextWriter = undefined; // it may have reused the damaged object
+      // Backs off, so that a destination which damages every base is not filled with them.
+      this.#dueMs.base =
+        env.clock.monotonicMs() + Math.min(VERIFY_INTERVAL_MS, (2 ** count - 1) * MAINTENANCE_RETRY_MS);
+      this.#dueMs.retention = 0;
+      throw thrown;
+    }
+  }
+
+  async #expire(clusterId: number): Promise<void> {
+    const { repository, env, retentionMs } = this.#options;
+    const activeChains = [this.#writer, this.#nextWriter]
+      .flatMap((writer) => [writer?.segment?.chain, writer?.state?.last.entry.chain])
+      .filter((chain) => chain !== undefined);
+    const rules = { clusterId, nowMs: env.clock.wallMs(), retentionMs, activeChains, ownSegments: this.#ownSegments };
+    const { deleted, earliestMs } = await applyRetention(repository, rules);
+    this.#earliestMs = earliestMs ?? this.#earliestMs;
+    if (deleted > 0) env.logger.log("info", "deleted expired backups", { objects: deleted });
+  }
+}

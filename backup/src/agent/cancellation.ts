@@ -1,0 +1,34 @@
+import { RheaError, type Scheduler } from "@rhea/common";
+import type { Repository } from "../repository/restore-point.js";
+
+/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
+export function pause(scheduler: Scheduler, delayMs: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = scheduler.setTimer(Math.max(0, delayMs), end);
+    signal.addEventListener("abort", end);
+  });
+}
+
+/** Once `signal` is aborted, requests fail with CANCELLED. That ends a copy, a verification or retention at its next object. */
+export function cancellable({ store, codec }: Repository, signal: AbortSignal | undefined): Repository {
+  const checked = () => {
+    if (signal?.aborted === true) throw new RheaError("CANCELLED", "the backup was interrupted");
+    return store;
+  };
+  return {
+    codec,
+    store: {
+      location: store.location,
+      put: async (name, body) => checked().put(name, body),
+      get: async (name) => checked().get(name),
+      list: (prefix) => checked().list(prefix),
+      delete: async (name) => checked().delete(name),
+    },
+  };
+}

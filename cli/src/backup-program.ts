@@ -1,0 +1,35 @@
+/** The command line of `rheactl backup`. Its code is in `backup/`, and is loaded when a command runs. */
+import type { Command } from "commander";
+import { withRepositoryFlags } from "./backup/repository-flags.js";
+import { lazy, type Runner } from "./commands/context.js";
+
+const LOCATION = "a directory or s3://BUCKET/PREFIX";
+
+export function addBackupCommands(program: Command, run: Runner): void {
+  const backup = program.command("backup").description("back up the cluster to a directory or S3");
+  backup
+    .command("run")
+    .description("archive continuously until stopped, or take one backup")
+    .requiredOption("--to <location>", LOCATION)
+    .option("--once", "take one full backup, which never expires, and exit")
+    .option("--interval <time>", "time between restore points, default 5s")
+    .option("--schedule <cron>", 'when to take a new base, in UTC, default "0 0 * * *"')
+    .option("--retention <time>", "how far back a restore can go, default 7d")
+    .option("--status-listen <address>", "serve /healthz and /status on host:port")
+    .action(run(lazy(async () => (await import("./backup/run.js")).runBackup)));
+  backup
+    .command("list")
+    .description("show backups and the times that they can restore; needs no cluster")
+    .requiredOption("--from <location>", LOCATION)
+    .option("--points", "show every restore point")
+    .action(run(lazy(async () => (await import("./backup/list.js")).showBackups)));
+  backup
+    .command("verify")
+    .description("read and check everything that a restore needs; needs no cluster")
+    .requiredOption("--from <location>", LOCATION)
+    .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
+    .option("--id <id>", "a point from backup list")
+    .option("--source-cluster <id>", "whose backup, if several clusters share the location")
+    .action(run(lazy(async () => (await import("./backup/verify.js")).verifyBackup)));
+  for (const command of backup.commands) withRepositoryFlags(command);
+}

@@ -1,0 +1,27 @@
+/** The connections of `rheactl backup run` to its cluster. They are made on first use, so an agent can start before the cluster does. */
+import { cutSource, type ClusterMetadata, type CutSource } from "@rhea/backup";
+import { RheaError } from "@rhea/common";
+import { grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import type { CommandContext } from "../commands/context.js";
+
+export const RUNTIME = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng };
+
+export interface BackupSource {
+  readonly cuts: CutSource & { close(): void };
+  readonly readMetadata: () => Promise<ClusterMetadata>;
+}
+
+export async function openSource(context: CommandContext, signal: AbortSignal): Promise<BackupSource> {
+  const { tls, dial } = await context.target();
+  const admin = await context.admin();
+  const cuts = cutSource({ admin, env: { ...RUNTIME, net: grpcNet({ tls, dial }) } });
+  return {
+    cuts,
+    async readMetadata() {
+      const { config, featureLevel } = await admin.clusterInfo({ signal });
+      const timeMs = Math.floor(nodeClock.wallMs());
+      const timestamp = await (await context.client()).getTimestamp({ signal });
+      return { timeMs, featureLevel, config: config ?? {}, timestamp: String(timestamp) };
+    },
+  };
+}

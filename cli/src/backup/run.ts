@@ -1,0 +1,129 @@
+/** `rheactl backup run`. */
+import { once } from "node:events";
+import { BackupAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
+import { RheaError, type Logger } from "@rhea/common";
+import { createLogger, startStatusServer } from "@rhea/common/env-node";
+import { interruptible, printText, type CommandContext } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
+import { progressBar, startProgress } from "../notes.js";
+import { bytesText } from "../output.js";
+import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+import { RUNTIME, openSource } from "./run-source.js";
+
+/** How long an interrupted backup may take to unpin its cut. */
+const STOP_GRACE_MS = 1_000;
+const KEEP_ALIVE_MS = 3_600_000;
+/** Stores stop tracking changes when they see no agent for a few minutes. */
+const INTERVAL_LIMITS = { minMs: 100, maxMs: 60_000 };
+
+interface RunFlags extends RepositoryFlags {
+  readonly to: string;
+  readonly once?: boolean;
+  readonly interval?: string;
+  readonly schedule?: string;
+  readonly retention?: string;
+  readonly statusListen?: string;
+}
+
+export function runBackup(context: CommandContext, flags: RunFlags): Promise<void> {
+  return flags.once === true ? runOnce(context, flags) : runAgent(context, flags);
+}
+
+/** Opens the repository and the cluster for `work`. Resolves to undefined if `work` does not end soon after an interrupt. */
+function withBackupOptions<T>(
+  context: CommandContext,
+  flags: RunFlags,
+  work: (options: BackupOptions & { readonly signal: AbortSignal }) => Promise<T>,
+): Promise<T | undefined> {
+  const { cli } = context;
+  return interruptible(cli, async (stop) => {
+    const { signal } = stop;
+    const repository = await openRepositoryStorage(cli, flags.to, flags, signal);
+    const source = await openSource(context, signal);
+    const done = new AbortController();
+    const interrupted = async (): Promise<undefined> => {
+      // The scheduler's timers do not keep the process alive.
+      while (!signal.aborted) await cli.sleep(KEEP_ALIVE_MS, signal);
+      await cli.sleep(STOP_GRACE_MS, done.signal);
+    };
+    try {
+      return await Promise.race([work({ ...source, repository, env: RUNTIME, signal }), interrupted()]);
+    } finally {
+      done.abort();
+      stop.abort();
+      source.cuts.close();
+    }
+  });
+}
+
+async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> {
+  const { interval, schedule, retention, statusListen } = flags;
+  for (const [flag, value] of Object.entries({ interval, schedule, retention, "status-listen": statusListen }))
+    if (value !== undefined)
+      throw new RheaError("INVALID_ARGUMENT", `--${flag} is for continuous archiving, and cannot be used with --once`);
+  const progress = startProgress(context);
+  const onProgress = progressBar(context, progress, "copying", bytesText);
+  const result = await withBackupOptions(context, flags, (options) => backupOnce({ ...options, onProgress })).finally(
+    () => progress.clear(),
+  );
+  if (result === undefined) throw new RheaError("CANCELLED", "the backup was interrupted");
+  const { id, location, rows, bytes, storedBytes } = result;
+  const size = `${rows} rows, ${bytesText(bytes)} (${bytesText(storedBytes)} stored)`;
+  await printText(context, result, `backup ${id} is saved in ${location}: ${size}\n`);
+}
+
+async function runAgent(context: CommandContext, flags: RunFlags): Promise<void> {
+  const { interval = "5s", schedule = "0 0 * * *", retention = "7d", statusListen } = flags;
+  const settings = {
+    intervalMs: durationMs(interval, "--interval", INTERVAL_LIMITS),
+    schedule: parseSchedule(schedule),
+    retentionMs: durationMs(retention, "--retention", { minMs: 1_000 }),
+  };
+  if (statusListen !== undefined && !(Number(/:(\d+)$/.exec(statusListen)?.[1]) <= 65_535))
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `--status-listen: ${JSON.stringify(statusListen)} given, expected host:port`,
+    );
+  const progress = startProgress(context);
+  const bar = progressBar(context, progress, "copying", bytesText);
+  const lines = createLogger({ name: "backup" });
+  const logger: Logger = {
+    ...lines,
+    log(level, message, fields) {
+      progress.clear();
+      lines.log(level, message, fields);
+    },
+  };
+  await withBackupOptions(context, flags, async (options) => {
+    // Only the first base has a bar, because nobody waits for later ones.
+    const onProgress = (done: number, total: number): void => {
+      if (total > 0 && agent.status().latestRestorableTime === undefined) bar(done, total);
+    };
+    const agent = new BackupAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
+    const server = statusListen === undefined ? undefined : await serveStatus(statusListen, agent);
+    logger.log("info", `archiving to ${options.repository.store.location}`, {
+      interval,
+      schedule,
+      retention,
+      status: server?.address,
+    });
+    const running = agent.run();
+    try {
+      await Promise.race([running, once(options.signal, "abort")]);
+    } finally {
+      await server?.close();
+    }
+    await running;
+  });
+  logger.log("info", "stopped");
+}
+
+function serveStatus(address: string, agent: BackupAgent): ReturnType<typeof startStatusServer> {
+  return startStatusServer({
+    address,
+    routes: {
+      "/healthz": () => ({ status: 200, body: "ok\n" }),
+      "/status": () => ({ status: 200, contentType: "application/json", body: `${JSON.stringify(agent.status())}\n` }),
+    },
+  });
+}

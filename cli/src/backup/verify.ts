@@ -1,0 +1,29 @@
+/** `rheactl backup verify`. */
+import { parseAt, verifyPoint } from "@rhea/backup";
+import { nodeClock } from "@rhea/common/env-node";
+import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
+import { progressBar, startProgress } from "../notes.js";
+import { bytesText } from "../output.js";
+import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+
+interface VerifyFlags extends RepositoryFlags {
+  readonly from: string;
+  readonly at?: string;
+  readonly id?: string;
+  readonly sourceCluster?: string;
+}
+
+export async function verifyBackup(context: CommandContext, flags: VerifyFlags): Promise<void> {
+  const clusterId = optionalNumber(flags.sourceCluster, "--source-cluster");
+  const repository = await openRepositoryStorage(context.cli, flags.from, flags);
+  const atMs = flags.at === undefined ? undefined : await parseAt(repository, flags.at, nodeClock.wallMs());
+  const progress = startProgress(context);
+  const bar = progressBar(context, progress, "verifying", bytesText);
+  const result = await verifyPoint(repository, { atMs, id: flags.id, clusterId }, bar).finally(() => progress.clear());
+  const { id, time, objects, rows, bytes } = result;
+  await printText(
+    context,
+    result,
+    `backup ${id} of ${time} is intact: ${objects} objects, ${rows} rows, ${bytesText(bytes)}\n`,
+  );
+}

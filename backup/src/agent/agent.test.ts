@@ -1,0 +1,122 @@
+import assert from "node:assert/strict";
+import { sleep } from "@rhea/common";
+import { listBackups, listPoints } from "../repository/list.js";
+import { resolvePoint } from "../repository/resolve.js";
+import { verifyPoint } from "../repository/verify.js";
+import { archiveFixture } from "../testing/archive-fixture.js";
+import { archivedRows } from "../testing/model-cluster.js";
+import { parseSchedule } from "./schedule.js";
+
+const everyMinute = (afterMs: number) => afterMs + 60_000;
+
+describe("BackupAgent", () => {
+  it("writes a manifest a minute while the cluster is idle, and reports the window", async () => {
+    const { time, startAgent, names } = archiveFixture();
+    const agent = startAgent();
+    await time.advance(179_000);
+    assert.equal((await names("manifests/")).length, 3);
+    assert.deepEqual(agent.status(), {
+      earliestRestorableTime: "2023-11-14T22:13:20.000Z",
+      latestRestorableTime: "2023-11-14T22:15:20.000Z",
+      lastBaseTime: "2023-11-14T22:13:20.000Z",
+      lastVerifiedTime: "2023-11-14T22:13:21.000Z",
+    });
+  });
+
+  it("keeps archiving during a slow base, which reuses unchanged ranges", async () => {
+    const { time, cluster, repository, store, startAgent } = archiveFixture();
+    startAgent({ schedule: everyMinute });
+    await time.advance(1_000);
+    cluster.onRead = (_region, isFullCopy) => (isFullCopy ? sleep(time.scheduler, 40_000) : undefined);
+    for (let i = 0; i < 22; i++) {
+      cluster.write("a", String(i));
+      await time.advance(5_000);
+      assert.deepEqual(await archivedRows(repository), { a: String(i), z: "1" });
+    }
+    assert.equal((await listBackups(store)).length, 2);
+    assert.deepEqual(cluster.copies, ["", "m", ""]);
+  });
+
+  it("copies nothing after a restart, and keeps PD's settings while PD is down", async () => {
+    const { time, cluster, repository, startAgent } = archiveFixture();
+    const first = startAgent();
+    await time.advance(1_000);
+    await first.stop();
+    cluster.write("a", "2");
+    const second = startAgent({ readMetadata: () => new Promise(() => undefined) });
+    await time.advance(6_000);
+    assert.deepEqual(cluster.copies, ["", "m"]);
+    assert.deepEqual(await archivedRows(repository), { a: "2", z: "1" });
+    assert.deepEqual((await resolvePoint(repository)).metadata?.config, { replicas: 3 });
+    assert.equal(second.status().earliestRestorableTime, "2023-11-14T22:13:20.000Z");
+  });
+
+  it("reports a full destination, pins nothing meanwhile, and catches up", async () => {
+    const { time, cluster, repository, fault, logs, startAgent } = archiveFixture();
+    const agent = startAgent();
+    await time.advance(1_000);
+    fault.prefix = "";
+    cluster.write("a", "2");
+    await time.advance(300_000);
+    assert.equal(agent.status().error, "archiving failed: the destination is full");
+    assert.equal(logs.filter((line) => line.includes("is full")).length, 5);
+    assert.equal(cluster.openCuts, 0);
+    fault.prefix = undefined;
+    cluster.write("z", "2");
+    await time.advance(5_000);
+    assert.equal(agent.status().error, undefined);
+    assert.deepEqual(await archivedRows(repository), { a: "2", z: "2" });
+  });
+
+  it("takes a base without reuse after a failed verification", async () => {
+    const { time, repository, store, startAgent, names } = archiveFixture();
+    const agent = startAgent({ schedule: everyMinute });
+    await time.advance(10_000);
+    const [name = ""] = await names("data/");
+    await store.delete(name);
+    await time.until("the report", () => agent.status().error?.includes(name) === true, 60_000);
+    await time.until("the repair", () => agent.status().error === undefined);
+    assert.deepEqual(await archivedRows(repository), { a: "1", z: "1" });
+  });
+
+  it("keeps every point valid while two agents overlap (gardener/etcd-backup-restore#1043)", async () => {
+    const { time, cluster, repository, store, startAgent } = archiveFixture();
+    const start = () => startAgent({ schedule: everyMinute, retentionMs: 20_000 });
+    start();
+    await time.advance(2_000);
+    start();
+    for (let i = 0; i < 40; i++) {
+      cluster.write("a", String(i));
+      await time.advance(5_000);
+      assert.deepEqual(await archivedRows(repository), { a: String(i), z: "1" });
+    }
+    for (const { id } of await listPoints(store)) await verifyPoint(repository, { id });
+  });
+
+  it("bounds the repository, and can restore the whole retention window", async () => {
+    const { time, cluster, repository, store, startAgent, names } = archiveFixture();
+    const agent = startAgent({ schedule: everyMinute, retentionMs: 60_000 });
+    await time.advance(1_000);
+    for (let i = 0; i < 40; i++) {
+      cluster.write("a", String(i));
+      await time.advance(20_000);
+      const atMs = time.clock.wallMs() - 60_000;
+      if (i >= 3) assert.deepEqual(await archivedRows(repository, { atMs }), { a: String(i - 3), z: "1" });
+    }
+    assert.ok((await names("data/")).length <= 5);
+    assert.equal(agent.status().earliestRestorableTime, (await listBackups(store))[0]?.earliestTime);
+  });
+});
+
+describe("parseSchedule", () => {
+  it("reads cron in UTC", () => {
+    const afterMs = Date.parse("2026-03-01T03:00:00.500Z");
+    assert.equal(parseSchedule("0 3 * * *")(afterMs), Date.parse("2026-03-02T03:00:00Z"));
+    assert.equal(parseSchedule("@hourly")(afterMs), Date.parse("2026-03-01T04:00:00Z"));
+  });
+
+  it("refuses anything else", () => {
+    for (const text of ["", "daily", "0 0 0 * * *", "61 * * * *", "0 0 30 2 *", "@reboot", "2026-03-01T03:00:00"])
+      assert.throws(() => parseSchedule(text), { code: "INVALID_ARGUMENT" }, text);
+  });
+});

@@ -1,0 +1,73 @@
+import { RheaError, silentLogger } from "@rhea/common";
+import { VirtualTime, createRandom } from "@rhea/testkit";
+import { BackupAgent, type AgentOptions } from "../agent/agent.js";
+import { ChainWriter, type ChainWriterOptions } from "../agent/chain-writer.js";
+import { backupOnce } from "../agent/once.js";
+import { memoryObjectStore } from "../objects/memory-store.js";
+import { objectCodec } from "../objects/object-codec.js";
+import type { ObjectStore } from "../objects/object-store.js";
+import { ModelCluster } from "./model-cluster.js";
+
+/** A cluster with the keys a and z in two regions, and an empty repository, in virtual time. */
+export function archiveFixture() {
+  const time = new VirtualTime();
+  const cluster = new ModelCluster(time.clock);
+  cluster.split("m");
+  cluster.write("a", "1");
+  cluster.write("z", "1");
+  const memory = memoryObjectStore();
+  /** Puts of names with the prefix fail, with `isStored` after they took effect. */
+  const fault: { prefix?: string | undefined; isStored?: boolean } = {};
+  const store: ObjectStore = {
+    ...memory,
+    async put(name, body) {
+      const fails = fault.prefix !== undefined && name.startsWith(fault.prefix);
+      if (!fails || fault.isStored === true) await memory.put(name, body);
+      if (fails) throw new RheaError("DISK_FULL", "the destination is full");
+    },
+  };
+  const repository = { store, codec: objectCodec() };
+  const logs: string[] = [];
+  const logger = { ...silentLogger, log: (_level: string, message: string) => void logs.push(message) };
+  const env = { clock: time.clock, scheduler: time.scheduler, rng: createRandom(1), logger };
+  const readMetadata = async () => ({
+    timeMs: time.clock.wallMs(),
+    featureLevel: 8,
+    config: { replicas: 3 },
+    timestamp: "9",
+  });
+  const options = { repository, cuts: cluster, env, readMetadata };
+  return {
+    time,
+    cluster,
+    store,
+    repository,
+    fault,
+    logs,
+    once: () => time.finish(backupOnce(options)),
+    newWriter: (more: Partial<ChainWriterOptions> = {}) => new ChainWriter({ ...options, ...more }),
+    /** Archives a point five seconds from now. */
+    point: async (writer: ChainWriter) => {
+      await time.advance(5_000);
+      return (await writer.round()).last;
+    },
+    startAgent: (more: Partial<AgentOptions> = {}) => {
+      const stop = new AbortController();
+      const defaults = { intervalMs: 5_000, retentionMs: 3_600_000, schedule: () => Infinity, signal: stop.signal };
+      const agent = new BackupAgent({ ...options, ...defaults, ...more });
+      const running = agent.run();
+      return {
+        status: () => agent.status(),
+        stop: () => {
+          stop.abort();
+          return time.finish(running, 1);
+        },
+      };
+    },
+    names: async (prefix = "") => {
+      const names: string[] = [];
+      for await (const { name } of store.list(prefix)) names.push(name);
+      return names;
+    },
+  };
+}

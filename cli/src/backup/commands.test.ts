@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
+import { rheactl } from "../testing/command-run.js";
+
+const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
+
+describe("rheactl backup", () => {
+  it("lists and verifies without a cluster", async () => {
+    assert.match(
+      (await rheactl(`backup list --from ${FIXTURE}`)).out,
+      /7 +continuous +2023-11-14T22:13:20.000Z .* complete/,
+    );
+    const [first] = JSON.parse((await rheactl(`backup list --from ${FIXTURE} --points -o json`)).out) as [
+      { id: string },
+    ];
+    for (const selector of [`--id ${first.id}`, "--at 2023-11-14T22:13:21Z"]) {
+      const { out, err } = await rheactl(`backup verify --from ${FIXTURE} ${selector} --progress`);
+      assert.match(out, new RegExp(`^backup ${first.id} .* is intact: 2 objects, 2 rows`));
+      assert.match(err, /^verifying \d+%/);
+    }
+  });
+
+  it("refuses bad arguments before it connects", async () => {
+    const cases = [
+      ["run --to x --once --retention 1d", /--retention .* cannot be used with --once/],
+      ["run --to x --retention 7", /--retention: "7"/],
+      ["run --to x --interval 1h", /at most 1m/],
+      ["run --to x --schedule nightly", /five cron fields/],
+      ["run --to x --status-listen 8080", /expected host:port/],
+      [`verify --from ${FIXTURE} --at -1m`, /outside the restorable window/],
+      [`verify --from ${FIXTURE} --at -1m --id x`, /give only one/],
+      [`verify --from ${FIXTURE}/absent`, /absent has no backups/],
+    ] as const;
+    for (const [line, message] of cases) {
+      const { code, err } = await rheactl(`backup ${line}`);
+      assert.notEqual(code, 0, line);
+      assert.match(err, message);
+    }
+  });
+});

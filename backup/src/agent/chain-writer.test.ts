@@ -42,6 +42,7 @@ describe("ChainWriter", () => {
         if (last?.entry.isComplete === true) expected.set(pointId(last.entry), Object.fromEntries(cluster.rows));
         cluster.leaderless = fault.prefix = undefined;
       }
+      cluster.leaderless = fault.prefix = undefined;
       assert.ok((await point(writer)).entry.isComplete);
       assert.deepEqual(await archivedRows(repository), Object.fromEntries(cluster.rows));
       for (const [id, rows] of expected) assert.deepEqual(await archivedRows(repository, { id }), rows);

@@ -1,0 +1,111 @@
+/** The real backup agent, in processes that get killed, on an object store that is slow and fails. */
+import { BackupAgent, cutSource, memoryObjectStore, objectCodec } from "@rhea/backup";
+import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
+import { createAdmin } from "@rhea/client";
+import { RheaError, sleep } from "@rhea/common";
+import { FEATURE_LEVEL } from "@rhea/proto";
+import type { SmallSite } from "../world/small-site.js";
+import type { CutFaults } from "./cut-faults.js";
+import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
+
+const INTERVAL_MS = 250;
+
+export class Agents {
+  /** Without faults. */
+  readonly repository: Repository = { store: memoryObjectStore(), codec: objectCodec() };
+  /** The share of storage calls that fail. Half of those take effect all the same. */
+  failureRatio = 0;
+  readonly #site: SmallSite;
+  readonly #faults: CutFaults;
+  readonly #running: { readonly env: ProcessEnvironment; readonly agent: BackupAgent }[] = [];
+  #started = 0;
+
+  constructor(site: SmallSite, faults: CutFaults) {
+    this.#site = site;
+    this.#faults = faults;
+  }
+
+  get statuses(): ReturnType<BackupAgent["status"]>[] {
+    return this.#running.map(({ agent }) => agent.status());
+  }
+
+  /** Starts an agent beside those that run. */
+  start(): void {
+    const { random, onViolation } = this.#site;
+    const env = processEnvironment(this.#site, `agent${++this.#started}`);
+    const baseIntervalMs = random.pick([2_000, 60_000]);
+    const agent = new BackupAgent({
+      env,
+      repository: { ...this.repository, store: this.#faultyStore(env) },
+      cuts: this.#countingCuts(env),
+      readMetadata: async () => ({
+        timeMs: env.clock.wallMs(),
+        featureLevel: FEATURE_LEVEL,
+        config: {},
+        timestamp: "1",
+      }),
+      signal: new AbortController().signal,
+      intervalMs: INTERVAL_MS,
+      schedule: (afterMs) => afterMs + baseIntervalMs,
+      retentionMs: 3_600_000,
+    });
+    this.#running.push({ env, agent });
+    agent.run().catch(onViolation);
+  }
+
+  killAll(): void {
+    for (const { env } of this.#running.splice(0)) env.kill();
+  }
+
+  pause(durationMs: number): void {
+    this.#running[0]?.env.pause(durationMs);
+  }
+
+  #countingCuts(env: ProcessEnvironment): CutSource {
+    const { pd, random, count } = this.#site;
+    const admin = createAdmin({ pd, timeoutMs: 2_000 }, env);
+    // Without retries, incomplete cuts reach the repository too.
+    const source = cutSource({
+      admin,
+      env: { ...env, net: this.#faults.wrap(env) },
+      retryMs: random.pick([0, 0, 1_000]),
+    });
+    return {
+      async take(signal) {
+        const cut = await source.take(signal);
+        const read: typeof cut.read = (region, sinceRevision) => {
+          count(sinceRevision === undefined ? "fullCopy" : "incrementalCopy");
+          return cut.read(region, sinceRevision);
+        };
+        return { ...cut, read };
+      },
+    };
+  }
+
+  #faultyStore({ scheduler }: ProcessEnvironment): ObjectStore {
+    const { random, count } = this.#site;
+    const { store } = this.repository;
+    const travel = async (): Promise<void> => {
+      await sleep(scheduler, random.between(1, 10));
+      if (!random.chance(this.failureRatio / 2)) return;
+      count("storageFailure");
+      throw new RheaError("UNAVAILABLE", "the bucket is unreachable");
+    };
+    const call = async <T>(work: () => Promise<T>): Promise<T> => {
+      await travel();
+      const result = await work();
+      await travel();
+      return result;
+    };
+    return {
+      location: store.location,
+      put: (name, body) => call(() => store.put(name, body)),
+      get: (name) => call(() => store.get(name)),
+      delete: (name) => call(() => store.delete(name)),
+      async *list(prefix) {
+        await travel();
+        yield* store.list(prefix);
+      },
+    };
+  }
+}

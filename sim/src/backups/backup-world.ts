@@ -1,0 +1,175 @@
+/** One seed, one run: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
+import { foldPoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
+import { InvariantError, RheaError } from "@rhea/common";
+import { Port } from "../keyspaces/ports.js";
+import { regionsOf, splitAt } from "../merges/merge-stage.js";
+import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
+import { drawKey } from "../world/clients.js";
+import type { WorldReport } from "../world/sim-world.js";
+import { SITE_FAULTS } from "../world/site-faults.js";
+import { restartAll } from "../world/site.js";
+import { startSmallSite, type SmallSite } from "../world/small-site.js";
+import { createStage, type Stage } from "../world/stage.js";
+import { STORE_FAULTS } from "../world/store-faults.js";
+import { Agents } from "./agents.js";
+import { AppliedStates, NAMESPACES, type RestoredRow } from "./applied-states.js";
+import { ClientHistory } from "./client-history.js";
+import { CUT_FAULTS, CutFaults } from "./cut-faults.js";
+import { processEnvironment } from "./process-environment.js";
+import { KEYSPACE, Writers } from "./writers.js";
+
+/** `bulk`: one keyspace entry also deletes over a thousand keys. */
+export const BACKUP_LOADS = ["plain", "bulk"] as const;
+type BackupLoad = (typeof BACKUP_LOADS)[number];
+
+/** The log is short, so that a replica that was away needs a snapshot. */
+const RAFT = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
+const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
+const CHAOS_MS = 5_000;
+/** After the faults have ended, a complete point must appear within this time. */
+const RECOVERY_POINT_MS = 15_000;
+const FAULTS = { ...STORE_FAULTS, ...SITE_FAULTS, restartAll };
+const CLUSTER_FAULTS = [
+  "crash",
+  "kill",
+  "partition",
+  "oneWay",
+  "reset",
+  "pause",
+  "slowDisk",
+  "clockJump",
+  "loss",
+  "stormyLeader",
+  "pdDown",
+  "restartAll",
+] as const;
+
+/** Runs one world to its end. Never throws for a finding: the report has it. */
+export async function runBackupWorld(
+  seed: number,
+  load: BackupLoad = seed % 16 === 2 ? "bulk" : "plain",
+): Promise<WorldReport> {
+  const stage = createStage(seed);
+  const { queue, violations } = stage;
+  const epochMs = processEnvironment(stage, "oracle").clock.wallMs();
+  const now = (): number => epochMs + queue.nowMs;
+  const [states, history] = [new AppliedStates(now), new ClientHistory(now)];
+  const ports: Port[] = [];
+  const site = await startSite(stage, states, ports);
+  const writers = new Writers(site, ports, history);
+  const cutFaults = new CutFaults(site);
+  const agents = new Agents(site, cutFaults);
+  agents.start();
+  if (load === "bulk") writers.bulkDelete();
+  await queue.runUntil(queue.nowMs + (load === "bulk" ? 1_200 : 300));
+  for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
+    disturb(site, agents, cutFaults);
+    await queue.runUntil(queue.nowMs + site.random.between(20, 300));
+  }
+  site.heal();
+  agents.failureRatio = 0;
+  const healedMs = now();
+  await site.until("no complete restore point after the faults", () => {
+    const { statuses } = agents;
+    return statuses.some(({ latestRestorableTime = "" }) => Date.parse(latestRestorableTime) > healedMs)
+      ? ""
+      : JSON.stringify(statuses);
+  });
+  agents.killAll();
+  await judgePoints(site, agents.repository, [history, states]).catch((error: unknown) =>
+    violations.push(RheaError.from(error)),
+  );
+  return site.end(writers);
+}
+
+async function startSite(stage: Stage, states: AppliedStates, ports: Port[]): Promise<SmallSite> {
+  const { random } = stage;
+  const rangeRows = random.pick([2, 2, 512]);
+  const site = await startSmallSite(stage, {
+    storeCount: random.pick([3, 4, 4]),
+    raft: RAFT,
+    flags: FLAGS,
+    limitMs: RECOVERY_POINT_MS,
+    onEntries(store, regionId) {
+      states.observe(store, regionId);
+      // Small range deletes then take the path of large ones.
+      Object.assign(store.engine?.internal(regionId)?.context.limits ?? {}, { rangeRows });
+    },
+    equip: (store, life) => ({
+      openEtcdPort(address, door) {
+        const port = new Port(store.node, life, door, [KEYSPACE]);
+        ports.push(port);
+        return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
+      },
+    }),
+  });
+  await site.until("the keyspace was not created", () =>
+    site.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 10_000 }).then(() => ""),
+  );
+  await splitAt(site, drawKey(random));
+  return site;
+}
+
+function disturb(site: SmallSite, agents: Agents, cutFaults: CutFaults): void {
+  const { random, admin } = site;
+  const dice = random.int(100);
+  const splitKey = drawKey(random);
+  const regionId = regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
+  if (dice < 18) attempt(site, "split", admin.addOperation({ kind: "split", regionId, splitKey }));
+  else if (dice < 36) attempt(site, "regionMerge", admin.merge(regionId));
+  else if (dice < 68) ADMIN_FAULTS[random.pick(["move", "transfer"] as const)](site);
+  else if (dice < 80) FAULTS[random.pick(CLUSTER_FAULTS)](site);
+  else if (dice < 90) cutFaults.plan(random.pick(CUT_FAULTS));
+  else disturbAgents(site, agents);
+}
+
+function disturbAgents({ random, later, count }: SmallSite, agents: Agents): void {
+  const fault = random.pick([
+    "agentRestart",
+    "agentRestart",
+    "secondAgent",
+    "agentPause",
+    "storageOutage",
+    "storageOutage",
+  ] as const);
+  count(fault);
+  if (fault === "agentPause") agents.pause(random.between(100, 600));
+  else if (fault === "storageOutage") {
+    agents.failureRatio = random.pick([0.3, 0.9]);
+    later(200, 1_000, () => (agents.failureRatio = 0));
+  } else {
+    if (fault === "agentRestart") agents.killAll();
+    agents.start();
+  }
+}
+
+async function judgePoints(
+  { count }: SmallSite,
+  repository: Repository,
+  oracles: readonly (ClientHistory | AppliedStates)[],
+): Promise<void> {
+  for (const { id, isComplete } of await listPoints(repository.store)) {
+    const point = await resolvePoint(repository, { id, covering: [] });
+    const { ranges, timeMs } = point;
+    const isCovered =
+      ranges.at(-1)?.end === "" && ranges.every(({ start }, at) => start === (ranges[at - 1]?.end ?? ""));
+    if (isComplete && !isCovered)
+      throw new InvariantError(`point ${id} is listed as complete, but has gaps or overlaps`);
+    const rows = await restoreRows(repository, point);
+    for (const range of ranges) {
+      const finding = oracles.map((oracle) => oracle.judge(timeMs, range, rows)).find(Boolean);
+      if (finding !== undefined)
+        throw new InvariantError(`point ${id}, range from ${JSON.stringify(range.start)}: ${finding}`);
+    }
+    count(isComplete ? "completePoint" : "partialPoint");
+  }
+}
+
+async function restoreRows(repository: Repository, point: RestorePoint): Promise<Map<string, RestoredRow>> {
+  const folded = await foldPoint(repository, point);
+  const rows = new Map<string, RestoredRow>();
+  for (const namespace of NAMESPACES)
+    for await (const batch of folded.rows(namespace)) for (const row of batch) rows.set(namespace + row.key, row);
+  await folded.close();
+  return rows;
+}

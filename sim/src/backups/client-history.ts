@@ -1,0 +1,53 @@
+/** What clients sent and saw of counters, which are keys whose values only rise. It judges a restore point without looking into the stores. */
+import type { KeyRange } from "@rhea/backup";
+import { isInRange } from "@rhea/common";
+import { ROUNDING_MS, type RestoredRow } from "./applied-states.js";
+
+interface CounterEvent {
+  /** `seen`: acknowledged or read. */
+  readonly kind: "sent" | "seen";
+  readonly value: number;
+  readonly timeMs: number;
+}
+
+/** Stores' clocks drift by up to 1% of a TTL. */
+const DRIFT_MS = 50;
+
+export class ClientHistory {
+  readonly #now: () => number;
+  readonly #events = new Map<string, CounterEvent[]>();
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  note(kind: CounterEvent["kind"], key: string, value: number): void {
+    const events = this.#events.get(key) ?? [];
+    events.push({ kind, value, timeMs: this.#now() });
+    this.#events.set(key, events);
+  }
+
+  /** The value to write with a TTL: the earliest time at which it may expire. */
+  expiringValue(ttlMs: number): string {
+    return String(Math.floor(this.#now() + ttlMs));
+  }
+
+  /** Says why the rows of a range cannot be those of `timeMs`. */
+  judge(timeMs: number, { start, end }: KeyRange, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
+    for (const [key, events] of this.#events) {
+      if (!isInRange(key, start, end)) continue;
+      const restored = Number(rows.get(`d${key}`)?.value.toString() ?? 0);
+      const lost = events.find(
+        (event) => event.kind === "seen" && event.timeMs < timeMs - ROUNDING_MS && event.value > restored,
+      );
+      if (lost !== undefined) return `${key} is ${restored}, but a client had seen ${lost.value}`;
+      const sent = events.find(({ kind, value }) => kind === "sent" && value === restored);
+      if (restored > 0 && (sent?.timeMs ?? Infinity) > timeMs + ROUNDING_MS)
+        return `${key} is ${restored}, which was not sent yet`;
+    }
+    for (const [key, { value, ttlMs }] of rows)
+      if (ttlMs !== undefined && timeMs + ttlMs + DRIFT_MS < Number(value.toString()))
+        return `${key.slice(1)} expires early`;
+    return undefined;
+  }
+}

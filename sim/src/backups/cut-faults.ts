@@ -1,0 +1,86 @@
+/** Faults that hit one store between a hold and its release. Random faults seldom find those few milliseconds. */
+import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
+import { BackupMethods } from "@rhea/proto";
+import { drawLeader } from "../world/site.js";
+import type { SimStore } from "../world/sim-store.js";
+import type { SmallSite } from "../world/small-site.js";
+import type { ProcessEnvironment } from "./process-environment.js";
+
+/**
+ * `lateHold`: the hold arrives after the agent has given up on it, just before the release. `lateRelease`: the hold expires first.
+ * `deposed`: the store answers the hold and stalls, and the others elect new leaders before T.
+ * `slowApply`: the store's leaders commit entries that only their followers apply.
+ */
+export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as const;
+const DELAY_MS = 600;
+
+export class CutFaults {
+  readonly #site: SmallSite;
+  readonly #planned = new Map<string, { kind: (typeof CUT_FAULTS)[number]; store: SimStore }>();
+
+  constructor(site: SmallSite) {
+    this.#site = site;
+  }
+
+  /** Hits the next cut of any agent. */
+  plan(kind: (typeof CUT_FAULTS)[number]): void {
+    const store = drawLeader(this.#site)?.store;
+    if (store?.running === undefined) return;
+    if (kind === "slowApply") this.#delayApply(store);
+    else this.#planned.set(store.running.address, { kind, store });
+  }
+
+  /** The network of an agent. */
+  wrap(env: ProcessEnvironment): Net {
+    return { ...env.net, connect: (address) => this.#wrapChannel(env, env.net.connect(address)) };
+  }
+
+  #wrapChannel({ scheduler }: ProcessEnvironment, channel: RpcChannel): RpcChannel {
+    const { address } = channel;
+    let beforeRelease: Promise<unknown> | undefined;
+    const unary: RpcChannel["unary"] = async (method, request, options) => {
+      const send = () => channel.unary(method, request, options);
+      if (method.path === BackupMethods.Release.path) await beforeRelease;
+      const fault = this.#planned.get(address);
+      if (fault === undefined || method.path !== BackupMethods.Hold.path) return send();
+      this.#planned.delete(address);
+      this.#site.count(fault.kind);
+      const delay = sleep(scheduler, DELAY_MS);
+      if (fault.kind === "lateHold") {
+        beforeRelease = Promise.allSettled([delay.then(send)]);
+        throw new RheaError("DEADLINE_EXCEEDED", "the hold is delayed");
+      }
+      beforeRelease = delay;
+      const response = await send();
+      if (fault.kind === "deposed") {
+        this.#isolate(fault.store);
+        await delay;
+      }
+      return response;
+    };
+    return { address, unary, stream: (method) => channel.stream(method), close: () => channel.close() };
+  }
+
+  #isolate(store: SimStore): void {
+    const { walls, stores, queue } = this.#site;
+    store.pause(DELAY_MS);
+    queue.plan(
+      DELAY_MS + 50,
+      walls.raiseAround(
+        store.node,
+        stores().map(({ node }) => node),
+      ),
+    );
+  }
+
+  /** As when the engine is behind. */
+  #delayApply({ engine }: SimStore): void {
+    const [region] = engine?.internals() ?? [];
+    if (region === undefined) return;
+    const { overlay, env } = region.context;
+    const whenRoom = overlay.whenRoom.bind(overlay);
+    let delay: Promise<unknown> | undefined = sleep(env.scheduler, DELAY_MS).then(() => (delay = undefined));
+    overlay.whenRoom = (apply) => (delay === undefined ? whenRoom(apply) : delay.then(() => whenRoom(apply)));
+    this.#site.count("slowApply");
+  }
+}

@@ -1,0 +1,26 @@
+import type { Environment } from "@rhea/common";
+import { createProcessTime } from "@rhea/testkit";
+import type { Stage } from "../world/stage.js";
+
+export interface ProcessEnvironment extends Omit<Environment, "disk"> {
+  pause(durationMs: number): void;
+  kill(): void;
+}
+
+/** A client's or agent's process. Its wall clock is exact, so that the times of cuts and of writes can be compared. */
+export function processEnvironment({ queue, random, net, logger }: Stage, node: string): ProcessEnvironment {
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+  const network = net.processNet(node, time);
+  return {
+    clock: time.clock,
+    scheduler: time.scheduler,
+    rng: random,
+    net: network.net,
+    logger,
+    pause: (durationMs) => time.pause(durationMs),
+    kill() {
+      time.kill();
+      network.kill();
+    },
+  };
+}

@@ -1,0 +1,139 @@
+/** The clients of a backup world. Between them, they cause every kind of change to a row. */
+import { createClient, type RheaClient } from "@rhea/client";
+import { sleep } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { CompactionRequest, HeaderResponse, LeaseGrantRequest } from "@rhea/proto/etcd";
+import type { Step } from "../keyspaces/model.js";
+import type { Port } from "../keyspaces/ports.js";
+import { encode } from "../keyspaces/wire.js";
+import { attempt } from "../world/admin-faults.js";
+import { drawKey } from "../world/clients.js";
+import type { SmallSite } from "../world/small-site.js";
+import type { ClientHistory } from "./client-history.js";
+import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
+
+export const KEYSPACE = "app";
+const COUNTERS = 3;
+const CALL = { timeoutMs: 1_000 };
+/** A keyspace packs an entry's rows beyond the first 1,024. */
+const BULK = { transactions: 9, keys: 120 } as const;
+
+export class Writers {
+  operations = 0;
+  completed = 0;
+  readonly #site: SmallSite;
+  readonly #ports: readonly Port[];
+  readonly #history: ClientHistory;
+  readonly #env: ProcessEnvironment;
+  readonly #client: RheaClient;
+  readonly #counters: readonly string[];
+  #keyspaceRevision = 0;
+  #lease = 0;
+
+  /** They begin at once. */
+  constructor(site: SmallSite, ports: readonly Port[], history: ClientHistory) {
+    this.#site = site;
+    this.#ports = ports;
+    this.#history = history;
+    this.#env = processEnvironment(site, "writers");
+    this.#client = createClient({ pd: site.pd, timeoutMs: 60_000, attemptTimeoutMs: 150 }, this.#env);
+    this.#counters = Array.from({ length: COUNTERS }, (_, i) => `${drawKey(site.random)}-counter${i}`).sort();
+    for (const key of this.#counters) this.#repeat(300, () => this.#increment(key));
+    this.#repeat(500, () => this.#readCounter());
+    this.#repeat(120, async () => this.#writeNative());
+    this.#repeat(300, async () => this.#writeKeyspace());
+  }
+
+  /** Fills the keyspace, and later deletes all of that in one entry. */
+  bulkDelete(): void {
+    for (let at = 0; at < BULK.transactions; at++)
+      this.#transact(
+        "bulkPut",
+        Array.from({ length: BULK.keys }, (_, i) => ({ kind: "put", key: `m${at}/${i}`, value: "v", lease: 0 })),
+      );
+    this.#site.later(600, 900, () => this.#transact("bulkDelete", [{ kind: "delete", key: "m", end: "n" }]));
+  }
+
+  async close(): Promise<void> {
+    this.#env.kill();
+  }
+
+  #repeat(maxPauseMs: number, work: () => Promise<void>): void {
+    const run = async (): Promise<void> => {
+      for (;;) {
+        this.operations++;
+        await work();
+        await sleep(this.#env.scheduler, this.#site.random.between(1, maxPauseMs));
+      }
+    };
+    run().catch(this.#site.onViolation);
+  }
+
+  async #increment(key: string): Promise<void> {
+    const value = this.operations;
+    this.#history.note("sent", key, value);
+    await this.#client.put(key, String(value));
+    this.#history.note("seen", key, value);
+    this.completed++;
+  }
+
+  async #readCounter(): Promise<void> {
+    const key = this.#site.random.pick(this.#counters);
+    const value = await this.#client.get(key);
+    this.#history.note("seen", key, Number(value?.toString() ?? 0));
+    this.completed++;
+  }
+
+  #writeNative(): void {
+    const { random } = this.#site;
+    const client = this.#client;
+    const [key, value, ttlMs] = [drawKey(random), `v${this.operations}`, random.between(50, 3_000)];
+    const calls: Record<string, () => Promise<unknown>> = {
+      put: () => client.put(key, value, CALL),
+      putAll: () =>
+        client.putAll(
+          Array.from({ length: 12 }, (_, i) => ({ key: `${drawKey(random)}/${i % 2}`, value })),
+          CALL,
+        ),
+      putWithTtl: () => client.put(key, this.#history.expiringValue(ttlMs), { ...CALL, ttlMs }),
+      delete: () => client.delete(key, CALL),
+      deleteRange: () => client.deleteRange(key, this.#counters.find((counter) => counter > key) ?? "z", CALL),
+      sequence: () => (random.chance(0.7) ? client.getSequence(key, 3, CALL) : client.resetSequence(key, CALL)),
+    };
+    const [name, call] = random.pick(Object.entries(calls));
+    attempt(
+      this.#site,
+      name,
+      call().then(() => this.completed++),
+    );
+  }
+
+  #writeKeyspace(): void {
+    const { random } = this.#site;
+    const [key, dice] = [`k${random.int(6)}`, random.int(10)];
+    if (dice === 0)
+      this.#call("compaction", "KV/Compact", toBytes(CompactionRequest, { revision: this.#keyspaceRevision }));
+    else if (dice === 1)
+      this.#call("lease", "Lease/LeaseGrant", toBytes(LeaseGrantRequest, { id: BigInt(++this.#lease), ttl: 2 }));
+    else if (dice === 2) this.#transact("keyspaceDelete", [{ kind: "delete", key, end: "l" }]);
+    else
+      this.#transact("keyspacePut", [
+        { kind: "put", key, value: `v${this.operations}`, lease: dice === 3 ? this.#lease : 0 },
+      ]);
+  }
+
+  #transact(name: string, success: Step[]): void {
+    const { method, bytes } = encode({ success });
+    this.#call(name, method, bytes);
+  }
+
+  #call(name: string, method: string, request: Uint8Array): void {
+    const onMessage = (response: Uint8Array): void => {
+      this.#keyspaceRevision = HeaderResponse.decode(response).header?.revision ?? 0;
+      this.#site.count(name);
+      this.completed++;
+    };
+    const port = this.#site.pickAny(this.#ports.filter(({ isOpen }) => isOpen));
+    port?.call(KEYSPACE, method, { onMessage, onEnd: () => undefined }).send(request);
+  }
+}

@@ -1,0 +1,5 @@
+/** Runs many backup worlds in this process: `backup-campaign.ts FROM COUNT STEP [LOAD]`, a line of JSON per world on standard output. */
+import { BACKUP_LOADS, runBackupWorld } from "../backups/backup-world.js";
+import { runCampaign } from "../env-node/campaign-program.js";
+
+await runCampaign(BACKUP_LOADS, runBackupWorld);

@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { encodeRowBlock, type RowChange } from "@rhea/common";
+import { memoryObjectStore } from "../objects/memory-store.js";
+import { objectCodec } from "../objects/object-codec.js";
+import { objectRef } from "../repository/read-blocks.js";
+import type { BlockRef, PointRange } from "../repository/restore-point.js";
+import { foldPoint, type FoldedRow } from "./fold.js";
+import { prefixRange } from "./request.js";
+import { memoryScratch, type Scratch } from "./scratch.js";
+
+type Put = Extract<RowChange, { kind: "put" }>;
+const byKey = (a: { key: string }, b: { key: string }) => (a.key < b.key ? -1 : 1);
+
+const userKey = fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xff"), minLength: 1, maxLength: 3 });
+const key = fc.tuple(fc.constantFrom("d", "s"), userKey).map((parts) => parts.join(""));
+const put: fc.Arbitrary<Put> = fc.record({
+  kind: fc.constant("put" as const),
+  key,
+  value: fc.string().map((text) => Buffer.from(text)),
+  expiresAtMs: fc.constantFrom(Infinity, 10, 15, 30),
+});
+const change = fc.oneof(
+  { weight: 8, arbitrary: put },
+  { weight: 2, arbitrary: key.map((each): RowChange => ({ kind: "delete", key: each })) },
+  { weight: 1, arbitrary: fc.tuple(key, key).map(([start, end]): RowChange => ({ kind: "deleteRange", start, end })) },
+);
+const increments = fc.array(fc.array(change, { maxLength: 10 }), { maxLength: 5 });
+
+/** A region that was copied and changed, split at "b", and then changed on each side. */
+const history = fc.record({
+  copy: fc.uniqueArray(put, { selector: (row) => row.key, maxLength: 40, size: "max" }).map((rows) => rows.sort(byKey)),
+  shared: increments,
+  left: increments,
+  right: increments,
+});
+type History = typeof history extends fc.Arbitrary<infer T> ? T : never;
+
+async function archive({ copy, shared, left, right }: History) {
+  const repository = { store: memoryObjectStore(), codec: objectCodec() };
+  const all: BlockRef[] = [];
+  const write = async (blocks: RowChange[][]): Promise<BlockRef[]> => {
+    const first = all.length;
+    for (const rows of blocks) {
+      const [name, bytes] = [`data/${all.length}`, encodeRowBlock(rows)];
+      await repository.store.put(name, await repository.codec.encode(name, bytes));
+      all.push({ object: objectRef(name, bytes), offset: 0, bytes: bytes.length, rowCount: rows.length });
+    }
+    return all.slice(first);
+  };
+  const common = await write([copy.slice(0, 7), copy.slice(7), ...shared]);
+  const state = { revision: 1, sequenceFloor: 0, copyBlockCount: 2 };
+  const ranges: PointRange[] = [
+    { ...state, start: "", end: "b", regionTimeMs: 10, blocks: [...common, ...(await write(left))] },
+    { ...state, start: "b", end: "", regionTimeMs: 20, blocks: [...common, ...(await write(right))] },
+  ];
+  const summary = { id: "p", clusterId: 1, timeMs: 0, gaps: [], highestRevision: 1, metadata: undefined };
+  return { repository, point: { ...summary, ranges, objects: all.map(({ object }) => object) } };
+}
+
+function replay(changes: readonly RowChange[], prefix: string, timeMs: number): FoldedRow[] {
+  let rows: Put[] = [];
+  for (const each of changes) {
+    rows = rows.filter((row) =>
+      each.kind === "deleteRange" ? row.key < each.start || row.key >= each.end : row.key !== each.key,
+    );
+    if (each.kind === "put") rows.push(each);
+  }
+  return rows
+    .filter((row) => row.key.startsWith(prefix) && row.expiresAtMs > timeMs)
+    .map((row) => ({
+      key: row.key.slice(1),
+      value: row.value,
+      ttlMs: row.expiresAtMs === Infinity ? undefined : row.expiresAtMs - timeMs,
+    }))
+    .sort(byKey);
+}
+
+describe("foldPoint", () => {
+  it("equals a replay of each range's blocks, for any prefix and memory limit", async () => {
+    const [prefixes, limits] = [fc.constantFrom("", "", "a", "a\xff", "\xff"), fc.constantFrom(1, 1_000, 1e6)];
+    const property = fc.asyncProperty(history, prefixes, limits, async (given, prefix, memtableBytes) => {
+      const { repository, point } = await archive(given);
+      const folded = await foldPoint(repository, point, { range: prefixRange(prefix), memtableBytes });
+      const before = [...given.copy, ...given.shared.flat()];
+      for (const namespace of ["d", "s"]) {
+        const found: FoldedRow[] = [];
+        for await (const batch of folded.rows(namespace)) found.push(...batch);
+        assert.deepEqual(found, [
+          ...replay([...before, ...given.left.flat()], namespace + prefix, 10).filter((row) => row.key < "b"),
+          ...replay([...before, ...given.right.flat()], namespace + prefix, 20).filter((row) => row.key >= "b"),
+        ]);
+      }
+    });
+    await fc.assert(property);
+  });
+
+  it("keeps few scratch files open, and closes them when an object is missing", async () => {
+    const deletes = Array.from({ length: 300 }, (_, i): RowChange => ({ kind: "delete", key: `d${i}` }));
+    const { repository, point } = await archive({ copy: [], shared: [deletes, [], []], left: [], right: [] });
+    await repository.store.delete("data/4");
+    const open = new Set<object>();
+    let peak = 0;
+    const scratch: Scratch = {
+      async createFile() {
+        const file = await memoryScratch().createFile();
+        peak = Math.max(peak, open.add(file).size);
+        return { ...file, close: async () => void open.delete(file) };
+      },
+    };
+    await assert.rejects(foldPoint(repository, point, { scratch, memtableBytes: 1 }), {
+      message: /data\/4 is missing/,
+    });
+    assert.deepEqual([peak, open.size], [32, 0]);
+  });
+});

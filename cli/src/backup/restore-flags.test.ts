@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { requestOf } from "./restore-flags.js";
+
+describe("the flags of restore", () => {
+  it("take a prefix as UTF-8, and an empty one as a prefix", () => {
+    assert.deepEqual(requestOf({ from: "b", prefix: "", toPrefix: "é" }).scope, {
+      kind: "prefix",
+      from: "",
+      to: "\xc3\xa9",
+    });
+  });
+
+  for (const [flags, message] of [
+    [{ toPrefix: "a" }, /--to-prefix needs --prefix/],
+    [{ as: "a" }, /need --keyspace/],
+    [{ keyspace: "a", ifAbsent: true }, /--if-absent needs --prefix/],
+    [{ keyspace: "" }, /cannot name a keyspace/],
+    [{ revisionMargin: "-1" }, /--revision-margin/],
+    [{ sequenceMargin: "2e15" }, /--sequence-margin/],
+  ] as const)
+    it(`refuse ${JSON.stringify(flags)}`, () => {
+      assert.throws(() => requestOf({ from: "b", ...flags }), { code: "INVALID_ARGUMENT", message });
+    });
+});

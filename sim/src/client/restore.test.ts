@@ -1,0 +1,207 @@
+/** Restores from one simulated cluster into another. */
+import assert from "node:assert/strict";
+import {
+  applyRestore,
+  backupOnce,
+  cutSource,
+  inspectTarget,
+  memoryObjectStore,
+  memoryScratch,
+  objectCodec,
+  planRestore,
+} from "@rhea/backup";
+import type { Repository, RestoreRequest } from "@rhea/backup";
+import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
+import { RheaError, sleep } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { KeyValue } from "@rhea/proto/etcd";
+import { createProcessTime } from "@rhea/testkit";
+import { regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
+import { startSmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+
+const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
+const WHOLE: RestoreRequest = { selector: {}, scope: { kind: "cluster" }, onConflict: "refuse" };
+const newRepository = (): Repository => ({ store: memoryObjectStore(), codec: objectCodec() });
+
+/** `lateMs` is added to the time at which restores believe to run. */
+async function start(repository: Repository, lateMs = 0) {
+  const site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+  const { queue, random, net, pd } = site;
+  const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+  const env = { ...time, net: net.processNet("c", time).net, rng: random };
+  const [kv, restorer] = [createClient({ pd }, env), createClient({ pd, forRestore: true }, env)];
+  const run = async <T>(work: () => Promise<T>): Promise<T> => {
+    let isOver = false;
+    const end = () => (isOver = true);
+    const result = work();
+    result.then(end, end);
+    assert.ok(await waitFor(site, 300_000, () => isOver), site.violations.join());
+    return result;
+  };
+  const readMetadata = async () => {
+    const { featureLevel, config } = await kv.admin.clusterInfo();
+    return {
+      timeMs: env.clock.wallMs(),
+      featureLevel,
+      config: config ?? {},
+      timestamp: String(await kv.getTimestamp()),
+    };
+  };
+  const restore = async (overrides: Partial<RestoreRequest> = {}, client = restorer) => {
+    const request = { ...WHOLE, ...overrides };
+    const dependencies = {
+      repository,
+      client,
+      scratch: memoryScratch(),
+      nowMs: () => env.clock.wallMs() + lateMs,
+      sleep: (ms: number) => sleep(env.scheduler, ms),
+      startPhase: () => () => undefined,
+    };
+    const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
+    return { plan, ...(await applyRestore(dependencies, plan)) };
+  };
+  const backup = () => backupOnce({ repository, cuts: cutSource({ admin: kv.admin, env }), env, readMetadata });
+  return { site, kv, restorer, run, backup, restore };
+}
+
+async function createKeyspace({ admin: { keyspaces } }: RheaClient, name: string, revision = 10): Promise<void> {
+  const made = await keyspaces.create(name, { forLoading: true, owner: "me", settings: { quotaBytes: 1 << 20 } });
+  const row = { key: Buffer.from("k"), createRevision: 2, modRevision: 2, version: 1 };
+  await keyspaces.load(made, { keys: [toBytes(KeyValue, row)] });
+  await keyspaces.open(made, revision);
+}
+
+const contentOf = async (kv: RheaClient): Promise<string> =>
+  (await kv.scan()).map(({ key, value }) => `${String(key)}=${String(value)}`).join(" ");
+
+/** A client whose process dies at its first call of `fatal`: that call and all later ones fail. */
+function dyingAt<T extends object>(calls: T, fatal: string, life = { isOver: false }): T {
+  return new Proxy(calls, {
+    get(target, name): unknown {
+      const member: unknown = Reflect.get(target, name);
+      if (typeof member === "object" && member !== null) return dyingAt(member, fatal, life);
+      life.isOver ||= name === fatal;
+      return life.isOver ? () => Promise.reject(new RheaError("CANCELLED", "killed")) : member;
+    },
+  });
+}
+
+async function countersOf(kv: RheaClient): Promise<number[]> {
+  const lock = kv.lock("lock", { leaseMs: 1_000 });
+  assert.ok(await lock.tryLock());
+  const token = Number(lock.fencingToken);
+  await lock.unlock();
+  const sequences = [await kv.getSequence("old"), await kv.getSequence("new"), await kv.getSequence("unarchived")];
+  const revision = (await kv.admin.keyspaces.describe("a"))?.revision ?? 0;
+  return [token, ...sequences.map((taken) => taken.start), revision, Number((await kv.getTimestamp()) >> 18n)];
+}
+
+describe("a restore", function () {
+  this.timeout(120_000);
+
+  it("can be run again after dying at each step, and keeps clients out until then", async () => {
+    const repository = newRepository();
+    const [source, target] = [await start(repository), await start(repository)];
+    assert.ok(await splitAt(source.site, "m"));
+    await source.run(async () => {
+      await source.kv.putAll(["a", "z"].map((key) => ({ key, value: "1" })));
+      await source.kv.getSequence("ids", 7);
+      await source.kv.admin.setClusterConfig({ mergeLimit: 3, learners: 1 });
+      await createKeyspace(source.kv, "a");
+      await source.backup();
+    });
+    await target.run(async () => {
+      const { kv, restorer, restore } = target;
+      for (const call of "setClusterConfig regions raiseSequences raiseTimestamps put create load open endRestore".split(
+        " ",
+      )) {
+        await assert.rejects(restore({ sequenceMargin: 5 }, dyingAt(restorer, call)), /killed/, call);
+        if (call !== "setClusterConfig") await assert.rejects(kv.get("a", { timeoutMs: 500 }), /being restored/, call);
+      }
+      const served = await kv.admin.keyspaces.describe("a");
+      await restore({ sequenceMargin: 5 });
+      assert.equal(await contentOf(kv), "a=1 z=1");
+      assert.equal(await kv.getLatestSequence("ids"), 12);
+      const { id, state, keys, owner, settings } = (await kv.admin.keyspaces.describe("a")) ?? {};
+      assert.deepEqual(
+        [id, state, keys, owner, settings?.quotaBytes],
+        [served?.id, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20],
+      );
+      const { config } = await kv.admin.clusterInfo();
+      assert.deepEqual([config?.mergeLimit, config?.learners], [3, 0]);
+    });
+    assert.ok(regionsOf(target.site).some((region) => region.start === "m"));
+  });
+
+  it("puts counters above the newest point's, and above those of an earlier restore", async () => {
+    const repository = newRepository();
+    const { kv, run, backup } = await start(repository);
+    const { id } = await run(async () => {
+      await kv.getSequence("old");
+      await createKeyspace(kv, "a");
+      const first = await backup();
+      for (const name of ["old", "new"]) await kv.getSequence(name, 1e12);
+      await kv.raiseCounters({ revision: 1e13, keyspaceMargin: 1e13 });
+      await backup();
+      return first;
+    });
+    let issued = await run(() => countersOf(kv));
+    for (const [lateMs, selector] of [
+      [60_000, { id }],
+      [120_000, {}],
+    ] as const) {
+      const target = await start(repository, lateMs);
+      const next = await target.run(() => target.restore({ selector }).then(() => countersOf(target.kv)));
+      assert.ok(
+        issued.every((value, at) => next[at]! > value),
+        `${next.join()} after ${issued.join()}`,
+      );
+      issued = next;
+    }
+  });
+
+  it("replaces a live cluster by writing the differences, and lowers no counter", async () => {
+    const { kv, run, backup, restore } = await start(newRepository());
+    await run(async () => {
+      await kv.putAll(
+        ["a", "b", "c", "t"].map((key) => ({ key, value: "1" })),
+        { ttlMs: 1e6 },
+      );
+      await kv.getSequence("ids");
+      await createKeyspace(kv, "a");
+      await backup();
+      await kv.delete("a");
+      await kv.putAll(Object.entries({ b: "2", d: "2", t: "1" }).map(([key, value]) => ({ key, value })));
+      await kv.getSequence("ids", 1e12);
+      await kv.raiseCounters({ revision: 1e13, keyspaceMargin: 1e13 });
+      await createKeyspace(kv, "later");
+      await assert.rejects(restore(), { code: "ALREADY_EXISTS" });
+      const { keys } = await restore({ onConflict: "replace" });
+      assert.deepEqual(keys, { added: 1, changed: 2, deleted: 1, unchanged: 1, kept: 0 });
+      assert.equal(await contentOf(kv), "a=1 b=1 c=1 t=1");
+      assert.equal(await kv.getLatestSequence("ids"), 1e12 + 1);
+      assert.ok((await kv.admin.keyspaces.describe("a"))!.revision > 1e13);
+      assert.notEqual((await kv.admin.keyspaces.describe("later"))?.state, KeyspaceState.KEYSPACE_SERVING);
+    });
+  });
+
+  it("renames a prefix without touching its neighbours, and refuses what it cannot do before writing", async () => {
+    const { kv, run, backup, restore } = await start(newRepository());
+    const prefix = (from: string, to: string) =>
+      restore({ scope: { kind: "prefix", from, to }, onConflict: "replace" });
+    await run(async () => {
+      await kv.putAll(["p/1", "p/2222", "p0"].map((key) => ({ key, value: "1" })));
+      await kv.getSequence("p/ids", 7);
+      await backup();
+      await assert.rejects(prefix("p/", "x".repeat(4_093)), { code: "KEY_TOO_LARGE", message: /p\/22/ });
+      await assert.rejects(prefix("typo/", "p/"), { code: "NOT_FOUND" });
+      await assert.rejects(restore({ scope: { kind: "keyspace", from: "x", to: "x" } }), /no keyspace x/);
+      await prefix("p/", "p/");
+      await prefix("p/", "q/");
+      assert.equal(await contentOf(kv), "p/1=1 p/2222=1 p0=1 q/1=1 q/2222=1");
+      assert.deepEqual([await kv.getLatestSequence("p/ids"), await kv.getLatestSequence("other")], [7, 0]);
+      assert.ok((await kv.getLatestSequence("q/ids")) > 7);
+    });
+  });
+});

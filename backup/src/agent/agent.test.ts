@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { sleep } from "@rhea/common";
+import { createRandom } from "@rhea/testkit";
+import { objectCodec } from "../objects/object-codec.js";
 import { listBackups, listPoints } from "../repository/list.js";
 import { resolvePoint } from "../repository/resolve.js";
 import { verifyPoint } from "../repository/verify.js";
@@ -91,6 +93,20 @@ describe("BackupAgent", () => {
       assert.deepEqual(await archivedRows(repository), { a: String(i), z: "1" });
     }
     for (const { id } of await listPoints(store)) await verifyPoint(repository, { id });
+  });
+
+  it("writes no plain text to an encrypted location, and neither does a single backup", async () => {
+    const { time, store, startAgent, once, point, newWriter, names } = archiveFixture();
+    const keys = [{ id: "ab".repeat(8), secret: Buffer.alloc(32, 1) }];
+    await point(
+      newWriter({ repository: { store, codec: objectCodec({ encryption: { keys, rng: createRandom(1) } }) } }),
+    );
+    const before = await names();
+    await assert.rejects(once(), /--encryption-key-file/);
+    const agent = startAgent();
+    await time.advance(10_000);
+    assert.match(agent.status().error ?? "", /--encryption-key-file/);
+    assert.deepEqual(await names(), before);
   });
 
   it("bounds the repository, and can restore the whole retention window", async () => {

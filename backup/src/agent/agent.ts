@@ -6,6 +6,7 @@ import { applyRetention } from "../repository/retention.js";
 import { verifyPoint } from "../repository/verify.js";
 import { cancellable, pause } from "./cancellation.js";
 import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
+import { checkKey } from "./check-key.js";
 import type { BackupOptions } from "./once.js";
 import { loadNewestChain } from "./resume.js";
 import type { Schedule } from "./schedule.js";
@@ -101,6 +102,7 @@ export class BackupAgent {
   async #archive(): Promise<void> {
     const { repository, cuts, signal, env } = this.#options;
     if (this.#clusterId === undefined) {
+      await checkKey(repository);
       // This cut also keeps the stores tracking changes while the chain is loaded.
       const cut = await cuts.take(signal);
       this.#clusterId = cut.clusterId;

@@ -4,6 +4,7 @@ import { pointId, rfc3339 } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { cancellable } from "./cancellation.js";
 import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
+import { checkKey } from "./check-key.js";
 import type { BackupResult } from "./status.js";
 
 const MAX_ROUNDS = 5;
@@ -16,6 +17,7 @@ export interface BackupOptions extends Pick<ChainWriterOptions, "repository" | "
 
 /** Retries regions that fail, keeping what was copied. Throws UNAVAILABLE with the ranges that it could not cover. */
 export async function backupOnce(options: BackupOptions): Promise<BackupResult> {
+  await checkKey(options.repository);
   const metadata = await options.readMetadata();
   const repository = cancellable(options.repository, options.signal);
   const writer = new ChainWriter({ ...options, repository, metadata: () => metadata, isOnce: true });

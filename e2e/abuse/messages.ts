@@ -1,5 +1,6 @@
 /** A valid request for every method, made from what a running cluster says of itself, and ways to damage it. */
 import {
+  BackupMethods,
   CliMethods,
   Command,
   CommandKind,
@@ -18,9 +19,15 @@ import { CLUSTER_ID } from "../harness/tls-cluster.js";
 export type AnyMethod = Method<object, never, object, object>;
 
 /** All there are: a new one is tried without a line here. */
-export const METHODS = [KvMethods, MergeMethods, VerifyMethods, PdMethods, RaftMethods, CliMethods].flatMap(
-  (service): AnyMethod[] => Object.values<AnyMethod>(service),
-);
+export const METHODS = [
+  KvMethods,
+  MergeMethods,
+  VerifyMethods,
+  PdMethods,
+  RaftMethods,
+  CliMethods,
+  BackupMethods,
+].flatMap((service): AnyMethod[] => Object.values<AnyMethod>(service));
 
 export type Choose = <T>(list: readonly T[]) => T;
 

@@ -31,7 +31,7 @@ interface Attempt {
 }
 
 /**
- * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, PERMISSION_DENIED or CANCELLED.
+ * `take` throws UNAVAILABLE if no store answers, VERSION_UNSUPPORTED if one is too old, OPERATION_REFUSED during a restore, PERMISSION_DENIED or CANCELLED.
  * `close` ends the connections to the stores, and leaves `admin` open.
  */
 export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): CutSource & { close(): void } {
@@ -41,6 +41,7 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
 
   async function take(signal?: AbortSignal): Promise<Cut> {
     await stores.refresh(signal);
+    if (stores.isRestoring) throw restoring();
     const deadlineMs = clock.monotonicMs() + retryMs;
     for (let count = 1; signal?.aborted !== true; count++) {
       const { reachable, failures } = await stores.probe(
@@ -62,6 +63,13 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
   }
 
   return { take, close: () => stores.close() };
+}
+
+function restoring(): RheaError {
+  return new RheaError(
+    "OPERATION_REFUSED",
+    "the cluster is being restored; it can be backed up once that has finished",
+  );
 }
 
 async function attempt(
@@ -90,9 +98,14 @@ async function attempt(
   );
   const reports = releases.flatMap((release) => (release.status === "fulfilled" ? [release.value] : []));
   const { regions, gaps, storeIds } = selectRegions(reports);
+  const opened = openCut(env, cutId, links, storeIds);
+  if (reports.some((report) => report.restoring)) {
+    await opened.close();
+    throw restoring();
+  }
   const storeBoots = reports.map(({ boot }) => boot).sort();
   return {
-    cut: { clusterId, timeMs, storeBoots, regions, gaps, ...openCut(env, cutId, links, storeIds) },
+    cut: { clusterId, timeMs, storeBoots, regions, gaps, ...opened },
     pausedMs,
     needsLongerHold: reports.some(({ wasHeld, needsLongerHold }) => needsLongerHold || !wasHeld),
   };

@@ -17,6 +17,8 @@ export interface StoreLink {
 export class StoreLinks {
   /** 0 until PD has answered. */
   clusterId = 0;
+  /** Whether PD reported a restore at the last refresh. */
+  isRestoring = false;
   readonly #admin: StoreDirectory;
   readonly #net: Net;
   #links = new Map<string, StoreLink>();
@@ -28,11 +30,13 @@ export class StoreLinks {
 
   /** Throws PD's error, unless PD is merely unreachable and the stores are known. */
   async refresh(signal: AbortSignal | undefined): Promise<void> {
+    this.isRestoring = false;
     const isKnown = this.#links.size > 0;
     const options = isKnown ? { signal, timeoutMs: REFRESH_TIMEOUT_MS } : { signal };
     try {
       const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
       this.clusterId = info.clusterId;
+      this.isRestoring = info.restore !== null;
       this.#connect(stores.flatMap(({ store }) => (store === null || store.diskLost ? [] : [store])));
     } catch (cause) {
       const error = RheaError.from(cause);

@@ -1,4 +1,5 @@
 /** The real backup agent, in processes that get killed, on an object store that is slow and fails. */
+import { setMaxListeners } from "node:events";
 import { BackupAgent, cutSource, memoryObjectStore, objectCodec } from "@rhea/backup";
 import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
 import { createAdmin } from "@rhea/client";
@@ -34,6 +35,8 @@ export class Agents {
     const { random, onViolation } = this.#site;
     const env = processEnvironment(this.#site, `agent${++this.#started}`);
     const baseIntervalMs = random.pick([2_000, 60_000]);
+    const { signal } = new AbortController();
+    setMaxListeners(0, signal); // the simulated network never removes its listeners
     const agent = new BackupAgent({
       env,
       repository: { ...this.repository, store: this.#faultyStore(env) },
@@ -44,7 +47,7 @@ export class Agents {
         config: {},
         timestamp: "1",
       }),
-      signal: new AbortController().signal,
+      signal,
       intervalMs: INTERVAL_MS,
       schedule: (afterMs) => afterMs + baseIntervalMs,
       retentionMs: 3_600_000,

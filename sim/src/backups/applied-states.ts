@@ -19,6 +19,7 @@ interface AppliedState extends KeyRange {
   readonly timeMs: number;
   readonly revision: number;
   readonly stamp: number;
+  readonly sequenceFloor: number;
   /** Envelopes by engine key. */
   readonly rows: ReadonlyMap<string, Buffer>;
 }
@@ -66,6 +67,7 @@ export class AppliedStates {
     if (state === undefined)
       return `it has revision ${range.revision}, but the log was at ${current.at(-1)?.revision ?? 0}`;
     if (state.end !== "" && (range.end === "" || range.end > state.end)) return "it spans more than one region";
+    if (state.sequenceFloor !== range.sequenceFloor) return `its sequence floor was ${state.sequenceFloor}`;
     return compareRows(state, range, rows);
   }
 
@@ -83,7 +85,17 @@ export class AppliedStates {
     };
   }
 
-  #record({ regionId, appliedIndex, descriptor, revision, time, context, isFrozen, state }: Region): void {
+  #record({
+    regionId,
+    appliedIndex,
+    descriptor,
+    revision,
+    sequenceFloor,
+    time,
+    context,
+    isFrozen,
+    state,
+  }: Region): void {
     if (state !== "live" || appliedIndex <= (this.#appliedIndexes.get(regionId) ?? 0)) return;
     this.#appliedIndexes.set(regionId, appliedIndex);
     // A frozen source may still apply entries after its target has taken over.
@@ -94,7 +106,7 @@ export class AppliedStates {
       if (envelope !== undefined) rows.set(key, envelope);
     }
     const { start, end } = descriptor;
-    this.#states.push({ start, end, revision, stamp: time.stamp, timeMs: this.#now(), rows });
+    this.#states.push({ start, end, revision, sequenceFloor, stamp: time.stamp, timeMs: this.#now(), rows });
   }
 }
 

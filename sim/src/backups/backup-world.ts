@@ -63,6 +63,7 @@ export async function runBackupWorld(
   if (load === "bulk") writers.bulkDelete();
   await queue.runUntil(queue.nowMs + (load === "bulk" ? 1_200 : 300));
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
+    if (site.random.chance(0.03)) writers.raiseCounters();
     disturb(site, agents, cutFaults);
     await queue.runUntil(queue.nowMs + site.random.between(20, 300));
   }

@@ -54,6 +54,13 @@ export class Writers {
     this.#site.later(600, 900, () => this.#transact("bulkDelete", [{ kind: "delete", key: "m", end: "n" }]));
   }
 
+  /** As a restore of a prefix or a keyspace does. */
+  raiseCounters(): void {
+    const step = this.operations;
+    const margins = this.#site.random.chance(0.7) && { revision: 1_000 * step, sequenceMargin: 5, keyspaceMargin: 5 };
+    attempt(this.#site, "raise", this.#client.raiseCounters({ sequenceFloor: step, ...margins, ...CALL }));
+  }
+
   async close(): Promise<void> {
     this.#env.kill();
   }

@@ -32,6 +32,7 @@ export function reportLeader(region: Region, hold: WriteHold): CutLeaderInit {
     revision,
     trackedFromRevision: region.changedKeys.history(revision).fromRevision,
     regionTimeMs: region.expiries.earliest === undefined ? 0 : hold.regionTimeMs(region),
+    sequenceFloor: region.sequenceFloor,
     approximateBytes: Math.max(0, Math.round(region.load.approximateSize)),
   };
 }

@@ -3,6 +3,7 @@ import { RheaError, type RpcServer } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { HoldCutRequest, ReadCutRequest, ReadCutResponseInit, ReleaseCutResponseInit } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
+import type { RestoreGate } from "../engine/restore-gate.js";
 import type { Region, RegionContext } from "../region/region.js";
 import { requireCluster } from "../service/routes.js";
 import { pinRegion, reportLeader, reportReplicas } from "./cut-report.js";
@@ -24,10 +25,17 @@ export class CutService {
   readonly #options: StoreEngineOptions;
   readonly #context: RegionContext;
   readonly #regions: ReadonlyMap<number, Region>;
+  readonly #gate: RestoreGate;
   /** Least recently used first. */
   readonly #cuts = new Map<string, OpenCut>();
 
-  constructor(options: StoreEngineOptions, context: RegionContext, regions: ReadonlyMap<number, Region>) {
+  constructor(
+    options: StoreEngineOptions,
+    context: RegionContext,
+    regions: ReadonlyMap<number, Region>,
+    gate: RestoreGate,
+  ) {
+    this.#gate = gate;
     this.#options = options;
     this.#context = context;
     this.#regions = regions;
@@ -47,7 +55,7 @@ export class CutService {
     });
     server.unary(BackupMethods.Release, async (request) => {
       this.#requireOwn(request);
-      return this.#release(request.cutId);
+      return { ...this.#release(request.cutId), restoring: this.#gate.isClosed };
     });
     server.unary(BackupMethods.Read, (request) => this.#read(request));
     server.unary(BackupMethods.Close, async ({ cutId }) => {

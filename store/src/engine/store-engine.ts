@@ -151,7 +151,7 @@ export class StoreEngineCore implements StoreEngine {
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
-    this.#cuts = new CutService(options, this.#context, this.#regions);
+    this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({
       env: options.env,
       clusterId: options.clusterId,

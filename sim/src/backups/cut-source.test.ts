@@ -1,0 +1,89 @@
+import assert from "node:assert/strict";
+import { cutSource, type Cut, type CutSource } from "@rhea/backup";
+import { createClient } from "@rhea/client";
+import { sleep } from "@rhea/common";
+import { BackupMethods } from "@rhea/proto";
+import { waitFor } from "../merges/merge-stage.js";
+import { drawLeader } from "../world/site.js";
+import { startSmallSite, type SmallSite } from "../world/small-site.js";
+import { createStage } from "../world/stage.js";
+import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
+
+const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
+
+describe("the cut source", () => {
+  let site: SmallSite;
+  let env: ProcessEnvironment;
+  let source: CutSource;
+  beforeEach(async () => {
+    site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+    env = processEnvironment(site, "agent");
+    source = cutSource({ admin: site.admin, env });
+    assert.deepEqual((await take()).gaps, []);
+  });
+
+  async function finish<T>(work: Promise<T>): Promise<T> {
+    let isSettled = false;
+    void Promise.allSettled([work]).then(() => (isSettled = true));
+    assert.ok(await waitFor(site, 30_000, () => isSettled));
+    return work;
+  }
+
+  const take = (): Promise<Cut> => finish(source.take());
+
+  it("completes a cut after PD and the leader's store have died", async () => {
+    site.members[0]?.kill();
+    drawLeader(site)?.store.kill();
+    const { gaps, storeBoots } = await take();
+    assert.deepEqual([gaps, storeBoots.length], [[], 2]);
+  });
+
+  it("returns gaps without a quorum, and fails without any store", async () => {
+    for (const store of site.stores().slice(1)) store.kill();
+    const { regions, gaps } = await take();
+    assert.deepEqual([regions.length, gaps.length], [0, 1]);
+    site.stores()[0]?.kill();
+    await assert.rejects(take(), { code: "UNAVAILABLE", message: /connection refused/ });
+  });
+
+  it("lengthens the hold until slow disks have drained", async () => {
+    for (const { disk } of site.stores()) disk.slowByMs = 100;
+    const client = createClient({ pd: site.pd }, env);
+    const write = (): void => {
+      void Promise.allSettled([client.put("key", "value")]);
+      site.later(30, 30, write);
+    };
+    write();
+    await finish(sleep(env.scheduler, 500));
+    assert.deepEqual((await take()).gaps, []);
+  });
+
+  it("gets no terms from replicas that wait for admission", async () => {
+    const [store = assert.fail()] = site.stores();
+    for (const one of [...site.members, ...site.stores()]) one.kill();
+    store.start();
+    assert.ok(await waitFor(site, 5_000, () => store.running !== undefined));
+    const request = { clusterId: 1, storeId: store.storeId, cutId: "cut" };
+    const release = env.net
+      .connect(store.running?.address ?? "")
+      .unary(BackupMethods.Release, request, { timeoutMs: 1_000 });
+    assert.deepEqual((await finish(release)).replicas, []);
+  });
+
+  it("refuses a cluster that is being restored, even while PD is down", async () => {
+    const refusal = { code: "OPERATION_REFUSED", message: /being restored/ };
+    await finish(site.admin.beginRestore("backup"));
+    await assert.rejects(take(), refusal);
+    await finish(sleep(env.scheduler, 3_000));
+    site.members[0]?.kill();
+    await assert.rejects(take(), refusal);
+  });
+
+  it("names a store that is too old for backups", async () => {
+    const [store = assert.fail()] = site.stores();
+    const address = store.running?.address ?? "";
+    store.kill();
+    await processEnvironment(site, store.node).net.createServer().listen(address);
+    await assert.rejects(take(), { code: "VERSION_UNSUPPORTED", message: /s1:7410 does not support backups/ });
+  });
+});

@@ -1,7 +1,7 @@
 /** All regions of a store on one log, one raft host and one key-value engine: their lives from creation to destruction. */
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
-import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
+import type { LogStats, RaftHost, UnknownPeerMessage } from "@rhea/raft";
 import { CutService } from "../backup/cut-service.js";
 import { TrackingBudget } from "../backup/tracking-budget.js";
 import { ChangeLogs } from "../changelog/change-logs.js";
@@ -28,12 +28,12 @@ import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
-import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
+import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions } from "./api.js";
 import { Chores, expireSessions } from "./chores.js";
 import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
-import type { LevelInForce } from "./feature-level.js";
+import type { EngineParts } from "./engine-parts.js";
 import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
@@ -43,23 +43,7 @@ import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, sumLoads } from "./summaries.js";
 import type { BusyReason, HeldPeer } from "./summaries.js";
-import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
-
-/** What {@link StoreEngineCore} is built from. */
-export interface EngineParts {
-  readonly options: StoreEngineOptions;
-  readonly limits: StoreLimits;
-  readonly log: RaftLog;
-  /** Up to which frame others are told that the log is durable. */
-  readonly durableFrame: () => number | undefined;
-  readonly overlay: Overlay;
-  readonly level: LevelInForce;
-  readonly counters: EngineCounters;
-  /** Replies leave once per turn through this queue. */
-  readonly replies: TurnQueue;
-  readonly fatal: (error: RheaError) => void;
-}
 
 const METER_INTERVAL_MS = 1_000;
 /** Kept data go early while less than this many times the reserve is free: before writes are refused. */

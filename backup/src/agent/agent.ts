@@ -176,7 +176,7 @@ export class BackupAgent {
     try {
       const { id, objects, bytes } = await verifyPoint(repository, {
         id: pointId(entry),
-        clusterId: parseChain(entry.chain).clusterId,
+        chain: entry.chain,
       });
       env.logger.log("info", "verified", { point: id, objects, bytes });
       this.#verifiedMs = env.clock.wallMs();

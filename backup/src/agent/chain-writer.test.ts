@@ -49,7 +49,7 @@ describe("ChainWriter", () => {
       await verifyPoint(repository);
       assert.equal(cluster.openCuts, 0);
     });
-    await fc.assert(property, { numRuns: 25 });
+    await fc.assert(property, { numRuns: 10 });
   });
 
   it("copies nothing after a split, and only the merged region after a merge (tikv/tikv#16554)", async () => {

@@ -89,10 +89,11 @@ function addSegment(chain: Chain, { id, head, entries }: Segment): void {
   }
 }
 
-/** The chains of one cluster or of all, oldest first. */
-export async function listChains(store: ObjectStore, clusterId?: number): Promise<Chain[]> {
+/** Oldest first. `only` is a cluster's id or a chain's name. */
+export async function listChains(store: ObjectStore, only?: number | string): Promise<Chain[]> {
+  const prefix = only === undefined ? "" : `${only}${typeof only === "number" ? "-" : "/"}`;
   const chains = new Map<string, Chain>();
-  for (const segment of await listSegments(store, clusterId === undefined ? "" : `${clusterId}-`)) {
+  for (const segment of await listSegments(store, prefix)) {
     const name = segment.id.chain;
     const chain = chains.get(name) ?? { name, ...parseChain(name), entries: [], heads: [], damage: [] };
     chains.set(name, chain);

@@ -37,13 +37,13 @@ function checkBlock(content: Buffer, block: BlockRef): number {
   return count;
 }
 
-/** Checks every hash and decodes every row. Throws as `resolvePoint` does, for the first damaged object. */
+/** Checks every hash and decodes every row. Throws as `resolvePoint` does, for the first damaged object. `chain` saves listing the others. */
 export async function verifyPoint(
   repository: Repository,
-  selector: PointSelector = {},
+  selector: PointSelector & { readonly chain?: string } = {},
   onProgress?: (doneBytes: number, totalBytes: number) => void,
 ): Promise<Verification> {
-  const chains = await listChains(repository.store, selector.clusterId);
+  const chains = await listChains(repository.store, selector.chain ?? selector.clusterId);
   const target = await selectPoint(repository, chains, selector);
   const map = new RangeMap({ keepsChanges: false });
   // Offset, size and row count of each block, flattened because a chain can have millions.

@@ -21,7 +21,7 @@ export function cpuMicroseconds(pid: number): number | undefined {
 }
 
 /** Anonymous memory is a process's own. Pages of mapped files, such as LevelDB's tables, are the kernel's cache, which it takes back when it needs room. */
-const RESIDENT_FIELDS = { all: "VmRSS", anonymous: "RssAnon", files: "RssFile" } as const;
+const RESIDENT_FIELDS = { all: "VmRSS", anonymous: "RssAnon", files: "RssFile", peak: "VmHWM" } as const;
 
 /** Resident memory in bytes; undefined where it is not known. */
 export function residentBytes(pid: number, part: keyof typeof RESIDENT_FIELDS = "all"): number | undefined {

@@ -66,7 +66,11 @@ async function isLeader(endpoint: string): Promise<boolean> {
   return /^etcd_server_is_leader 1$/m.test(metrics);
 }
 
-async function withEtcd<T>(program: string, measure: (subject: Subject) => Promise<T>): Promise<T> {
+async function withEtcd<T>(
+  program: string,
+  moreFlags: readonly string[],
+  measure: (subject: Subject) => Promise<T>,
+): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const addresses = await freeAddresses(2 * STORES);
   const [clients, peers] = [addresses.slice(0, STORES), addresses.slice(STORES)];
@@ -77,7 +81,7 @@ async function withEtcd<T>(program: string, measure: (subject: Subject) => Promi
       ...["listen-peer-urls", "initial-advertise-peer-urls"].map((flag) => `--${flag}=http://${peers[i] ?? ""}`),
       `--initial-cluster=${peers.map((peer, at) => `m${at}=http://${peer}`).join()}`,
     ];
-    return spawn(program, flags, { stdio: ["ignore", "ignore", "inherit"] });
+    return spawn(program, [...flags, ...moreFlags], { stdio: ["ignore", "ignore", "inherit"] });
   });
   const ended = Promise.all(members.map((member) => once(member, "close")));
   const findLeader = async () => clients[(await Promise.all(clients.map(isLeader))).indexOf(true)];
@@ -96,8 +100,8 @@ async function withEtcd<T>(program: string, measure: (subject: Subject) => Promi
   });
 }
 
-/** Three members of that program, with its defaults. */
-export function etcdOf(program: string): System {
+/** Three members of that program, with its defaults except for `flags`. */
+export function etcdOf(program: string, flags: readonly string[] = []): System {
   const version = /Version: (\S+)/.exec(execFileSync(program, ["--version"], { encoding: "utf8" }))?.[1] ?? "";
-  return { name: `etcd ${version}`, use: (measure) => withEtcd(program, measure) };
+  return { name: `etcd ${version}`, use: (measure) => withEtcd(program, flags, measure) };
 }

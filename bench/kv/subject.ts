@@ -27,9 +27,17 @@ export interface LocalSubject extends Subject {
   readonly firstPutSeconds: number;
 }
 
+/** A signal ends the process only when all nested runs have stopped. */
+let stopsInProgress = 0;
+
 /** Also stops on Ctrl-C, which does not reach the operator's processes. */
 export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<void>): Promise<T> {
-  const onSignal = (signal: NodeJS.Signals) => void stop().finally(() => process.exit(128 + constants.signals[signal]));
+  const onSignal = (signal: NodeJS.Signals) => {
+    stopsInProgress++;
+    void stop().finally(() => {
+      if (--stopsInProgress === 0) process.exit(128 + constants.signals[signal]);
+    });
+  };
   process.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   try {
     return await run();

@@ -7,6 +7,7 @@ import {
   RangeResponse,
   WatchRequest,
   WatchResponse,
+  type RangeRequestInit,
   type WatchCreateRequestInit,
 } from "@rhea/proto/etcd";
 import { dial } from "./proxy.js";
@@ -68,10 +69,14 @@ export class Connection {
 
   /** A linearizable read. */
   async get(key: string): Promise<string | undefined> {
-    const chunks: Buffer[] = [];
-    await this.#call("KV/Range", RangeRequest.encode({ key: Buffer.from(key) }), (chunk) => chunks.push(chunk));
-    const [found] = RangeResponse.decode(Buffer.concat(chunks).subarray(PREFIX_BYTES)).kvs;
+    const [found] = (await this.range({ key: Buffer.from(key) })).kvs;
     return found && Buffer.from(found.value).toString();
+  }
+
+  async range(request: RangeRequestInit): Promise<RangeResponse> {
+    const chunks: Buffer[] = [];
+    await this.#call("KV/Range", RangeRequest.encode(request), (chunk) => chunks.push(chunk));
+    return RangeResponse.decode(Buffer.concat(chunks).subarray(PREFIX_BYTES));
   }
 
   /** Lists the keys {@link below} a name in one answer. */

@@ -153,8 +153,10 @@ class LevelKv implements KvEngine {
 
   snapshot(): KvSnapshot {
     const snapshot = this.#db.snapshot();
+    // Without the encodings, every read would copy the options.
+    const options = { snapshot, keyEncoding: "buffer", valueEncoding: "buffer" };
     return {
-      get: (key) => this.#read(() => this.#db.getSync(fromLatin1(key), { snapshot })),
+      get: (key) => this.#read(() => this.#db.getSync(scratchKey(key), options)),
       iterate: (range) => this.#iterate(range, snapshot),
       close: () => snapshot.close(),
     };

@@ -8,11 +8,13 @@ import { StoreLinks, type StoreDirectory, type StoreLink } from "./store-links.j
 
 /** A hold ends with the release, usually after a few milliseconds. This limit matters when a store or the agent stalls. */
 const MIN_HOLD_MS = 200;
+/** The limit shrinks slowly, because a machine that has stalled will stall again. */
+const HOLD_DECAY_RATIO = 0.9;
 const PROBE_TIMEOUT_MS = { first: 500, longest: 2_000 } as const;
 const RELEASE_TIMEOUT_MS = 1_000;
 const RETRY_STEP_MS = 25;
 /** Between attempts, writes flow this many times as long as they were paused. */
-const RETRY_PER_PAUSE_RATIO = 4;
+const RETRY_PER_PAUSE_RATIO = 2;
 
 type CutEnvironment = Pick<Environment, "net" | "clock" | "scheduler" | "rng">;
 
@@ -48,11 +50,12 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
         Math.min(count * PROBE_TIMEOUT_MS.first, PROBE_TIMEOUT_MS.longest),
       );
       const { cut, pausedMs, needsLongerHold } = await attempt(env, stores.clusterId, reachable, holdMs);
-      if (!needsLongerHold && pausedMs < holdMs / 8) holdMs = Math.max(MIN_HOLD_MS, holdMs / 2);
+      if (!needsLongerHold && pausedMs < holdMs / 8)
+        holdMs = Math.max(MIN_HOLD_MS, Math.floor(HOLD_DECAY_RATIO * holdMs));
       if (cut.gaps.length === 0) return cut;
       if (needsLongerHold) holdMs = Math.min(MAX_CUT_HOLD_MS, 2 * holdMs);
       const delayMs = Math.max(count * RETRY_STEP_MS, RETRY_PER_PAUSE_RATIO * pausedMs);
-      if (clock.monotonicMs() + delayMs >= deadlineMs) {
+      if (clock.monotonicMs() >= deadlineMs) {
         if (reachable.length > 0) return cut;
         throw new RheaError("UNAVAILABLE", `no store can be reached for a backup: ${failures[0] ?? "PD lists none"}`);
       }
@@ -84,7 +87,7 @@ async function attempt(
   // Stores answer after half of the hold at the latest. The last quarter is left for the release.
   const holds = await Promise.allSettled(
     links.map(({ id, control }) =>
-      control.unary(BackupMethods.Hold, { ...id, cutId, holdMs }, { timeoutMs: 0.75 * holdMs }),
+      control.unary(BackupMethods.Hold, { ...id, cutId, holdMs }, { timeoutMs: Math.floor(0.75 * holdMs) }),
     ),
   );
   const timeMs = Math.floor(clock.wallMs());

@@ -9,7 +9,7 @@ import type { SmallSite } from "../world/small-site.js";
 import type { CutFaults } from "./cut-faults.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
-const INTERVAL_MS = 250;
+const INTERVAL_MS = 200;
 
 export class Agents {
   /** Without faults. */
@@ -34,7 +34,7 @@ export class Agents {
   start(): void {
     const { random, onViolation } = this.#site;
     const env = processEnvironment(this.#site, `agent${++this.#started}`);
-    const baseIntervalMs = random.pick([2_000, 60_000]);
+    const baseIntervalMs = random.pick([1_000, 60_000]);
     const { signal } = new AbortController();
     setMaxListeners(0, signal); // the simulated network never removes its listeners
     const agent = new BackupAgent({

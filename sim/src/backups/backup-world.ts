@@ -23,9 +23,9 @@ export const BACKUP_LOADS = ["plain", "bulk"] as const;
 type BackupLoad = (typeof BACKUP_LOADS)[number];
 
 /** The log is short, so that a replica that was away needs a snapshot. */
-const RAFT = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
+const RAFT = { tickMs: 40, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
-const CHAOS_MS = 5_000;
+const CHAOS_MS = 3_000;
 /** After the faults have ended, a complete point must appear within this time. */
 const RECOVERY_POINT_MS = 15_000;
 const FAULTS = { ...STORE_FAULTS, ...SITE_FAULTS, restartAll };
@@ -62,10 +62,11 @@ export async function runBackupWorld(
   agents.start();
   if (load === "bulk") writers.bulkDelete();
   await queue.runUntil(queue.nowMs + (load === "bulk" ? 1_200 : 300));
+  cutFaults.plan(CUT_FAULTS[(seed - 1) % CUT_FAULTS.length] ?? "deposed");
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
     if (site.random.chance(0.03)) writers.raiseCounters();
     disturb(site, agents, cutFaults);
-    await queue.runUntil(queue.nowMs + site.random.between(20, 300));
+    await queue.runUntil(queue.nowMs + site.random.between(20, 240));
   }
   site.heal();
   agents.failureRatio = 0;
@@ -118,8 +119,8 @@ function disturb(site: SmallSite, agents: Agents, cutFaults: CutFaults): void {
   const regionId = regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
   if (dice < 18) attempt(site, "split", admin.addOperation({ kind: "split", regionId, splitKey }));
   else if (dice < 36) attempt(site, "regionMerge", admin.merge(regionId));
-  else if (dice < 68) ADMIN_FAULTS[random.pick(["move", "transfer"] as const)](site);
-  else if (dice < 80) FAULTS[random.pick(CLUSTER_FAULTS)](site);
+  else if (dice < 71) ADMIN_FAULTS[random.pick(["move", "transfer"] as const)](site);
+  else if (dice < 86) FAULTS[random.pick(CLUSTER_FAULTS)](site);
   else if (dice < 90) cutFaults.plan(random.pick(CUT_FAULTS));
   else disturbAgents(site, agents);
 }

@@ -12,7 +12,7 @@ import type { ProcessEnvironment } from "./process-environment.js";
  * `slowApply`: the store's leaders commit entries that only their followers apply.
  */
 export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as const;
-const DELAY_MS = 600;
+const DELAY_MS = 800;
 
 export class CutFaults {
   readonly #site: SmallSite;
@@ -64,13 +64,7 @@ export class CutFaults {
   #isolate(store: SimStore): void {
     const { walls, stores, queue } = this.#site;
     store.pause(DELAY_MS);
-    queue.plan(
-      DELAY_MS + 50,
-      walls.raiseAround(
-        store.node,
-        stores().map(({ node }) => node),
-      ),
-    );
+    queue.plan(DELAY_MS + 50, walls.raiseAround(store.node, [...stores().map(({ node }) => node), "writers"]));
   }
 
   /** As when the engine is behind. */

@@ -1,4 +1,5 @@
 /** mutants: bugs that are planted to see whether the worlds notice them. Tests only; the product has no switch for any of them. */
+import { BACKUP_MUTANTS } from "./backup-mutants.js";
 import { CORE_MUTANTS } from "./core-mutants.js";
 import { KEYSPACE_MUTANTS } from "./keyspace-mutants.js";
 import { LOG_MUTANTS } from "./log-mutants.js";
@@ -29,4 +30,5 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   ...WATCH_MUTANTS,
   ...TIMESTAMP_MUTANTS,
   ...KEYSPACE_MUTANTS,
+  ...BACKUP_MUTANTS,
 ];

@@ -62,8 +62,8 @@ async function planLoad(
     warnings.push(
       `keyspace ${from} was deleted or replaced after this point: rights revoked since the point come back`,
     );
-  if (live?.isAuthEnabled === true && !auth.isEnabled)
-    warnings.push(`keyspace ${name} has authentication on, and will have it OFF, as in the backup`);
+  if ((live?.isAuthEnabled === true || later?.auth.isEnabled === true) && !auth.isEnabled)
+    warnings.push(`keyspace ${name} will have authentication OFF, as in the backup, although it was turned on later`);
   const above = (revision: number, timeMs: number): number =>
     revision + Math.max(1, marginsAfter(request, nowMs - timeMs).revisions);
   const revision = Math.max(

@@ -20,6 +20,9 @@ export interface RestoreSource {
   close(): Promise<void>;
 }
 
+/** A running agent archives a point a minute, even of an idle cluster. */
+const MAX_USUAL_GAP_MS = 120_000;
+
 const NAMESPACES_OF = {
   cluster: Object.values(NAMESPACE),
   prefix: [NAMESPACE.values, NAMESPACE.sequences],
@@ -44,7 +47,7 @@ async function resolveNewest(
 /** Reads and checks all objects that the restore needs. */
 export async function openSource(
   dependencies: RestoreDependencies,
-  { scope }: RestoreRequest,
+  { scope, selector }: RestoreRequest,
   point: RestorePoint,
 ): Promise<RestoreSource> {
   const { repository, scratch } = dependencies;
@@ -55,6 +58,9 @@ export async function openSource(
   };
   const chosen = await open(point, "checking the backup", NAMESPACES_OF[scope.kind]);
   const warnings: string[] = [];
+  const gapMs = (selector.atMs ?? 0) - point.timeMs;
+  if (gapMs > MAX_USUAL_GAP_MS)
+    warnings.push(`this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`);
   let newest = chosen;
   let heads: readonly PointSummary[] = [];
   try {

@@ -60,7 +60,9 @@ export async function openSource(
   const warnings: string[] = [];
   const gapMs = (selector.atMs ?? 0) - point.timeMs;
   if (gapMs > MAX_USUAL_GAP_MS)
-    warnings.push(`this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`);
+    warnings.push(
+      `this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`,
+    );
   let newest = chosen;
   let heads: readonly PointSummary[] = [];
   try {

@@ -7,6 +7,7 @@ import { waitFor } from "../merges/merge-stage.js";
 import { drawLeader } from "../world/site.js";
 import { startSmallSite, type SmallSite } from "../world/small-site.js";
 import { createStage } from "../world/stage.js";
+import { CutFaults } from "./cut-faults.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
@@ -56,6 +57,13 @@ describe("the cut source", () => {
     write();
     await finish(sleep(env.scheduler, 500));
     assert.deepEqual((await take()).gaps, []);
+  });
+
+  it("leaves out a store whose hold began after the cut's instant", async () => {
+    const faults = new CutFaults(site);
+    source = cutSource({ admin: site.admin, env: { ...env, net: faults.wrap(env) }, retryMs: 0 });
+    faults.plan("lateHold");
+    assert.match((await take()).gaps[0]?.reason ?? "", /answered too late/);
   });
 
   it("gets no terms from replicas that wait for admission", async () => {

@@ -13,7 +13,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     find: "hasQuorum(peers, confirms)",
     replace: "true",
     breaks: "a cut trusts a deposed leader",
-    test: WORLDS,
+    test: [SELECTION, "without a higher term"],
   },
   {
     name: "cutIgnoresHigherTerms",
@@ -37,7 +37,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     find: 'holds[at]?.status === "fulfilled"',
     replace: "true",
     breaks: "a cut includes a store that was held only after its instant",
-    test: WORLDS,
+    test: [SOURCE, "hold began after"],
   },
   {
     name: "cutCountsUndrained",
@@ -45,7 +45,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     find: "isDrained(region)",
     replace: "true",
     breaks: "a cut lacks writes that are committed but not applied on the leader",
-    test: WORLDS,
+    test: [SERVICE, "cannot apply its log"],
   },
   {
     name: "cutCountsChanged",
@@ -53,7 +53,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
     find: "hold.isUnchanged(region)",
     replace: "true",
     breaks: "a cut includes writes made after its hold expired",
-    test: WORLDS,
+    test: [SERVICE, "report the change"],
   },
   {
     name: "cutCountsMergedSource",

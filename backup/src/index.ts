@@ -21,6 +21,7 @@ export { listBackups, listPoints } from "./repository/list.js";
 export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
 export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";
+export type { Margins } from "./restore/counters.js";
 export { foldPoint } from "./restore/fold.js";
 export { compareKeys, type KeyCounts } from "./restore/keys.js";
 export type { KeyspaceStep } from "./restore/keyspaces.js";

@@ -122,7 +122,7 @@ async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceIn
   for (let waitedMs = 0; (current = await keyspaces.describe(live.name))?.id === live.id; waitedMs += POLL_MS) {
     if (waitedMs > DELETION_TIMEOUT_MS)
       throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${live.name} is still being deleted`);
-    report(Math.max(0, live.bytes - current.bytes), live.bytes);
+    report(Math.max(0, live.bytes - (current?.bytes ?? 0)), live.bytes);
     await dependencies.sleep(POLL_MS);
   }
 }

@@ -5,12 +5,14 @@ import { join } from "node:path";
 import { toLatin1 } from "@rhea/common";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import { Connection, below } from "../../e2e/harness/etcd-connection.js";
-import { etcdOf, withKeyspaceCluster } from "../etcd/subjects.js";
+import { etcdOf } from "../etcd/subjects.js";
+import { withCluster } from "../kv/subject.js";
 import { number, row, say } from "../report.js";
 import { checkRows, generateRows, type Row } from "./data.js";
 import { MEMORY_GOAL_MIB, rheactl, timeCommand } from "./programs.js";
 
 const QUOTA_GIB = 8;
+const SPEC = { etcd: { enabled: true } };
 const PAGE_ROWS = 5_000;
 
 async function* rowsAt(endpoint: string): AsyncGenerator<Row> {
@@ -59,19 +61,21 @@ export async function keyspace(folder: string, mb: number): Promise<void> {
   await rm(member, { recursive: true });
 
   const label = `keyspace, ${mb} MB`;
-  const backup = await withKeyspaceCluster(async ({ pd, pids }) => {
+  const backup = await withCluster(async ({ cluster, pids }) => {
+    const { pd } = cluster.status();
     const load = rheactl(pd, "keyspace", "restore", DEFAULT_KEYSPACE, snapshot, "--quota", `${QUOTA_GIB}Gi`);
     await timeCommand(`${label}: loading etcd's snapshot`, load, pids);
     const command = rheactl(pd, "backup", "run", "--once", "--to", repository);
     return timeCommand(`${label}: backup run --once`, command, pids, MEMORY_GOAL_MIB);
-  });
-  const restore = await withKeyspaceCluster(async (cluster) => {
-    const command = rheactl(cluster.pd, "restore", "--from", repository, "--keyspace", DEFAULT_KEYSPACE, "--yes");
-    const seconds = await timeCommand(`${label}: restore --keyspace`, command, cluster.pids, MEMORY_GOAL_MIB);
-    const { leader } = await cluster.placementOf(DEFAULT_KEYSPACE);
-    await checkRows("the restored keyspace", rowsAt(cluster.endpointOf(leader)), digest);
+  }, SPEC);
+  const restore = await withCluster(async ({ cluster, pids }) => {
+    const { pd, processes } = cluster.status();
+    const command = rheactl(pd, "restore", "--from", repository, "--keyspace", DEFAULT_KEYSPACE, "--yes");
+    const seconds = await timeCommand(`${label}: restore --keyspace`, command, pids, MEMORY_GOAL_MIB);
+    const [endpoint = ""] = processes.flatMap(({ etcdAddress }) => etcdAddress ?? []);
+    await checkRows("the restored keyspace", rowsAt(endpoint), digest);
     return seconds;
-  });
+  }, SPEC);
   row({ name: `${label}: backup time / etcdctl's`, unit: "x", measured: backup / save, better: "less" });
   row({ name: `${label}: restore time / etcdutl's`, unit: "x", measured: restore / etcdRestore, better: "less" });
 }

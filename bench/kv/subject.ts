@@ -48,10 +48,10 @@ export async function runThenStop<T>(run: () => Promise<T>, stop: () => Promise<
 }
 
 /** Starts a cluster as `npm start` does, uses it and removes it. After a failure its folder stays. */
-export async function withCluster(
-  use: (subject: LocalSubject) => Promise<void>,
+export async function withCluster<T>(
+  use: (subject: LocalSubject) => Promise<T>,
   more: Partial<RheaClusterSpec> = {},
-): Promise<void> {
+): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "rhea-bench-"));
   const beginMs = performance.now();
   const spec = { pd: { replicas: 1 }, stores: { replicas: STORES }, ...more } as const;
@@ -62,7 +62,7 @@ export async function withCluster(
   });
   let client: RheaClient | undefined;
   let hasFailed = false;
-  const run = async (): Promise<void> => {
+  const run = async (): Promise<T> => {
     try {
       const { pd } = await cluster.until("PD has an address", 30_000, (status) => status.pd.length > 0);
       client = await connect({ pd, timeoutMs: 30_000 });
@@ -71,7 +71,7 @@ export async function withCluster(
       const { processes } = await cluster.ready(60_000);
       const pidsOf = (rows: typeof processes) => new Map(rows.map(({ name, pid = 0 }) => [name, pid]));
       const stores = pidsOf(processes.filter(({ role }) => role === "store"));
-      await use({ client, pids: pidsOf(processes), stores, cluster, firstPutSeconds });
+      return await use({ client, pids: pidsOf(processes), stores, cluster, firstPutSeconds });
     } catch (error) {
       hasFailed = true;
       for (const line of [...cluster.status().problems, `the logs stay below ${folder}`]) say(`    ${line}`);
@@ -80,7 +80,7 @@ export async function withCluster(
       await client?.close();
     }
   };
-  await runThenStop(run, async () => {
+  return runThenStop(run, async () => {
     await cluster.stop();
     if (!hasFailed) rmSync(folder, { recursive: true, force: true });
   });

@@ -77,12 +77,8 @@ export class HandCluster {
 
   /** The one client of this cluster, for as long as it keeps its addresses. */
   async client(): Promise<RheaClient> {
-    return (this.#client ??= await connect({ pd: this.pd, timeoutMs: 30_000 }));
-  }
-
-  /** The addresses of PD's members. */
-  get pd(): string[] {
-    return this.#pds.map((name) => this.#addresses[name] ?? "");
+    const pd = this.#pds.map((name) => this.#addresses[name] ?? "");
+    return (this.#client ??= await connect({ pd, timeoutMs: 30_000 }));
   }
 
   async write(count: number): Promise<void> {

@@ -48,10 +48,6 @@ export class KeyspaceCluster {
     this.#network = canCut ? new Network() : undefined;
   }
 
-  get pd(): string[] {
-    return this.#hand.pd;
-  }
-
   /** Those that run. */
   get stores(): string[] {
     return [...this.#running].filter((member) => member !== PD).sort();

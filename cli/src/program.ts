@@ -19,11 +19,13 @@ import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import { checkConnectionFlags } from "./flag-rules.js";
+import { addBackupCommands } from "./backup-program.js";
 import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
 import { warn } from "./notes.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
+import { addRestoreCommand } from "./restore-program.js";
 
 interface GlobalOptions {
   readonly pd?: string;
@@ -59,9 +61,11 @@ async function runCommand(
       output,
       progress: options.progress,
       timeoutMs,
+      target,
       client: async () => (open.client ??= await cli.connect(await target())),
-      async anotherClient() {
-        const client = await (cli.connectAnother?.(await target()) ?? cli.connect(await target()));
+      async anotherClient(overrides) {
+        const wanted = { ...(await target()), ...overrides };
+        const client = await (cli.connectAnother?.(wanted) ?? cli.connect(wanted));
         others.push(client);
         return client;
       },
@@ -106,6 +110,8 @@ export function buildProgram(cli: CliEnvironment): Command {
   addClusterCommands(program, run);
   addChangeCommands(program, run);
   addKeyspaceCommands(program, run);
+  addRestoreCommand(program, run);
+  addBackupCommands(program, run);
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);

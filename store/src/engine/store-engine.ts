@@ -1,7 +1,9 @@
 /** All regions of a store on one log, one raft host and one key-value engine: their lives from creation to destruction. */
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
-import type { LogStats, RaftHost, RaftLog, UnknownPeerMessage } from "@rhea/raft";
+import type { LogStats, RaftHost, UnknownPeerMessage } from "@rhea/raft";
+import { CutService } from "../backup/cut-service.js";
+import { TrackingBudget } from "../backup/tracking-budget.js";
 import { ChangeLogs } from "../changelog/change-logs.js";
 import { Sweeper } from "../expiry/sweeper.js";
 import { raftPeersOf, type RegionDescriptor } from "../format/descriptor.js";
@@ -26,12 +28,12 @@ import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
-import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
+import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions } from "./api.js";
 import { Chores, expireSessions } from "./chores.js";
 import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
 import { SpaceWatch } from "./disk-space.js";
-import type { LevelInForce } from "./feature-level.js";
+import type { EngineParts } from "./engine-parts.js";
 import { awaitingState, initialState } from "./initial-region.js";
 import { PeerEnds } from "./peer-ends.js";
 import { RangeIndex } from "./range-index.js";
@@ -41,23 +43,7 @@ import { createRegionHandle } from "./region-handle.js";
 import { SizeMeter } from "./size-meter.js";
 import { BUSY_REASONS, NO_LOAD, listFaults, listHeldPeers, listUnsure, sumLoads } from "./summaries.js";
 import type { BusyReason, HeldPeer } from "./summaries.js";
-import type { TurnQueue } from "./turn-queue.js";
 import { Waves } from "../region/waves.js";
-
-/** What {@link StoreEngineCore} is built from. */
-export interface EngineParts {
-  readonly options: StoreEngineOptions;
-  readonly limits: StoreLimits;
-  readonly log: RaftLog;
-  /** Up to which frame others are told that the log is durable. */
-  readonly durableFrame: () => number | undefined;
-  readonly overlay: Overlay;
-  readonly level: LevelInForce;
-  readonly counters: EngineCounters;
-  /** Replies leave once per turn through this queue. */
-  readonly replies: TurnQueue;
-  readonly fatal: (error: RheaError) => void;
-}
 
 const METER_INTERVAL_MS = 1_000;
 /** Kept data go early while less than this many times the reserve is free: before writes are refused. */
@@ -83,6 +69,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #chores = new Chores();
   readonly changeLogs: ChangeLogs;
   readonly #fixedStates: FixedStates;
+  readonly #cuts: CutService;
   readonly comparisons: Comparisons;
   readonly merges: Merges;
   readonly keyspaces: HostedKeyspaces;
@@ -148,6 +135,7 @@ export class StoreEngineCore implements StoreEngine {
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges);
     this.#context = this.#createContext();
+    this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({
       env: options.env,
       clusterId: options.clusterId,
@@ -300,6 +288,7 @@ export class StoreEngineCore implements StoreEngine {
     addKeptService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
+    this.#cuts.addService(server);
     this.keyspaces.all.addService(server);
     this.#context.procedures.addService(server);
   }
@@ -362,6 +351,7 @@ export class StoreEngineCore implements StoreEngine {
     await this.#givenUp.close();
     this.comparisons.close();
     await this.#fixedStates.close();
+    await this.#cuts.close();
     await this.changeLogs.close();
     for (const region of this.#regions.values()) {
       region.failPending(new RheaError("SHUTTING_DOWN", `store ${this.storeId} is shutting down`));
@@ -502,6 +492,7 @@ export class StoreEngineCore implements StoreEngine {
       room: this.#room,
       fixedStates: this.#fixedStates,
       changeLogs: this.changeLogs,
+      trackingBudget: new TrackingBudget(),
       hotRanges: this.hotRanges,
       merges: this.merges,
       keyspaces: this.keyspaces,
@@ -592,6 +583,7 @@ export class StoreEngineCore implements StoreEngine {
       expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
       this.merges.tick(regions);
       this.#sweeper.tick(regions);
+      this.#cuts.tick();
       this.changeLogs.tick(() => this.#ranges.sorted(), this.#space.space !== "enough");
       this.#meterLater();
     });

@@ -1,0 +1,31 @@
+export type { Cut, CutRegion, CutSource, KeyRange, RangeState, RowBlock } from "./cut/cut.js";
+export type { ObjectInfo, ObjectStore } from "./objects/object-store.js";
+export type { BackupResult, BackupStatus } from "./agent/status.js";
+export type {
+  BlockRef,
+  ClusterMetadata,
+  ObjectRef,
+  PointRange,
+  PointSelector,
+  PointSummary,
+  Repository,
+  RestorePoint,
+} from "./repository/restore-point.js";
+export { memoryObjectStore } from "./objects/memory-store.js";
+export { objectCodec, type ObjectCodec } from "./objects/object-codec.js";
+export { BackupAgent } from "./agent/agent.js";
+export { parseSchedule } from "./agent/schedule.js";
+export { backupOnce, type BackupOptions } from "./agent/once.js";
+export { ChainWriter } from "./agent/chain-writer.js";
+export { listBackups, listPoints } from "./repository/list.js";
+export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";
+export { verifyPoint } from "./repository/verify.js";
+export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";
+export type { Margins } from "./restore/counters.js";
+export { foldPoint } from "./restore/fold.js";
+export { compareKeys, type KeyCounts } from "./restore/keys.js";
+export type { KeyspaceStep } from "./restore/keyspaces.js";
+export type { RestoreDependencies, RestoreRequest, RestoreScope } from "./restore/request.js";
+export { applyRestore, planRestore, type RestorePlan } from "./restore/restore.js";
+export { memoryScratch } from "./restore/scratch.js";
+export { inspectTarget, isInUse, type RestoreTarget } from "./restore/target.js";

@@ -59,6 +59,113 @@ metadata:
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
     app.kubernetes.io/version: 0.1.0
+  name: rheabackups.rheakv.io
+spec:
+  group: rheakv.io
+  names:
+    categories:
+    - rhea
+    kind: RheaBackup
+    listKind: RheaBackupList
+    plural: rheabackups
+    shortNames:
+    - rhb
+    singular: rheabackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterName
+      name: Cluster
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.id
+      name: ID
+      type: string
+    - jsonPath: .status.time
+      name: Time
+      type: string
+    - jsonPath: .status.error
+      name: Error
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: RheaBackup takes one backup of a RheaCluster to its backup.destination.
+          The backup expires with the cluster's retention, and deleting this object
+          does not delete it.
+        properties:
+          apiVersion:
+            description: API version of this schema.
+            type: string
+          kind:
+            description: Always RheaBackup.
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: RheaBackupSpec names the cluster to back up.
+            properties:
+              clusterName:
+                description: Name of a RheaCluster in this namespace. Immutable.
+                maxLength: 40
+                pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                type: string
+                x-kubernetes-validations:
+                - message: 'clusterName is immutable: create another RheaBackup'
+                  rule: self == oldSelf
+            required:
+            - clusterName
+            type: object
+          status:
+            description: RheaBackupStatus is the progress or result of the backup.
+              Read-only.
+            properties:
+              error:
+                description: Why the backup has failed or cannot start.
+                type: string
+              id:
+                description: ID of the restore point, for restoreFrom.id.
+                type: string
+              phase:
+                description: Completed and Failed are final. To try again, create
+                  another RheaBackup.
+                enum:
+                - Pending
+                - Running
+                - Completed
+                - Failed
+                type: string
+              time:
+                description: The instant that the backup holds (RFC 3339).
+                format: date-time
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: rhea/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
   name: rheaclusters.rheakv.io
 spec:
   group: rheakv.io
@@ -104,6 +211,17 @@ spec:
       name: Reason
       priority: 1
       type: string
+    - jsonPath: .status.backup.earliestRestorableTime
+      name: Restorable-From
+      priority: 1
+      type: string
+    - jsonPath: .status.backup.lastVerifiedTime
+      name: Verified
+      priority: 1
+      type: date
+    - jsonPath: .status.backup.latestRestorableTime
+      name: Last-Backup
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -125,6 +243,215 @@ spec:
             description: RheaClusterSpec is the desired state of the cluster. Only
               stores is required.
             properties:
+              backup:
+                description: BackupSpec turns on continuous backup. Changing it restarts
+                  only the backup agent.
+                properties:
+                  destination:
+                    description: BackupLocation is where backups are written.
+                    properties:
+                      directory:
+                        description: DirectoryLocation is a directory on a volume,
+                          or on the machine of a local cluster.
+                        properties:
+                          claimName:
+                            description: An existing PersistentVolumeClaim, which
+                              the operator never deletes. Required on Kubernetes.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          path:
+                            description: On Kubernetes, a path within the claim. For
+                              a local cluster, an absolute path or one relative to
+                              the cluster file.
+                            maxLength: 512
+                            minLength: 1
+                            type: string
+                        required:
+                        - path
+                        type: object
+                      encryptionKeySecret:
+                        description: Secret whose entry named key holds encryption
+                          keys, one per line. The first encrypts, and all decrypt.
+                          If unset, backups are not encrypted.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      s3:
+                        description: S3Location is a bucket of Amazon S3 or a compatible
+                          server.
+                        properties:
+                          caSecret:
+                            description: Secret whose ca.crt verifies the endpoint,
+                              in addition to the public CAs.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          credentialsSecret:
+                            description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
+                              and optionally AWS_SESSION_TOKEN.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          endpoint:
+                            description: URL of the server. If unset, Amazon S3 is
+                              used.
+                            maxLength: 512
+                            pattern: ^https?://[^@ ]+$
+                            type: string
+                          region:
+                            description: Region of the bucket.
+                            maxLength: 63
+                            pattern: ^[-A-Za-z0-9_]+$
+                            type: string
+                          serviceAccountName:
+                            description: ServiceAccount for workload identity, instead
+                              of credentialsSecret.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          url:
+                            description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
+                            maxLength: 512
+                            pattern: ^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$
+                            type: string
+                        required:
+                        - url
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: a backup location needs exactly one of s3 and directory
+                      rule: has(self.s3) != has(self.directory)
+                  podTemplate:
+                    description: PodTemplate is merged over the backup pods, whose
+                      container is named backup.
+                    properties:
+                      metadata:
+                        description: PodMetadata adds labels and annotations to the
+                          pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Part of a Kubernetes PodSpec. Containers, env
+                          and volumes are merged by name. Rhea's container is named
+                          store, pd or backup.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  resources:
+                    description: ResourcesSpec sets the compute resources of the backup
+                      pods. Defaults to requests of 100m CPU and 256Mi memory, with
+                      no limits.
+                    properties:
+                      limits:
+                        description: ResourceLimits caps the resources a pod may use.
+                          A pod that exceeds its memory limit is killed.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU limit in cores, such as 500m or 2. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage limit for logs and temporary files,
+                              in bytes, such as 1Gi. Unlimited by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory limit in bytes, such as 512Mi. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        description: ResourceRequests lists the resources reserved
+                          for the pod. An omitted request uses the limit if one is
+                          set, otherwise the default.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU request in cores, such as 500m or 2.
+                              See resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage request for logs and temporary files,
+                              in bytes, such as 1Gi.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory request in bytes, such as 512Mi. See
+                              resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  retention:
+                    description: How far back a restore can go, such as 36h or 30d.
+                      Defaults to 7d.
+                    pattern: ^[1-9][0-9]{0,3}[mhd]$
+                    type: string
+                  schedule:
+                    description: When a new base backup starts, as a cron expression
+                      with five fields, in UTC. If unset, once a day.
+                    maxLength: 100
+                    pattern: ^(@[a-z]+|[^ ]+( +[^ ]+){4})$
+                    type: string
+                required:
+                - destination
+                type: object
               config:
                 description: ConfigSpec tunes the processes. Changes to raft and changelog
                   trigger a rolling restart; changes to logLevel and schedule apply
@@ -463,7 +790,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store or pd.
+                          store, pd or backup.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -863,6 +1190,231 @@ spec:
                   rule: '!has(self.isolationLevel) || (has(self.locationLabels) ?
                     self.isolationLevel in self.locationLabels : self.isolationLevel
                     in [''zone'', ''rack'', ''host''])'
+              restoreFrom:
+                description: RestoreSpec fills a new cluster from a backup before
+                  it serves clients. It has no effect on a cluster that already exists,
+                  so it can stay in the manifest.
+                properties:
+                  id:
+                    description: ID of the point to restore, from a RheaBackup's status
+                      or rheactl backup list.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                  podTemplate:
+                    description: PodTemplate is merged over the restore pod, whose
+                      container is named backup. If unset, backup.podTemplate applies.
+                    properties:
+                      metadata:
+                        description: PodMetadata adds labels and annotations to the
+                          pods.
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              type: string
+                            description: Annotations to add. The prefix rheakv.io/
+                              is reserved.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'annotation keys must be valid and not reserved:
+                                the operator sets rheakv.io/*'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/'))
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              type: string
+                            description: Labels to add. The operator's own cannot
+                              be changed.
+                            maxProperties: 64
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'label keys must be valid and not reserved:
+                                the operator sets rheakv.io/* and app.kubernetes.io/name,
+                                instance, component and managed-by'
+                              rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$')
+                                && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        description: Part of a Kubernetes PodSpec. Containers, env
+                          and volumes are merged by name. Rhea's container is named
+                          store, pd or backup.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  resources:
+                    description: ResourcesSpec sets the compute resources of the restore
+                      pod. If unset, backup.resources applies.
+                    properties:
+                      limits:
+                        description: ResourceLimits caps the resources a pod may use.
+                          A pod that exceeds its memory limit is killed.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU limit in cores, such as 500m or 2. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage limit for logs and temporary files,
+                              in bytes, such as 1Gi. Unlimited by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory limit in bytes, such as 512Mi. Unlimited
+                              by default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        description: ResourceRequests lists the resources reserved
+                          for the pod. An omitted request uses the limit if one is
+                          set, otherwise the default.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU request in cores, such as 500m or 2.
+                              See resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Storage request for logs and temporary files,
+                              in bytes, such as 1Gi.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory request in bytes, such as 512Mi. See
+                              resources for the default.
+                            maxLength: 20
+                            pattern: ^[0-9]+(\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  revisionMargin:
+                    description: Added to revisions, so that they never go back. If
+                      unset, it follows from the age of the backup.
+                    format: int64
+                    maximum: 1000000000000000
+                    minimum: 0
+                    type: integer
+                  sequenceMargin:
+                    description: Added to sequences, so that they never go back. If
+                      unset, it follows from the age of the backup.
+                    format: int64
+                    maximum: 1000000000000000
+                    minimum: 0
+                    type: integer
+                  source:
+                    description: BackupLocation is where the backup is read. If unset,
+                      backup.destination is used.
+                    properties:
+                      directory:
+                        description: DirectoryLocation is a directory on a volume,
+                          or on the machine of a local cluster.
+                        properties:
+                          claimName:
+                            description: An existing PersistentVolumeClaim, which
+                              the operator never deletes. Required on Kubernetes.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          path:
+                            description: On Kubernetes, a path within the claim. For
+                              a local cluster, an absolute path or one relative to
+                              the cluster file.
+                            maxLength: 512
+                            minLength: 1
+                            type: string
+                        required:
+                        - path
+                        type: object
+                      encryptionKeySecret:
+                        description: Secret whose entry named key holds encryption
+                          keys, one per line. The first encrypts, and all decrypt.
+                          If unset, backups are not encrypted.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      s3:
+                        description: S3Location is a bucket of Amazon S3 or a compatible
+                          server.
+                        properties:
+                          caSecret:
+                            description: Secret whose ca.crt verifies the endpoint,
+                              in addition to the public CAs.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          credentialsSecret:
+                            description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
+                              and optionally AWS_SESSION_TOKEN.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          endpoint:
+                            description: URL of the server. If unset, Amazon S3 is
+                              used.
+                            maxLength: 512
+                            pattern: ^https?://[^@ ]+$
+                            type: string
+                          region:
+                            description: Region of the bucket.
+                            maxLength: 63
+                            pattern: ^[-A-Za-z0-9_]+$
+                            type: string
+                          serviceAccountName:
+                            description: ServiceAccount for workload identity, instead
+                              of credentialsSecret.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          url:
+                            description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
+                            maxLength: 512
+                            pattern: ^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$
+                            type: string
+                        required:
+                        - url
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: a backup location needs exactly one of s3 and directory
+                      rule: has(self.s3) != has(self.directory)
+                  time:
+                    description: Restores the last point at or before this time (RFC
+                      3339). Without time and id, the newest point is restored.
+                    format: date-time
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: restoreFrom.time and restoreFrom.id are mutually exclusive
+                  rule: '!(has(self.time) && has(self.id))'
               stores:
                 description: StoresSpec configures the stores.
                 properties:
@@ -1039,7 +1591,7 @@ spec:
                       spec:
                         description: Part of a Kubernetes PodSpec. Containers, env
                           and volumes are merged by name. Rhea's container is named
-                          store or pd.
+                          store, pd or backup.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                     type: object
@@ -1454,6 +2006,13 @@ spec:
               rule: '(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '''')
                 == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster
                 : '''')'
+            - fieldPath: .restoreFrom
+              message: restoreFrom needs a source, or backup.destination to read from
+              rule: '!has(self.restoreFrom) || has(self.restoreFrom.source) || has(self.backup)'
+            - fieldPath: .restoreFrom
+              message: 'restoreFrom requires a PD of the cluster''s own: remove pd.cluster,
+                or create the cluster empty and run rheactl restore'
+              rule: '!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)'
           status:
             default:
               observedGeneration: -1
@@ -1483,6 +2042,30 @@ spec:
                     description: Desired number of stores.
                     format: int32
                     type: integer
+                type: object
+              backup:
+                description: ClusterBackupStatus shows what can be restored. It is
+                  refreshed about once a minute.
+                properties:
+                  destination:
+                    description: The location that these times describe.
+                    type: string
+                  earliestRestorableTime:
+                    description: Start of the restorable window.
+                    format: date-time
+                    type: string
+                  lastBaseTime:
+                    description: Time of the newest base backup.
+                    format: date-time
+                    type: string
+                  lastVerifiedTime:
+                    description: When a backup was last read back and verified.
+                    format: date-time
+                    type: string
+                  latestRestorableTime:
+                    description: End of the restorable window.
+                    format: date-time
+                    type: string
                 type: object
               blocked:
                 description: Issues that block the next actions.
@@ -1535,7 +2118,8 @@ spec:
                 type: integer
               conditions:
                 description: Current conditions. Ready, Reconciling and Stalled follow
-                  kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.
+                  kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread,
+                  BackupHealthy and Restored.
                 items:
                   description: Condition describes one aspect of the cluster's state
                     and when it last changed.
@@ -2014,6 +2598,116 @@ spec:
                     several keyspaces'
                   rule: quantity(self).compareTo(quantity('1Mi')) >= 0 && quantity(self).compareTo(quantity('16Gi'))
                     <= 0
+              restoreFrom:
+                description: KeyspaceRestoreSpec fills a new keyspace from a backup
+                  before it serves clients. It has no effect if the keyspace already
+                  exists.
+                properties:
+                  id:
+                    description: ID of the point to restore, from a RheaBackup's status
+                      or rheactl backup list.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                  keyspace:
+                    description: Name of the keyspace in the backup. Allowed only
+                      in the cluster's namespace. If unset, this keyspace's own name.
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  revisionMargin:
+                    description: Added to revisions, so that they never go back. If
+                      unset, it follows from the age of the backup.
+                    format: int64
+                    maximum: 1000000000000000
+                    minimum: 0
+                    type: integer
+                  source:
+                    description: BackupLocation is where the backup is read. Allowed
+                      only in the cluster's namespace. If unset, the cluster's backup.destination
+                      is used.
+                    properties:
+                      directory:
+                        description: DirectoryLocation is a directory on a volume,
+                          or on the machine of a local cluster.
+                        properties:
+                          claimName:
+                            description: An existing PersistentVolumeClaim, which
+                              the operator never deletes. Required on Kubernetes.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          path:
+                            description: On Kubernetes, a path within the claim. For
+                              a local cluster, an absolute path or one relative to
+                              the cluster file.
+                            maxLength: 512
+                            minLength: 1
+                            type: string
+                        required:
+                        - path
+                        type: object
+                      encryptionKeySecret:
+                        description: Secret whose entry named key holds encryption
+                          keys, one per line. The first encrypts, and all decrypt.
+                          If unset, backups are not encrypted.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      s3:
+                        description: S3Location is a bucket of Amazon S3 or a compatible
+                          server.
+                        properties:
+                          caSecret:
+                            description: Secret whose ca.crt verifies the endpoint,
+                              in addition to the public CAs.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          credentialsSecret:
+                            description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
+                              and optionally AWS_SESSION_TOKEN.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          endpoint:
+                            description: URL of the server. If unset, Amazon S3 is
+                              used.
+                            maxLength: 512
+                            pattern: ^https?://[^@ ]+$
+                            type: string
+                          region:
+                            description: Region of the bucket.
+                            maxLength: 63
+                            pattern: ^[-A-Za-z0-9_]+$
+                            type: string
+                          serviceAccountName:
+                            description: ServiceAccount for workload identity, instead
+                              of credentialsSecret.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                          url:
+                            description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
+                            maxLength: 512
+                            pattern: ^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$
+                            type: string
+                        required:
+                        - url
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: a backup location needs exactly one of s3 and directory
+                      rule: has(self.s3) != has(self.directory)
+                  time:
+                    description: Restores the last point at or before this time (RFC
+                      3339). Without time and id, the newest point is restored.
+                    format: date-time
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: restoreFrom.time and restoreFrom.id are mutually exclusive
+                  rule: '!(has(self.time) && has(self.id))'
               secretName:
                 description: Name of the Secret that the operator creates for clients.
                   Immutable. Defaults to NAME-etcd.
@@ -2332,10 +3026,13 @@ rules:
     resources: [rheaclusters, rheakeyspaces]
     verbs: [get, list, watch, patch]
   - apiGroups: [rheakv.io]
+    resources: [rheabackups]
+    verbs: [get, list, watch]
+  - apiGroups: [rheakv.io]
     resources: [rheastores]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status]
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims, services, secrets]
@@ -2365,7 +3062,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheakeyspaces]
+    resources: [rheaclusters, rheakeyspaces, rheabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -2391,10 +3088,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores, rheakeyspaces]
+    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheaclusters/scale]
     verbs: [get]
 ---
 # Source: rhea/templates/rbac.yaml
@@ -2589,4 +3286,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: b59bf35f9ecfc99d6c658a87a46fbbe92ebf40bc9fc50190b8f537c0a322404a
+# checksum: c89bfedf106ee6bd6f5b26720aacc64fadcce83c937ba9eb6ad335f7a2a907f9

@@ -55,6 +55,17 @@ spec:
           type: string
           priority: 1
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
+        - name: Restorable-From
+          type: string
+          priority: 1
+          jsonPath: .status.backup.earliestRestorableTime
+        - name: Verified
+          type: date
+          priority: 1
+          jsonPath: .status.backup.lastVerifiedTime
+        - name: Last-Backup
+          type: date
+          jsonPath: .status.backup.latestRestorableTime
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -123,6 +134,12 @@ spec:
                 - rule: "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')"
                   message: "pd.cluster is immutable: a running cluster cannot move to another PD"
                   fieldPath: .pd.cluster
+                - rule: "!has(self.restoreFrom) || has(self.restoreFrom.source) || has(self.backup)"
+                  message: "restoreFrom needs a source, or backup.destination to read from"
+                  fieldPath: .restoreFrom
+                - rule: "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)"
+                  message: "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore"
+                  fieldPath: .restoreFrom
               properties:
                 version:
                   description: Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded.
@@ -321,14 +338,14 @@ spec:
                       description: PodTemplate is merged over the operator's pod. A change restarts the pods one at a time. An invalid template restarts nothing, and is reported in the Blocked condition.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      properties:
+                      properties: &pod-template-properties
                         metadata:
                           description: PodMetadata adds labels and annotations to the pods.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           properties: *metadata-properties
                         spec:
-                          description: Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.
+                          description: Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                     service: &headless-service
@@ -811,6 +828,135 @@ spec:
                           additionalProperties:
                             type: string
                             maxLength: 63
+                backup:
+                  description: BackupSpec turns on continuous backup. Changing it restarts only the backup agent.
+                  type: object
+                  required: [destination]
+                  properties:
+                    destination:
+                      description: BackupLocation is where backups are written.
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "has(self.s3) != has(self.directory)"
+                          message: "a backup location needs exactly one of s3 and directory"
+                      properties: &backup-location
+                        s3:
+                          description: S3Location is a bucket of Amazon S3 or a compatible server.
+                          type: object
+                          required: [url]
+                          properties:
+                            url:
+                              description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
+                              type: string
+                              maxLength: 512
+                              pattern: "^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$"
+                            endpoint:
+                              description: URL of the server. If unset, Amazon S3 is used.
+                              type: string
+                              maxLength: 512
+                              pattern: "^https?://[^@ ]+$"
+                            region:
+                              description: Region of the bucket.
+                              type: string
+                              maxLength: 63
+                              pattern: "^[-A-Za-z0-9_]+$"
+                            credentialsSecret:
+                              description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            serviceAccountName:
+                              description: ServiceAccount for workload identity, instead of credentialsSecret.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            caSecret:
+                              description: Secret whose ca.crt verifies the endpoint, in addition to the public CAs.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                        directory:
+                          description: DirectoryLocation is a directory on a volume, or on the machine of a local cluster.
+                          type: object
+                          required: [path]
+                          properties:
+                            path:
+                              description: On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file.
+                              type: string
+                              minLength: 1
+                              maxLength: 512
+                            claimName:
+                              description: An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                        encryptionKeySecret:
+                          description: Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted.
+                          type: string
+                          maxLength: 253
+                          pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    schedule:
+                      description: When a new base backup starts, as a cron expression with five fields, in UTC. If unset, once a day.
+                      type: string
+                      maxLength: 100
+                      pattern: "^(@[a-z]+|[^ ]+( +[^ ]+){4})$"
+                    retention:
+                      description: How far back a restore can go, such as 36h or 30d. Defaults to 7d.
+                      type: string
+                      pattern: "^[1-9][0-9]{0,3}[mhd]$"
+                    resources:
+                      description: ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits.
+                      type: object
+                      properties: *resources
+                    podTemplate:
+                      description: PodTemplate is merged over the backup pods, whose container is named backup.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties: *pod-template-properties
+                restoreFrom:
+                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.time) && has(self.id))"
+                      message: "restoreFrom.time and restoreFrom.id are mutually exclusive"
+                  properties:
+                    source:
+                      description: BackupLocation is where the backup is read. If unset, backup.destination is used.
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "has(self.s3) != has(self.directory)"
+                          message: "a backup location needs exactly one of s3 and directory"
+                      properties: *backup-location
+                    time:
+                      description: Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored.
+                      type: string
+                      format: date-time
+                    id:
+                      description: ID of the point to restore, from a RheaBackup's status or rheactl backup list.
+                      type: string
+                      minLength: 1
+                      maxLength: 200
+                    revisionMargin:
+                      description: Added to revisions, so that they never go back. If unset, it follows from the age of the backup.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
+                    sequenceMargin:
+                      description: Added to sequences, so that they never go back. If unset, it follows from the age of the backup.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
+                    resources:
+                      description: ResourcesSpec sets the compute resources of the restore pod. If unset, backup.resources applies.
+                      type: object
+                      properties: *resources
+                    podTemplate:
+                      description: PodTemplate is merged over the restore pod, whose container is named backup. If unset, backup.podTemplate applies.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      properties: *pod-template-properties
             status:
               description: RheaClusterStatus is the most recently observed state of the cluster. Read-only.
               type: object
@@ -821,7 +967,7 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.
+                  description: Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
@@ -1058,6 +1204,29 @@ spec:
                     clientSecret:
                       description: Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.
                       type: string
+                backup:
+                  description: ClusterBackupStatus shows what can be restored. It is refreshed about once a minute.
+                  type: object
+                  properties:
+                    destination:
+                      description: The location that these times describe.
+                      type: string
+                    earliestRestorableTime:
+                      description: Start of the restorable window.
+                      type: string
+                      format: date-time
+                    latestRestorableTime:
+                      description: End of the restorable window.
+                      type: string
+                      format: date-time
+                    lastBaseTime:
+                      description: Time of the newest base backup.
+                      type: string
+                      format: date-time
+                    lastVerifiedTime:
+                      description: When a backup was last read back and verified.
+                      type: string
+                      format: date-time
                 certificates:
                   description: CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled.
                   type: object

@@ -89,7 +89,7 @@ metadata:
   {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheakeyspaces]
+    resources: [rheaclusters, rheakeyspaces, rheabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -106,10 +106,10 @@ metadata:
   {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true" "rbac.authorization.k8s.io/aggregate-to-view" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores, rheakeyspaces]
+    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheaclusters/scale]
     verbs: [get]
 {{- end }}
 {{- end }}

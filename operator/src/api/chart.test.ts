@@ -87,7 +87,7 @@ describe("values of the chart", () => {
 
 describe("the operator in one file", () => {
   it("has the CRDs as they are", () => {
-    for (const file of ["rheacluster.yaml", "rheastore.yaml", "rheakeyspace.yaml"]) {
+    for (const file of ["rheacluster.yaml", "rheastore.yaml", "rheakeyspace.yaml", "rheabackup.yaml"]) {
       const crd = parse(read(`crds/${file}`)) as Manifest & { readonly spec: unknown };
       assert.deepEqual((named("CustomResourceDefinition", crd.metadata.name) as typeof crd).spec, crd.spec);
     }
@@ -137,6 +137,8 @@ describe("the operator in one file", () => {
       "events.k8s.io/events: create patch",
       `networking.k8s.io/networkpolicies: ${WRITE}`,
       `policy/poddisruptionbudgets: ${WRITE}`,
+      "rheakv.io/rheabackups/status: patch",
+      `rheakv.io/rheabackups: ${READ}`,
       "rheakv.io/rheaclusters/status: patch",
       `rheakv.io/rheaclusters: ${READ} patch`,
       "rheakv.io/rheakeyspaces/status: patch",

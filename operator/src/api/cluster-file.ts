@@ -1,17 +1,23 @@
 /** Reads a cluster file: Kubernetes manifests as `kubectl apply` takes them and `kubectl get -o yaml` prints them. */
 import { fileError, parseYaml, type YamlDocument, type YamlIssue } from "@rhea/common";
+import { secretsOf, type SecretTexts } from "./backup-secrets.js";
+import { BACKUP_KIND, type RheaBackup } from "./gen/rhea-backup.js";
 import { CEL_RULES, KIND, type CelRule, type RheaCluster } from "./gen/rhea-cluster.js";
 import { KEYSPACE_CEL_RULES, KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
 import { STORE_KIND } from "./gen/rhea-store.js";
 import { keyspaceNameOf, namespaceProblem, reservedNameProblem } from "./keyspace-name.js";
 import { brokenRules, valueAt } from "./rules.js";
-import { keyspaceSchemaIssues, manifestSchemaIssues, schemaIssues } from "./schema-check.js";
+import { backupSchemaIssues, keyspaceSchemaIssues, manifestSchemaIssues, schemaIssues } from "./schema-check.js";
 
 /** The objects of a cluster file, without their status and the metadata that Kubernetes maintains. */
 export interface ClusterManifests {
   readonly cluster: RheaCluster;
   /** Their keyspaces' names are unique, and all belong to `cluster`. */
   readonly keyspaces: readonly RheaKeyspace[];
+  /** Absent if there are none. All belong to `cluster`. */
+  readonly backups?: readonly RheaBackup[];
+  /** The file's Secrets that a backup location names. Absent if there are none. */
+  readonly secrets?: SecretTexts;
   /** All other objects, as `Kind/name`. The caller tells the user that they have no effect. */
   readonly unused: readonly string[];
 }
@@ -60,9 +66,37 @@ export function parseManifests(file: string, content: string | Uint8Array, previ
     if (value === cluster) return ruleIssues(CEL_RULES, cluster, previous);
     if (isCluster(value))
       return [issueAt("kind", `a second ${KIND}: a file describes one cluster; give each its own file`)];
+    if (isBackup(value)) return clusterNameIssues(value, cluster);
     return isKeyspace(value) ? keyspaceIssues(value, cluster, keyspaces) : [];
   });
-  return { cluster, keyspaces, unused: values.filter((value) => !isCluster(value) && !isKeyspace(value)).map(labelOf) };
+  const backups = values.filter(isBackup);
+  const locations = [
+    cluster.spec.backup?.destination,
+    ...[cluster, ...keyspaces].map(({ spec }) => spec.restoreFrom?.source),
+  ];
+  const named = locations.flatMap((location) => secretsOf(location)).map(({ name }) => `Secret/${name}`);
+  const secrets = values.filter((value) => named.includes(labelOf(value)));
+  const used = new Set<unknown>([cluster, ...keyspaces, ...backups, ...secrets]);
+  return {
+    cluster,
+    keyspaces,
+    ...(backups.length === 0 ? {} : { backups }),
+    ...(secrets.length === 0
+      ? {}
+      : { secrets: new Map(secrets.map((each) => [textAt(each, "metadata.name"), entriesOf(each)])) }),
+    unused: values.filter((value) => !used.has(value)).map(labelOf),
+  };
+}
+
+/** As in Kubernetes, `stringData` overrides `data`. */
+function entriesOf(secret: unknown): Record<string, string> {
+  const decode = (field: string, encoding: BufferEncoding) => {
+    const map = valueAt(secret, field);
+    return Object.entries(isMap(map) ? map : {}).flatMap(([key, value]) =>
+      typeof value === "string" ? [[key, Buffer.from(value, encoding).toString()] as const] : [],
+    );
+  };
+  return Object.fromEntries([...decode("data", "base64"), ...decode("stringData", "utf8")]);
 }
 
 /** The cluster of {@link parseManifests}. */
@@ -89,20 +123,20 @@ function withoutServerFields(value: unknown): unknown {
 function formIssues(value: unknown): readonly YamlIssue[] {
   if (isCluster(value)) return schemaIssues(value);
   if (isKeyspace(value)) return keyspaceSchemaIssues(value);
+  if (isBackup(value)) return backupSchemaIssues(value);
   const kind = textAt(value, "kind");
   const looksLikeOurs = /^rhea/i.test(kind) || /^rhea/i.test(textAt(value, "apiVersion"));
   // `kubectl get rhea` also prints the RheaStores that the operator has created.
   if (!looksLikeOurs || kind === "" || kind === STORE_KIND) return manifestSchemaIssues(value);
-  return [issueAt("kind", `kind is ${JSON.stringify(kind)}: allowed values: ${KIND}, ${KEYSPACE_KIND}`)];
+  return [
+    issueAt("kind", `kind is ${JSON.stringify(kind)}: allowed values: ${KIND}, ${KEYSPACE_KIND}, ${BACKUP_KIND}`),
+  ];
 }
 
 function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: readonly RheaKeyspace[]): YamlIssue[] {
   const issues = ruleIssues(KEYSPACE_CEL_RULES, keyspace, undefined);
-  const { clusterName, clusterNamespace } = keyspace.spec;
-  if (clusterName !== cluster.metadata?.name)
-    issues.push(
-      issueAt("spec.clusterName", `spec.clusterName is "${clusterName}", but this file describes ${labelOf(cluster)}`),
-    );
+  const { clusterNamespace } = keyspace.spec;
+  issues.push(...clusterNameIssues(keyspace, cluster));
   const namespace = textAt(cluster, "metadata.namespace");
   const refusal =
     clusterNamespace !== undefined && namespace !== "" && clusterNamespace !== namespace
@@ -115,6 +149,13 @@ function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: reado
   if (all.find((each) => keyspaceNameOf(each) === name) !== keyspace)
     issues.push(issueAt("metadata.name", `${labelOf(keyspace)} is defined twice`));
   return issues;
+}
+
+function clusterNameIssues({ spec: { clusterName } }: RheaKeyspace | RheaBackup, cluster: RheaCluster): YamlIssue[] {
+  if (clusterName === cluster.metadata?.name) return [];
+  return [
+    issueAt("spec.clusterName", `spec.clusterName is "${clusterName}", but this file describes ${labelOf(cluster)}`),
+  ];
 }
 
 function ruleIssues(rules: readonly CelRule[], object: unknown, previous: unknown): YamlIssue[] {
@@ -133,6 +174,10 @@ function isCluster(value: unknown): value is RheaCluster {
 
 function isKeyspace(value: unknown): value is RheaKeyspace {
   return textAt(value, "kind") === KEYSPACE_KIND;
+}
+
+function isBackup(value: unknown): value is RheaBackup {
+  return textAt(value, "kind") === BACKUP_KIND;
 }
 
 function isMap(value: unknown): value is Readonly<Record<string, unknown>> {

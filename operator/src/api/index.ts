@@ -17,11 +17,15 @@ export {
   storeSettings,
 } from "./process-settings.js";
 export type { ProcessSettings } from "./process-settings.js";
-export { resolveCluster } from "./resolve.js";
+export { podOf, resolveCluster } from "./resolve.js";
 export type { DesiredCluster, EtcdDemand, PodDemand, StorageDemand } from "./resolve.js";
 export { API_VERSION, KIND } from "./gen/rhea-cluster.js";
 export { STORE_KIND } from "./gen/rhea-store.js";
 export type {
+  BackupLocation,
+  BackupSpec,
+  ClusterBackupStatus,
+  RestoreSpec,
   BlockedStatus,
   Condition,
   MetadataSpec,
@@ -45,3 +49,6 @@ export {
   namespaceProblem,
   reservedNameProblem,
 } from "./keyspace-name.js";
+export { BACKUP_KIND } from "./gen/rhea-backup.js";
+export type { RheaBackup, RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
+export { secretsOf, type SecretTexts } from "./backup-secrets.js";

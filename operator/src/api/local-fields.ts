@@ -34,6 +34,14 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "plugins.configMap",
   "procedures.configMap",
   "networkPolicy",
+  "backup.destination.directory.claimName",
+  "backup.destination.s3.serviceAccountName",
+  "backup.resources",
+  "backup.podTemplate",
+  "restoreFrom.source.directory.claimName",
+  "restoreFrom.source.s3.serviceAccountName",
+  "restoreFrom.resources",
+  "restoreFrom.podTemplate",
 ];
 
 /**

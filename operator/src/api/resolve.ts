@@ -219,7 +219,8 @@ function storageOf(spec: StorageSpec | undefined, defaultSize: string): StorageD
   return { size, ...defined({ className: spec?.className, metadata: spec?.metadata }) };
 }
 
-function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): PodDemand {
+/** Fills in the defaults of one kind of pod. */
+export function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): PodDemand {
   const limits = texts(spec.resources?.limits);
   const defaults = Object.entries(defaultRequests).filter(([key]) => limits[key] === undefined);
   return {

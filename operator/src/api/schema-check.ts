@@ -1,5 +1,6 @@
 import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
+import { BACKUP_KIND, RHEA_BACKUP_SCHEMA } from "./gen/rhea-backup.js";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
 import { KEYSPACE_KIND, RHEA_KEYSPACE_SCHEMA } from "./gen/rhea-keyspace.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
@@ -81,6 +82,11 @@ function checkOf(schema: Schema): (object: unknown) => readonly YamlIssue[] {
     return check(object) ? [] : (check.errors ?? []).map(toIssue);
   };
 }
+
+/** Returns everything that the schema finds wrong in a parsed RheaBackup. */
+export const backupSchemaIssues = checkOf(
+  strictSchema(RHEA_BACKUP_SCHEMA, BACKUP_KIND, { maxLength: 253, pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$" }),
+);
 
 /** Returns everything that the schema finds wrong in a parsed RheaCluster; empty if it is well formed. */
 export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, { pattern: NAME_PATTERN, maxLength: 40 }));

@@ -119,6 +119,95 @@ spec:
                   description: What happens to the data when this object is deleted. Retain keeps the data and locks out the certificates; a new object of the same name adopts the keyspace. Delete removes the data for good. Defaults to Retain.
                   type: string
                   enum: [Retain, Delete]
+                restoreFrom:
+                  description: KeyspaceRestoreSpec fills a new keyspace from a backup before it serves clients. It has no effect if the keyspace already exists.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.time) && has(self.id))"
+                      message: "restoreFrom.time and restoreFrom.id are mutually exclusive"
+                  properties:
+                    source:
+                      description: BackupLocation is where the backup is read. Allowed only in the cluster's namespace. If unset, the cluster's backup.destination is used.
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "has(self.s3) != has(self.directory)"
+                          message: "a backup location needs exactly one of s3 and directory"
+                      properties:
+                        s3:
+                          description: S3Location is a bucket of Amazon S3 or a compatible server.
+                          type: object
+                          required: [url]
+                          properties:
+                            url:
+                              description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
+                              type: string
+                              maxLength: 512
+                              pattern: "^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$"
+                            endpoint:
+                              description: URL of the server. If unset, Amazon S3 is used.
+                              type: string
+                              maxLength: 512
+                              pattern: "^https?://[^@ ]+$"
+                            region:
+                              description: Region of the bucket.
+                              type: string
+                              maxLength: 63
+                              pattern: "^[-A-Za-z0-9_]+$"
+                            credentialsSecret:
+                              description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            serviceAccountName:
+                              description: ServiceAccount for workload identity, instead of credentialsSecret.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                            caSecret:
+                              description: Secret whose ca.crt verifies the endpoint, in addition to the public CAs.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                        directory:
+                          description: DirectoryLocation is a directory on a volume, or on the machine of a local cluster.
+                          type: object
+                          required: [path]
+                          properties:
+                            path:
+                              description: On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file.
+                              type: string
+                              minLength: 1
+                              maxLength: 512
+                            claimName:
+                              description: An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes.
+                              type: string
+                              maxLength: 253
+                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                        encryptionKeySecret:
+                          description: Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted.
+                          type: string
+                          maxLength: 253
+                          pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    keyspace:
+                      description: Name of the keyspace in the backup. Allowed only in the cluster's namespace. If unset, this keyspace's own name.
+                      type: string
+                      maxLength: 63
+                      pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                    time:
+                      description: Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored.
+                      type: string
+                      format: date-time
+                    id:
+                      description: ID of the point to restore, from a RheaBackup's status or rheactl backup list.
+                      type: string
+                      minLength: 1
+                      maxLength: 200
+                    revisionMargin:
+                      description: Added to revisions, so that they never go back. If unset, it follows from the age of the backup.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
             status:
               description: RheaKeyspaceStatus is the most recently observed state of the keyspace. Read-only.
               type: object

@@ -99,7 +99,7 @@ export interface PodMetadata {
 export interface PodTemplate {
   /** PodMetadata adds labels and annotations to the pods. */
   readonly metadata?: PodMetadata;
-  /** Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd. */
+  /** Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup. */
   readonly spec?: Readonly<Record<string, unknown>>;
 }
 
@@ -359,6 +359,72 @@ export interface NetworkPolicySpec {
   readonly clientNamespaceSelector?: NamespaceSelector;
 }
 
+/** S3Location is a bucket of Amazon S3 or a compatible server. */
+export interface S3Location {
+  /** Bucket and optional prefix, as s3://BUCKET/PREFIX. */
+  readonly url: string;
+  /** URL of the server. If unset, Amazon S3 is used. */
+  readonly endpoint?: string;
+  /** Region of the bucket. */
+  readonly region?: string;
+  /** Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. */
+  readonly credentialsSecret?: string;
+  /** ServiceAccount for workload identity, instead of credentialsSecret. */
+  readonly serviceAccountName?: string;
+  /** Secret whose ca.crt verifies the endpoint, in addition to the public CAs. */
+  readonly caSecret?: string;
+}
+
+/** DirectoryLocation is a directory on a volume, or on the machine of a local cluster. */
+export interface DirectoryLocation {
+  /** On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file. */
+  readonly path: string;
+  /** An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes. */
+  readonly claimName?: string;
+}
+
+/** BackupLocation is where backups are written. */
+export interface BackupLocation {
+  /** S3Location is a bucket of Amazon S3 or a compatible server. */
+  readonly s3?: S3Location;
+  /** DirectoryLocation is a directory on a volume, or on the machine of a local cluster. */
+  readonly directory?: DirectoryLocation;
+  /** Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted. */
+  readonly encryptionKeySecret?: string;
+}
+
+/** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
+export interface BackupSpec {
+  /** BackupLocation is where backups are written. */
+  readonly destination: BackupLocation;
+  /** When a new base backup starts, as a cron expression with five fields, in UTC. If unset, once a day. */
+  readonly schedule?: string;
+  /** How far back a restore can go, such as 36h or 30d. Defaults to 7d. */
+  readonly retention?: string;
+  /** ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits. */
+  readonly resources?: ResourcesSpec;
+  /** PodTemplate is merged over the backup pods, whose container is named backup. */
+  readonly podTemplate?: PodTemplate;
+}
+
+/** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest. */
+export interface RestoreSpec {
+  /** BackupLocation is where the backup is read. If unset, backup.destination is used. */
+  readonly source?: BackupLocation;
+  /** Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored. */
+  readonly time?: string;
+  /** ID of the point to restore, from a RheaBackup's status or rheactl backup list. */
+  readonly id?: string;
+  /** Added to revisions, so that they never go back. If unset, it follows from the age of the backup. */
+  readonly revisionMargin?: number;
+  /** Added to sequences, so that they never go back. If unset, it follows from the age of the backup. */
+  readonly sequenceMargin?: number;
+  /** ResourcesSpec sets the compute resources of the restore pod. If unset, backup.resources applies. */
+  readonly resources?: ResourcesSpec;
+  /** PodTemplate is merged over the restore pod, whose container is named backup. If unset, backup.podTemplate applies. */
+  readonly podTemplate?: PodTemplate;
+}
+
 /** RheaClusterSpec is the desired state of the cluster. Only stores is required. */
 export interface RheaClusterSpec {
   /** Tag of the operator's image to run. Mutually exclusive with image. If neither is set, a new cluster takes the operator's image and keeps it when the operator is upgraded. */
@@ -401,6 +467,10 @@ export interface RheaClusterSpec {
   readonly procedures?: ProceduresSpec;
   /** NetworkPolicySpec controls network access to the pods. */
   readonly networkPolicy?: NetworkPolicySpec;
+  /** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
+  readonly backup?: BackupSpec;
+  /** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest. */
+  readonly restoreFrom?: RestoreSpec;
 }
 
 /** Condition describes one aspect of the cluster's state and when it last changed. */
@@ -533,6 +603,20 @@ export interface EndpointsStatus {
   readonly clientSecret?: string;
 }
 
+/** ClusterBackupStatus shows what can be restored. It is refreshed about once a minute. */
+export interface ClusterBackupStatus {
+  /** The location that these times describe. */
+  readonly destination?: string;
+  /** Start of the restorable window. */
+  readonly earliestRestorableTime?: string;
+  /** End of the restorable window. */
+  readonly latestRestorableTime?: string;
+  /** Time of the newest base backup. */
+  readonly lastBaseTime?: string;
+  /** When a backup was last read back and verified. */
+  readonly lastVerifiedTime?: string;
+}
+
 /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
 export interface CertificatesStatus {
   /** When the current signing CA expires (RFC 3339). */
@@ -571,7 +655,7 @@ export interface AutoscaleStatus {
 export interface RheaClusterStatus {
   /** The metadata.generation that this status reflects; -1 until the operator has seen the cluster. */
   readonly observedGeneration?: number;
-  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread. */
+  /** Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored. */
   readonly conditions?: readonly Condition[];
   /** Number of serving stores, excluding those being removed. */
   readonly replicas?: number;
@@ -595,6 +679,8 @@ export interface RheaClusterStatus {
   readonly blocked?: readonly BlockedStatus[];
   /** EndpointsStatus tells clients how to reach the cluster. */
   readonly endpoints?: EndpointsStatus;
+  /** ClusterBackupStatus shows what can be restored. It is refreshed about once a minute. */
+  readonly backup?: ClusterBackupStatus;
   /** CertificatesStatus is the observed state of the certificates. Unset if TLS is disabled. */
   readonly certificates?: CertificatesStatus;
   /** SpreadStatus is the latest attempt to move a store out of a shared node or zone. It is removed when the attempt succeeds. */
@@ -713,6 +799,18 @@ export const CEL_RULES: readonly CelRule[] = [
     "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
     "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
     "fieldPath": ".pd.cluster"
+  },
+  {
+    "path": "spec",
+    "rule": "!has(self.restoreFrom) || has(self.restoreFrom.source) || has(self.backup)",
+    "message": "restoreFrom needs a source, or backup.destination to read from",
+    "fieldPath": ".restoreFrom"
+  },
+  {
+    "path": "spec",
+    "rule": "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)",
+    "message": "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore",
+    "fieldPath": ".restoreFrom"
   },
   {
     "path": "spec.pd",
@@ -865,6 +963,41 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.etcd.service.metadata.annotations",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
     "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.backup.destination",
+    "rule": "has(self.s3) != has(self.directory)",
+    "message": "a backup location needs exactly one of s3 and directory"
+  },
+  {
+    "path": "spec.backup.podTemplate.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.backup.podTemplate.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.restoreFrom",
+    "rule": "!(has(self.time) && has(self.id))",
+    "message": "restoreFrom.time and restoreFrom.id are mutually exclusive"
+  },
+  {
+    "path": "spec.restoreFrom.source",
+    "rule": "has(self.s3) != has(self.directory)",
+    "message": "a backup location needs exactly one of s3 and directory"
+  },
+  {
+    "path": "spec.restoreFrom.podTemplate.metadata.labels",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+    "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+  },
+  {
+    "path": "spec.restoreFrom.podTemplate.metadata.annotations",
+    "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+    "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
   }
 ];
 
@@ -972,6 +1105,16 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "rule": "(has(self.pd) && has(self.pd.cluster) ? self.pd.cluster : '') == (has(oldSelf.pd) && has(oldSelf.pd.cluster) ? oldSelf.pd.cluster : '')",
           "message": "pd.cluster is immutable: a running cluster cannot move to another PD",
           "fieldPath": ".pd.cluster"
+        },
+        {
+          "rule": "!has(self.restoreFrom) || has(self.restoreFrom.source) || has(self.backup)",
+          "message": "restoreFrom needs a source, or backup.destination to read from",
+          "fieldPath": ".restoreFrom"
+        },
+        {
+          "rule": "!has(self.restoreFrom) || !has(self.pd) || !has(self.pd.cluster)",
+          "message": "restoreFrom requires a PD of the cluster's own: remove pd.cluster, or create the cluster empty and run rheactl restore",
+          "fieldPath": ".restoreFrom"
         }
       ],
       "properties": {
@@ -1333,7 +1476,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -1754,7 +1897,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 },
                 "spec": {
-                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store or pd.",
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
                   "type": "object",
                   "x-kubernetes-preserve-unknown-fields": true
                 }
@@ -2377,6 +2520,533 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               }
             }
           }
+        },
+        "backup": {
+          "description": "BackupSpec turns on continuous backup. Changing it restarts only the backup agent.",
+          "type": "object",
+          "required": [
+            "destination"
+          ],
+          "properties": {
+            "destination": {
+              "description": "BackupLocation is where backups are written.",
+              "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "has(self.s3) != has(self.directory)",
+                  "message": "a backup location needs exactly one of s3 and directory"
+                }
+              ],
+              "properties": {
+                "s3": {
+                  "description": "S3Location is a bucket of Amazon S3 or a compatible server.",
+                  "type": "object",
+                  "required": [
+                    "url"
+                  ],
+                  "properties": {
+                    "url": {
+                      "description": "Bucket and optional prefix, as s3://BUCKET/PREFIX.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$"
+                    },
+                    "endpoint": {
+                      "description": "URL of the server. If unset, Amazon S3 is used.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^https?://[^@ ]+$"
+                    },
+                    "region": {
+                      "description": "Region of the bucket.",
+                      "type": "string",
+                      "maxLength": 63,
+                      "pattern": "^[-A-Za-z0-9_]+$"
+                    },
+                    "credentialsSecret": {
+                      "description": "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "serviceAccountName": {
+                      "description": "ServiceAccount for workload identity, instead of credentialsSecret.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "caSecret": {
+                      "description": "Secret whose ca.crt verifies the endpoint, in addition to the public CAs.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    }
+                  }
+                },
+                "directory": {
+                  "description": "DirectoryLocation is a directory on a volume, or on the machine of a local cluster.",
+                  "type": "object",
+                  "required": [
+                    "path"
+                  ],
+                  "properties": {
+                    "path": {
+                      "description": "On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file.",
+                      "type": "string",
+                      "minLength": 1,
+                      "maxLength": 512
+                    },
+                    "claimName": {
+                      "description": "An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    }
+                  }
+                },
+                "encryptionKeySecret": {
+                  "description": "Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted.",
+                  "type": "string",
+                  "maxLength": 253,
+                  "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                }
+              }
+            },
+            "schedule": {
+              "description": "When a new base backup starts, as a cron expression with five fields, in UTC. If unset, once a day.",
+              "type": "string",
+              "maxLength": 100,
+              "pattern": "^(@[a-z]+|[^ ]+( +[^ ]+){4})$"
+            },
+            "retention": {
+              "description": "How far back a restore can go, such as 36h or 30d. Defaults to 7d.",
+              "type": "string",
+              "pattern": "^[1-9][0-9]{0,3}[mhd]$"
+            },
+            "resources": {
+              "description": "ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits.",
+              "type": "object",
+              "properties": {
+                "requests": {
+                  "description": "ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU request in cores, such as 500m or 2. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                },
+                "limits": {
+                  "description": "ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU limit in cores, such as 500m or 2. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                }
+              }
+            },
+            "podTemplate": {
+              "description": "PodTemplate is merged over the backup pods, whose container is named backup.",
+              "type": "object",
+              "x-kubernetes-preserve-unknown-fields": true,
+              "properties": {
+                "metadata": {
+                  "description": "PodMetadata adds labels and annotations to the pods.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true,
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                },
+                "spec": {
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true
+                }
+              }
+            }
+          }
+        },
+        "restoreFrom": {
+          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest.",
+          "type": "object",
+          "x-kubernetes-validations": [
+            {
+              "rule": "!(has(self.time) && has(self.id))",
+              "message": "restoreFrom.time and restoreFrom.id are mutually exclusive"
+            }
+          ],
+          "properties": {
+            "source": {
+              "description": "BackupLocation is where the backup is read. If unset, backup.destination is used.",
+              "type": "object",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "has(self.s3) != has(self.directory)",
+                  "message": "a backup location needs exactly one of s3 and directory"
+                }
+              ],
+              "properties": {
+                "s3": {
+                  "description": "S3Location is a bucket of Amazon S3 or a compatible server.",
+                  "type": "object",
+                  "required": [
+                    "url"
+                  ],
+                  "properties": {
+                    "url": {
+                      "description": "Bucket and optional prefix, as s3://BUCKET/PREFIX.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$"
+                    },
+                    "endpoint": {
+                      "description": "URL of the server. If unset, Amazon S3 is used.",
+                      "type": "string",
+                      "maxLength": 512,
+                      "pattern": "^https?://[^@ ]+$"
+                    },
+                    "region": {
+                      "description": "Region of the bucket.",
+                      "type": "string",
+                      "maxLength": 63,
+                      "pattern": "^[-A-Za-z0-9_]+$"
+                    },
+                    "credentialsSecret": {
+                      "description": "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "serviceAccountName": {
+                      "description": "ServiceAccount for workload identity, instead of credentialsSecret.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    },
+                    "caSecret": {
+                      "description": "Secret whose ca.crt verifies the endpoint, in addition to the public CAs.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    }
+                  }
+                },
+                "directory": {
+                  "description": "DirectoryLocation is a directory on a volume, or on the machine of a local cluster.",
+                  "type": "object",
+                  "required": [
+                    "path"
+                  ],
+                  "properties": {
+                    "path": {
+                      "description": "On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file.",
+                      "type": "string",
+                      "minLength": 1,
+                      "maxLength": 512
+                    },
+                    "claimName": {
+                      "description": "An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes.",
+                      "type": "string",
+                      "maxLength": 253,
+                      "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                    }
+                  }
+                },
+                "encryptionKeySecret": {
+                  "description": "Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted.",
+                  "type": "string",
+                  "maxLength": 253,
+                  "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
+                }
+              }
+            },
+            "time": {
+              "description": "Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored.",
+              "type": "string",
+              "format": "date-time"
+            },
+            "id": {
+              "description": "ID of the point to restore, from a RheaBackup's status or rheactl backup list.",
+              "type": "string",
+              "minLength": 1,
+              "maxLength": 200
+            },
+            "revisionMargin": {
+              "description": "Added to revisions, so that they never go back. If unset, it follows from the age of the backup.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 0,
+              "maximum": 1000000000000000
+            },
+            "sequenceMargin": {
+              "description": "Added to sequences, so that they never go back. If unset, it follows from the age of the backup.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 0,
+              "maximum": 1000000000000000
+            },
+            "resources": {
+              "description": "ResourcesSpec sets the compute resources of the restore pod. If unset, backup.resources applies.",
+              "type": "object",
+              "properties": {
+                "requests": {
+                  "description": "ResourceRequests lists the resources reserved for the pod. An omitted request uses the limit if one is set, otherwise the default.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU request in cores, such as 500m or 2. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory request in bytes, such as 512Mi. See resources for the default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage request for logs and temporary files, in bytes, such as 1Gi.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                },
+                "limits": {
+                  "description": "ResourceLimits caps the resources a pod may use. A pod that exceeds its memory limit is killed.",
+                  "type": "object",
+                  "properties": {
+                    "cpu": {
+                      "description": "CPU limit in cores, such as 500m or 2. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "memory": {
+                      "description": "Memory limit in bytes, such as 512Mi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    },
+                    "ephemeral-storage": {
+                      "description": "Storage limit for logs and temporary files, in bytes, such as 1Gi. Unlimited by default.",
+                      "x-kubernetes-int-or-string": true,
+                      "anyOf": [
+                        {
+                          "type": "integer"
+                        },
+                        {
+                          "type": "string"
+                        }
+                      ],
+                      "pattern": "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$",
+                      "maxLength": 20
+                    }
+                  }
+                }
+              }
+            },
+            "podTemplate": {
+              "description": "PodTemplate is merged over the restore pod, whose container is named backup. If unset, backup.podTemplate applies.",
+              "type": "object",
+              "x-kubernetes-preserve-unknown-fields": true,
+              "properties": {
+                "metadata": {
+                  "description": "PodMetadata adds labels and annotations to the pods.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true,
+                  "properties": {
+                    "labels": {
+                      "description": "Labels to add. The operator's own cannot be changed.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/') && !key.matches('^app[.]kubernetes[.]io/(name|instance|component|managed-by)$'))",
+                          "message": "label keys must be valid and not reserved: the operator sets rheakv.io/* and app.kubernetes.io/name, instance, component and managed-by"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string",
+                        "maxLength": 63,
+                        "pattern": "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$"
+                      }
+                    },
+                    "annotations": {
+                      "description": "Annotations to add. The prefix rheakv.io/ is reserved.",
+                      "type": "object",
+                      "x-kubernetes-validations": [
+                        {
+                          "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
+                          "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+                        }
+                      ],
+                      "maxProperties": 64,
+                      "additionalProperties": {
+                        "type": "string"
+                      }
+                    }
+                  }
+                },
+                "spec": {
+                  "description": "Part of a Kubernetes PodSpec. Containers, env and volumes are merged by name. Rhea's container is named store, pd or backup.",
+                  "type": "object",
+                  "x-kubernetes-preserve-unknown-fields": true
+                }
+              }
+            }
+          }
         }
       }
     },
@@ -2393,7 +3063,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           "format": "int64"
         },
         "conditions": {
-          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked and ReplicasSpread.",
+          "description": "Current conditions. Ready, Reconciling and Stalled follow kstatus; the others are Available, QuorumHealthy, Blocked, ReplicasSpread, BackupHealthy and Restored.",
           "type": "array",
           "x-kubernetes-list-type": "map",
           "x-kubernetes-list-map-keys": [
@@ -2759,6 +3429,36 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "clientSecret": {
               "description": "Secret for applications to mount. Contains ca.crt, tls.crt, tls.key and the addresses.",
               "type": "string"
+            }
+          }
+        },
+        "backup": {
+          "description": "ClusterBackupStatus shows what can be restored. It is refreshed about once a minute.",
+          "type": "object",
+          "properties": {
+            "destination": {
+              "description": "The location that these times describe.",
+              "type": "string"
+            },
+            "earliestRestorableTime": {
+              "description": "Start of the restorable window.",
+              "type": "string",
+              "format": "date-time"
+            },
+            "latestRestorableTime": {
+              "description": "End of the restorable window.",
+              "type": "string",
+              "format": "date-time"
+            },
+            "lastBaseTime": {
+              "description": "Time of the newest base backup.",
+              "type": "string",
+              "format": "date-time"
+            },
+            "lastVerifiedTime": {
+              "description": "When a backup was last read back and verified.",
+              "type": "string",
+              "format": "date-time"
             }
           }
         },

@@ -96,8 +96,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: RheaBackup takes one backup of a RheaCluster to its backup.destination.
-          The backup expires with the cluster's retention, and deleting this object
-          does not delete it.
+          Neither retention nor deleting this object deletes the backup.
         properties:
           apiVersion:
             description: API version of this schema.
@@ -1406,6 +1405,12 @@ spec:
                     x-kubernetes-validations:
                     - message: a backup location needs exactly one of s3 and directory
                       rule: has(self.s3) != has(self.directory)
+                  sourceClusterId:
+                    description: ID of the cluster whose backups are restored. Needed
+                      only if unrelated clusters have written to the source.
+                    format: int64
+                    minimum: 1
+                    type: integer
                   time:
                     description: Restores the last point at or before this time (RFC
                       3339). Without time and id, the newest point is restored.
@@ -3286,4 +3291,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: c89bfedf106ee6bd6f5b26720aacc64fadcce83c937ba9eb6ad335f7a2a907f9
+# checksum: 9621793f0957551b48e82b3577efdfbb98ff62b9e3cc0ffea297fe132dd386dc

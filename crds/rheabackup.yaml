@@ -40,7 +40,7 @@ spec:
           jsonPath: .metadata.creationTimestamp
       schema:
         openAPIV3Schema:
-          description: RheaBackup takes one backup of a RheaCluster to its backup.destination. The backup expires with the cluster's retention, and deleting this object does not delete it.
+          description: RheaBackup takes one backup of a RheaCluster to its backup.destination. Neither retention nor deleting this object deletes the backup.
           type: object
           required: [spec]
           properties:

@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { RheaError, type LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";
 import { CommanderError } from "commander";
+import { readAgentStatus } from "../env-node/agent-status.js";
 import { connectPd } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
@@ -50,10 +51,12 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     client,
     logger,
     connectPd,
+    readAgentStatus,
     settings: { defaultImage: options.defaultImage, clusterDomain: options.clusterDomain },
     namespaces: options.watchNamespaces,
     workers: options.workers,
     hasKeyspaces: true,
+    hasBackups: true,
     identity: `${hostname()}_${nodeRng.bytes(4).toString("hex")}`,
     leaderElection: { namespace: options.leaderElectionNamespace ?? endpoint.namespace, name: "rhea-operator" },
     metrics: { runtime, platform },

@@ -47,6 +47,7 @@ export const RESOURCES = {
     "PodDisruptionBudget",
   ),
   pods: namespaced<Kube.Pod>("", "v1", "pods", "Pod"),
+  rheaBackups: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheabackups", "RheaBackup"),
   rheaClusters: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
   rheaKeyspaces: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheakeyspaces", "RheaKeyspace"),
   rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),

@@ -4,8 +4,9 @@ import type { Pod } from "./objects.js";
 export type ContainerStatus = NonNullable<NonNullable<Pod["status"]>["containerStatuses"]>[number];
 
 /** The container is named after the pod's component. */
-export function rheaContainerName(pod: Pod | undefined): "pd" | "store" {
-  return pod?.metadata?.labels?.["app.kubernetes.io/component"] === "pd" ? "pd" : "store";
+export function rheaContainerName(pod: Pod | undefined): "pd" | "store" | "backup" {
+  const component = pod?.metadata?.labels?.["app.kubernetes.io/component"];
+  return component === "pd" || component === "backup" ? component : "store";
 }
 
 export function rheaContainer(pod: Pod | undefined): NonNullable<Pod["spec"]>["containers"][number] | undefined {

@@ -49,6 +49,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
   return {
     ageMs: 0,
     isBootstrapped: info.bootstrapped,
+    ...(info.restore ? { restoreGate: info.restore.atBootstrap ? ("closed" as const) : ("manual" as const) } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),
     ...(info.loss?.whole === false ? { isPartial: true as const } : {}),
     members: info.members.map(({ memberId, name, leader, voter, healthy, silentMs }) => ({

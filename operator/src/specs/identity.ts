@@ -183,7 +183,7 @@ export function serviceAddress(cluster: ClusterIdentity, component: Component): 
 }
 
 /** Returns the labels by which services, budgets and policies choose pods. They never change, so they are few. */
-export function selectorOf(cluster: Named, component?: Component): Record<string, string> {
+export function selectorOf(cluster: Named, component?: Component | "backup"): Record<string, string> {
   return {
     [CLUSTER_LABEL]: cluster.name,
     ...(component === undefined ? {} : { [COMPONENT_LABEL]: component }),
@@ -191,7 +191,7 @@ export function selectorOf(cluster: Named, component?: Component): Record<string
 }
 
 /** Returns all labels of an object of a cluster, of a component, of a member. */
-export function labelsOf(cluster: Named, component?: Component, member?: string): Record<string, string> {
+export function labelsOf(cluster: Named, component?: Component | "backup", member?: string): Record<string, string> {
   return {
     "app.kubernetes.io/name": "rhea",
     "app.kubernetes.io/instance": cluster.name,
@@ -212,7 +212,7 @@ export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerRe
 export function metadataOf(
   cluster: ClusterIdentity,
   name: string,
-  component?: Component,
+  component?: Component | "backup",
   member?: string,
 ): ObjectMeta & { readonly name: string; readonly namespace: string } {
   return {

@@ -16,6 +16,7 @@ export {
   NEXT_ORDINAL_ANNOTATION,
   PLACE_ANNOTATION,
   PORTS,
+  RESTARTED_AT_ANNOTATION,
   DEFAULT_CLASS,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
@@ -57,7 +58,7 @@ export {
   keyspaceOwner,
   keyspaceSecretNames,
 } from "./keyspace.js";
-export { buildNetworkPolicy } from "./network-policy.js";
+export { buildBackupNetworkPolicy, buildNetworkPolicy } from "./network-policy.js";
 export { buildPdPod, joinsOthers } from "./pd-pod.js";
 export { withPlacement } from "./placement.js";
 export { buildRheaStore } from "./rhea-store.js";
@@ -67,3 +68,4 @@ export { buildStorePod } from "./store-pod.js";
 export { USER_KEYS_ANNOTATION, metadataPatch } from "./user-metadata.js";
 export { buildVolumeClaim, extraClaimMetadata } from "./volume-claim.js";
 export { mergeTemplate } from "./pod-template.js";
+export { AGENT_PORT, JOB_ANNOTATION, buildBackupPod } from "./backup-pod.js";

@@ -30,7 +30,7 @@ export function buildNetworkPolicy(
   const namespaces = (labels: typeof clientNamespaceLabels) => ({
     namespaceSelector: labels === undefined ? {} : { matchLabels: { ...labels } },
   });
-  const podsOf = (name: string, component: Component) => ({
+  const podsOf = (name: string, component: Component | "backup") => ({
     podSelector: { matchLabels: selectorOf({ name }, component) },
   });
   // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
@@ -49,6 +49,9 @@ export function buildNetworkPolicy(
         { from: [namespaces(clientNamespaceLabels), operator], ports: clientPorts },
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
         ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
+        ...(guests.length === 0 || clientNamespaceLabels === undefined
+          ? []
+          : [{ from: guests.map((name) => podsOf(name, "backup")), ports: [tcp(PORTS.pd)] }]),
         ...(etcd === undefined ? [] : [{ from: etcdClients, ports: [tcp(PORTS.etcd)] }]),
       ],
       egress: [
@@ -57,6 +60,17 @@ export function buildNetworkPolicy(
         ...(pdCluster === undefined ? [] : [{ to: [podsOf(pdCluster, "pd")], ports: [tcp(PORTS.pd)] }]),
       ],
     },
+  };
+}
+
+/** Lets the backup and restore pods reach any address: a NetworkPolicy cannot select a bucket or an identity provider by name. */
+export function buildBackupNetworkPolicy(cluster: ClusterIdentity): NetworkPolicy {
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    // No cluster's name has a dot, so this is never another cluster's policy.
+    metadata: metadataOf(cluster, `${cluster.name}.backup`, "backup"),
+    spec: { podSelector: { matchLabels: selectorOf(cluster, "backup") }, policyTypes: ["Egress"], egress: [{}] },
   };
 }
 

@@ -10,6 +10,8 @@ export interface PdPodInput extends PodInput {
   readonly hasServed: boolean;
   /** It has served: on an empty volume it must stop instead of beginning anew. */
   readonly isInitialised: boolean;
+  /** The spec has `restoreFrom`. */
+  readonly awaitsRestore?: boolean;
   /** Names of the other members. */
   readonly others: readonly string[];
 }
@@ -26,7 +28,9 @@ export function buildPdPod(input: PdPodInput): Pod {
   const join = [...others.map((other) => memberAddress(cluster, "pd", other)), serviceAddress(cluster, "pd")];
   const { configMap, paths = [] } = desired.plugins;
   const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
-  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins };
+  // An older image ignores the variable and refuses the flag: an existing cluster keeps running, and a new one does not start empty.
+  const awaitRestore = input.awaitsRestore === true && !hasServed ? "true" : undefined;
+  const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
   return buildPod({ ...input, component: "pd", hasLogVolume: false, plugins: configMap, settings, initialState });
 }

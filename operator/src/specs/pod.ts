@@ -28,6 +28,15 @@ const GRACE_SECONDS = 30;
 /** Recovery of a large log takes long; the process answers all the while. */
 const STARTUP_SECONDS = 600;
 
+/** The security context of every container. */
+export const RESTRICTED_CONTAINER = {
+  allowPrivilegeEscalation: false,
+  readOnlyRootFilesystem: true,
+  runAsNonRoot: true,
+  capabilities: { drop: ["ALL"] },
+  seccompProfile: { type: "RuntimeDefault" },
+};
+
 /** Where the image expects things. */
 const PATHS = {
   data: "/var/lib/rhea",
@@ -71,6 +80,8 @@ interface PodRecipe extends PodInput {
   readonly procedures?: string | undefined;
   /** Of a PD member: the name of a ConfigMap. */
   readonly plugins?: string | undefined;
+  /** Of a PD member: a cluster that it bootstraps waits for a restore. */
+  readonly awaitsRestore?: boolean | undefined;
   /** Of a PD member: the one setting that is no flag. */
   readonly initialState?: "new" | "existing" | "lost";
 }
@@ -129,22 +140,29 @@ function defaultPod(recipe: PodRecipe, hasFixedIds: boolean): BuiltPod {
       hostname: name,
       subdomain: serviceName(cluster, component),
       restartPolicy: "Always",
-      terminationGracePeriodSeconds: GRACE_SECONDS,
-      automountServiceAccountToken: false,
-      enableServiceLinks: false,
-      securityContext: {
-        runAsNonRoot: true,
-        ...(hasFixedIds ? { runAsUser: USER, runAsGroup: USER, fsGroup: USER } : {}),
-        fsGroupChangePolicy: "OnRootMismatch",
-        seccompProfile: { type: "RuntimeDefault" },
-      },
-      ...(desired.imagePullSecrets.length === 0
-        ? {}
-        : { imagePullSecrets: desired.imagePullSecrets.map((secret) => ({ name: secret })) }),
+      ...restrictedPodSpec(desired, hasFixedIds),
       ...placement(cluster, component, demand),
       containers: [containerOf(recipe, demand)],
       volumes: volumesOf(recipe),
     },
+  };
+}
+
+/** The fields that every pod of a cluster has, which satisfy the restricted Pod Security Standard. */
+export function restrictedPodSpec(desired: DesiredCluster, hasFixedIds: boolean): Partial<PodSpec> {
+  return {
+    terminationGracePeriodSeconds: GRACE_SECONDS,
+    automountServiceAccountToken: false,
+    enableServiceLinks: false,
+    securityContext: {
+      runAsNonRoot: true,
+      ...(hasFixedIds ? { runAsUser: USER, runAsGroup: USER, fsGroup: USER } : {}),
+      fsGroupChangePolicy: "OnRootMismatch",
+      seccompProfile: { type: "RuntimeDefault" },
+    },
+    ...(desired.imagePullSecrets.length === 0
+      ? {}
+      : { imagePullSecrets: desired.imagePullSecrets.map((secret) => ({ name: secret })) }),
   };
 }
 
@@ -186,6 +204,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
       // Not as flags, which an earlier version would refuse. Given [::], it would fail on a kernel without IPv6.
       { name: "RHEA_DUAL_STACK", value: "true" },
+      ...(recipe.awaitsRestore === true ? [{ name: "RHEA_AWAIT_RESTORE", value: "true" }] : []),
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
     ],
     ports: [
@@ -198,13 +217,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
     startupProbe: probe("/livez", { periodSeconds: 2, timeoutSeconds: 5, failureThreshold: STARTUP_SECONDS / 2 }),
     livenessProbe: probe("/livez", { periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 }),
     readinessProbe: probe("/readyz", { periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3 }),
-    securityContext: {
-      allowPrivilegeEscalation: false,
-      readOnlyRootFilesystem: true,
-      runAsNonRoot: true,
-      capabilities: { drop: ["ALL"] },
-      seccompProfile: { type: "RuntimeDefault" },
-    },
+    securityContext: RESTRICTED_CONTAINER,
     terminationMessagePolicy: "FallbackToLogsOnError",
     volumeMounts: [
       { name: "data", mountPath: PATHS.data },

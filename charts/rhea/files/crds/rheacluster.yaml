@@ -1320,6 +1320,11 @@ spec:
                       format: int64
                       minimum: 0
                       maximum: 1000000000000000
+                    sourceClusterId:
+                      description: ID of the cluster whose backups are restored. Needed only if unrelated clusters have written to the source.
+                      type: integer
+                      format: int64
+                      minimum: 1
                     sequenceMargin:
                       description: Added to sequences, so that they never go back. If unset, it follows from the age of the backup.
                       type: integer

@@ -19,7 +19,7 @@ export interface RheaBackupStatus {
   readonly error?: string;
 }
 
-/** RheaBackup takes one backup of a RheaCluster to its backup.destination. The backup expires with the cluster's retention, and deleting this object does not delete it. */
+/** RheaBackup takes one backup of a RheaCluster to its backup.destination. Neither retention nor deleting this object deletes the backup. */
 export interface RheaBackup {
   /** API version of this schema. */
   readonly apiVersion?: string;
@@ -46,7 +46,7 @@ export const BACKUP_CEL_RULES: readonly CelRule[] = [
 
 /** The OpenAPI schema of RheaBackup. */
 export const RHEA_BACKUP_SCHEMA: Readonly<Record<string, unknown>> = {
-  "description": "RheaBackup takes one backup of a RheaCluster to its backup.destination. The backup expires with the cluster's retention, and deleting this object does not delete it.",
+  "description": "RheaBackup takes one backup of a RheaCluster to its backup.destination. Neither retention nor deleting this object deletes the backup.",
   "type": "object",
   "required": [
     "spec"

@@ -417,6 +417,8 @@ export interface RestoreSpec {
   readonly id?: string;
   /** Added to revisions, so that they never go back. If unset, it follows from the age of the backup. */
   readonly revisionMargin?: number;
+  /** ID of the cluster whose backups are restored. Needed only if unrelated clusters have written to the source. */
+  readonly sourceClusterId?: number;
   /** Added to sequences, so that they never go back. If unset, it follows from the age of the backup. */
   readonly sequenceMargin?: number;
   /** ResourcesSpec sets the compute resources of the restore pod. If unset, backup.resources applies. */
@@ -2887,6 +2889,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "format": "int64",
               "minimum": 0,
               "maximum": 1000000000000000
+            },
+            "sourceClusterId": {
+              "description": "ID of the cluster whose backups are restored. Needed only if unrelated clusters have written to the source.",
+              "type": "integer",
+              "format": "int64",
+              "minimum": 1
             },
             "sequenceMargin": {
               "description": "Added to sequences, so that they never go back. If unset, it follows from the age of the backup.",

@@ -64,6 +64,8 @@ export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logge
   readonly caches: Caches;
   /** Makes the calls to a PD. Nothing is sent before the first of them. */
   readonly connectPd: (target: PdTarget) => Admin;
+  /** Reads `/status` of the backup agent at HOST:PORT. Absent: no agent answers. */
+  readonly readAgentStatus?: (address: string) => Promise<unknown>;
   /** Asked right before each write. */
   readonly isLeader: () => boolean;
   readonly events: Pick<EventRecorder, "record">;

@@ -97,12 +97,13 @@ async function start(
   const isInitialised = record?.initialised === true;
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);
+  const awaitsRestore = objects.object.spec.restoreFrom !== undefined;
   const hasServed = [...pds, ...stores].some(({ initialised }) => initialised);
   await writer.create(
     RESOURCES.pods,
     component === "store"
       ? withPlacement(buildStorePod({ ...common, hasLogVolume: hasLogVolume(objects, name) }), identity, placement)
-      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others }),
+      : buildPdPod({ ...common, isInitialised, hasServed, isFirst: isFirst && !isInitialised, others, awaitsRestore }),
   );
 }
 

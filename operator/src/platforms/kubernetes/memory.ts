@@ -1,4 +1,5 @@
 import type { Admin } from "@rhea/client";
+import type { AgentReport } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
 import type { PdView } from "../../plan/index.js";
 
@@ -55,6 +56,16 @@ export class ClusterMemory {
   givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
   /** The guests of its PD, by cluster id; absent until PD has been asked. */
   guests: ReadonlyMap<number, GuestAtPd> | undefined;
+  /** The backup agent's last answer, and the one that the status shows. */
+  agent:
+    | {
+        readonly podUid: string | undefined;
+        readonly report: AgentReport | undefined;
+        readonly atMs: number;
+        readonly shown: AgentReport | undefined;
+        readonly shownAtMs: number;
+      }
+    | undefined;
   /** Statuses as they were written last, by kind and name. */
   readonly statuses = new Map<string, { readonly text: string; readonly atMs: number }>();
 

@@ -5,6 +5,7 @@ import type { Expiries } from "../../certificates/index.js";
 import type { Plan } from "../../plan/index.js";
 import type { ClusterIdentity } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
+import { createBackupMetrics } from "./backups/metrics.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
@@ -42,6 +43,7 @@ export function createPlatformMetrics(registry: Registry) {
     ca: gauge("rhea_cluster_ca_expiry_seconds", "Seconds until the certificate authority expires"),
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
+  const showBackup = createBackupMetrics(registry);
   const colocated = new Gauge({
     name: "rhea_operator_regions_with_colocated_majority",
     help: "Regions with a majority of their voters on one node or in one zone",
@@ -49,6 +51,7 @@ export function createPlatformMetrics(registry: Registry) {
     registers: [registry],
   });
   return {
+    showBackup,
     show(
       { namespace, name }: Cluster,
       storesWanted: number,
@@ -82,6 +85,7 @@ export function createPlatformMetrics(registry: Registry) {
     },
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {
+      showBackup({ namespace, name }, undefined);
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
       for (const level of LEVELS) colocated.remove({ namespace, name, level });
     },

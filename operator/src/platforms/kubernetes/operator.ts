@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";
+import { withBackups } from "./backups/controller.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
 import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
 import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
@@ -18,6 +19,8 @@ export interface OperatorOptions extends Omit<
   readonly identity: string;
   /** Whether it looks after RheaKeyspaces too. Default false. */
   readonly hasKeyspaces?: boolean;
+  /** Whether it looks after RheaBackups too. Default false. */
+  readonly hasBackups?: boolean;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
 }
@@ -51,9 +54,10 @@ export function startOperator(options: OperatorOptions): Operator {
     sharedCaches = shared;
     const watched: WatchedNamespaces = new Map();
     const create: typeof withKeyspaces = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
-    controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
-      create({ ...options, kube: client, events, namespace, shared, isLeader: () => election.isLeader() }, watched),
-    );
+    controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) => {
+      const own = { ...options, kube: client, events, namespace, shared, isLeader: (): boolean => election.isLeader() };
+      return options.hasBackups === true ? withBackups(own, create(own, watched)) : create(own, watched);
+    });
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
         logger.log("error", "the controller did not start", { error: RheaError.from(error).message });

@@ -1,8 +1,10 @@
 /** One pass over one cluster: look, plan, keep the objects, do the actions, tell. Level-based: what an earlier pass did is seen, not remembered. */
 import { RheaError } from "@rhea/common";
+import { withBackupConditions } from "../../backup/index.js";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
 import { asksPd } from "../pd-actions.js";
+import { syncBackup, type BackupOutcome } from "./backups/sync-backup.js";
 import { keepCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
@@ -83,14 +85,21 @@ export async function reconcileCluster(
   if (await isSuspendOutdated(deps, objects, decided, object)) return { requeueAfterMs: BUSY_MS };
   const pass: Pass = { deps, memory, times, objects, observed, plan: decided, writer };
   let outcome: Outcome;
+  let backup: BackupOutcome;
   try {
     outcome = await act(pass);
+    backup = await syncBackup({ ...pass, writer: forUpkeep(writer, clock) });
   } catch (error) {
     if (isNamespaceEnding(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
     throw error;
   }
   const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
-  await writeStatus(pass, [...outcome.blocked, ...refused, ...reportMixedImages(objects)], outcome.certificates);
+  await writeStatus(
+    pass,
+    [...outcome.blocked, ...refused, ...reportMixedImages(objects)],
+    outcome.certificates,
+    backup,
+  );
   const isSettled =
     decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
@@ -243,6 +252,7 @@ async function writeStatus(
   pass: Pass,
   blocked: readonly Blocked[],
   certificates: Outcome["certificates"],
+  backup: BackupOutcome,
 ): Promise<void> {
   const { deps, memory, objects, observed, plan: decided, writer } = pass;
   const times = takeTime(deps.clock);
@@ -255,7 +265,15 @@ async function writeStatus(
     await writer.applyStatus(STORES, { metadata: { name: store.name, namespace }, status });
     rememberWrite(memory, id, status, times.nowMs);
   }
-  const status = clusterStatus({ objects, observed, plan: decided, blocked, certificates, times });
+  const status = clusterStatus({
+    objects,
+    observed,
+    plan: withBackupConditions(decided, backup.conditions),
+    blocked,
+    certificates,
+    times,
+    backup: backup.status,
+  });
   tellBlocked(pass, blocked, times.nowMs);
   tellRepairs(pass, observed.view?.operations ?? []);
   deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);

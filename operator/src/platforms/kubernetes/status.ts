@@ -25,6 +25,7 @@ export interface StatusInput {
   readonly blocked: readonly Blocked[];
   readonly certificates: CertificatesState | undefined;
   readonly times: Times;
+  readonly backup?: RheaClusterStatus["backup"];
 }
 
 /** Builds the status. What did not change since the live one keeps its times, so a settled cluster's status is equal to the live one. */
@@ -51,6 +52,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
     },
     ...defined({
       image: currentImage(objects),
+      backup: input.backup,
       minVolumeSizes: minVolumeSizes(objects),
       certificates: certificates && certificatesStatus(certificates),
       autoscale: autoscaleStatus(plan, times),

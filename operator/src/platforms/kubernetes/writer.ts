@@ -11,7 +11,8 @@ import type { PlatformDeps } from "./deps.js";
  */
 type Removal = "gone" | "leaving" | "changed";
 
-type WriterDeps = Pick<PlatformDeps, "kube" | "expectations" | "isLeader">;
+/** A caller that does not wait for the caches needs no expectations. */
+type WriterDeps = Pick<PlatformDeps, "kube" | "isLeader"> & Partial<Pick<PlatformDeps, "expectations">>;
 
 /** A write that takes longer is given up: what it was decided by is old by then. */
 const TIMEOUT_MS = 10_000;
@@ -90,7 +91,7 @@ export class Writer {
         preconditions: { uid, resourceVersion },
         gracePeriodSeconds: graceSeconds,
       });
-      if (outcome === "gone") this.#deps.expectations.observeWrite(this.#key, resource, seen, "deleted");
+      if (outcome === "gone") this.#deps.expectations?.observeWrite(this.#key, resource, seen, "deleted");
       return outcome === "gone" ? "gone" : "leaving";
     } catch (error) {
       // It is not what it was decided by any more, a pod that runs by now perhaps: the next look decides anew.
@@ -115,7 +116,7 @@ export class Writer {
 
   #wrote<T extends KubeObject>(resource: Resource<T>, result: T): void {
     if (result.metadata?.resourceVersion === undefined) return;
-    this.#deps.expectations.observeWrite(this.#key, resource, result, "written");
+    this.#deps.expectations?.observeWrite(this.#key, resource, result, "written");
   }
 
   /** The caches choose by label: an object that is there and not seen may have lost its labels, or be somebody else's. */

@@ -1,24 +1,17 @@
 /** The informer and the workers of RheaKeyspaces, beside the controller of clusters and on its caches. */
-import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf } from "../../../api/index.js";
-import { Informer, RESOURCES, delay, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
+import { Informer, RESOURCES, type Change, type KubeObject, type Resource } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
 import { CLUSTERS } from "../deps.js";
+import { untilListed } from "../until-listed.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
 import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";
 
 /** They mostly wait, and some may wait long for a keyspace without a quorum. */
 const WORKERS = 16;
-const ASK_AGAIN_MS = 30_000;
-const ADVICE: Readonly<Record<string, string>> = {
-  KUBE_NOT_FOUND:
-    "RheaKeyspaces are not served, because their CRD is not installed: kubectl apply --server-side -f crds/",
-  KUBE_FORBIDDEN:
-    "RheaKeyspaces are not served, because the operator may not list them: give it the chart's present roles",
-};
 
 interface WatchedNamespace extends ClusterSource {
   /** Queues this namespace's RheaKeyspaces that refer to a cluster. */
@@ -76,7 +69,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
     async start() {
       await clusters.start();
       try {
-        await untilListed(options, closing.signal);
+        await untilListed(options, KEYSPACES, closing.signal);
         informer.start();
         await informer.synced();
         workers.start();
@@ -105,24 +98,4 @@ function changedCluster(
   const isSame =
     generation === previous?.metadata?.generation && deletionTimestamp === previous?.metadata?.deletionTimestamp;
   return resource === CLUSTERS && (kind !== "updated" || !isSame) ? name : undefined;
-}
-
-/** Waits until RheaKeyspaces can be listed, and says once why they cannot. An operator may be newer than its CRDs and roles. */
-async function untilListed(
-  { kube, scheduler, logger, namespace }: ClusterControllerOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  let told = "";
-  for (;;) {
-    try {
-      await kube.list(KEYSPACES, { namespace, signal });
-      return;
-    } catch (thrown) {
-      if (signal.aborted) throw thrown;
-      const { code, message } = RheaError.from(thrown);
-      if (code !== told) logger.log("warn", ADVICE[code] ?? "RheaKeyspaces cannot be listed yet", { error: message });
-      told = code;
-    }
-    await delay(scheduler, ASK_AGAIN_MS, signal);
-  }
 }

@@ -14,6 +14,7 @@ import {
   keyspaceSecretNames,
   secretData,
 } from "../../../specs/index.js";
+import type { JobContext } from "../backups/job-pod.js";
 import type { PlatformDeps } from "../deps.js";
 import {
   KEYSPACES,
@@ -32,6 +33,8 @@ import { keyspaceStatus } from "./status.js";
 export interface Means extends Pick<PlatformDeps, "kube" | "rng" | "logger" | "events" | "isLeader"> {
   /** The calls to the keyspace's cluster. Throws UNAVAILABLE where it does not run. */
   readonly admin: () => KeyspaceAdmin;
+  /** For the restore pod. Undefined without a cluster. */
+  readonly jobs: JobContext | undefined;
   /** For every call. */
   readonly limits: { readonly timeoutMs: number; readonly signal: AbortSignal };
 }

@@ -1,6 +1,7 @@
 /** What is known of one RheaKeyspace, and what can be decided about it. */
 import type { KeyspaceChange, KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
 import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from "../../../api/index.js";
+import { gateOf } from "../../../backup/index.js";
 import { trustBundle, type KeyPair } from "../../../certificates/index.js";
 import { RESOURCES, objectKey, type KubeObject, type Resource, type Secret } from "../../../kube/index.js";
 import { PORTS, etcdUrl, keyspaceLabels, secretTexts } from "../../../specs/index.js";
@@ -24,6 +25,9 @@ export interface ClusterFacts {
   readonly allowedNamespaces: readonly string[];
   /** Its mode forbids changes. */
   readonly isPaused: boolean;
+  /** Its restore has not finished, so a keyspace that is absent may yet appear. */
+  readonly isRestoring: boolean;
+  readonly hasRestoreFrom: boolean;
   /** Whether the Service leads to any store. */
   readonly hasEndpoint: boolean;
   readonly url: string;
@@ -74,6 +78,8 @@ export const REASONS = {
   Ready: "ready",
   Preparing: "waiting",
   Loading: "waiting",
+  Restoring: "waiting",
+  ClusterRestoring: "waiting",
   ClusterNotFound: "waiting",
   ClusterPaused: "waiting",
   NoEndpoints: "waiting",
@@ -88,6 +94,7 @@ export const REASONS = {
   SecretConflict: "stalled",
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
+  RestoreFailed: "stalled",
 } as const;
 
 /** How things stand when there is no step to do. */
@@ -134,6 +141,8 @@ export function clusterFacts(caches: Pick<Caches, "secrets">, objects: ClusterOb
     // From the spec, because disabling etcd does not withdraw permission.
     allowedNamespaces: objects.object.spec.etcd?.allowedNamespaces ?? [],
     isPaused: desired.mode !== "Reconcile" && !isPauseOver,
+    isRestoring: gateOf(objects.object.spec, objects.object.status?.conditions) !== "open",
+    hasRestoreFrom: objects.object.spec.restoreFrom !== undefined,
     hasEndpoint: [...pods.store.values()].some(
       ({ spec, status }) =>
         isReady(status) &&

@@ -42,6 +42,7 @@ function planLife(seen: ObservedKeyspace): Step | Verdict {
   if (refusal !== undefined) return planRevocation(seen, refusal) ?? verdict("NamespaceNotAllowed", refusal);
   if (!cluster.isEtcdEnabled)
     return verdict("EtcdDisabled", `${named} serves no keyspaces: set its spec.etcd.enabled to true`);
+  if (cluster.isRestoring) return verdict("ClusterRestoring", `${named} is being restored`);
   if (cluster.trust === "") return verdict("Preparing", `${named} has no CA yet`);
   const next = planKeyspaceItself(seen, cluster);
   // Certificates expire and the cluster's CA changes, whatever is the matter with the keyspace.
@@ -71,15 +72,30 @@ function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step
   if (answer.kind === "absent" || answer.info.state === KeyspaceState.KEYSPACE_DELETING) {
     if (known !== undefined) return missing(object, known);
     if (answer.kind === "found") return verdict("Preparing", "an earlier keyspace of this name is being deleted");
-    return obstacleOf(seen) ?? hold ?? { kind: "create", settings: keyspaceSettings(object.spec) };
+    return obstacleOf(seen) ?? hold ?? restoring(object) ?? { kind: "create", settings: keyspaceSettings(object.spec) };
   }
   const { info } = answer;
-  if (known !== undefined && known !== String(info.id)) return replaced(object, known, info);
+  if (known !== undefined && known !== String(info.id))
+    return isRestoredCopy(object, cluster, info) ? { kind: "hold", id: info.id } : replaced(object, known, info);
+  if (info.state === KeyspaceState.KEYSPACE_LOADING && info.owner === ownerText(object) && known === undefined)
+    return restoring(object) ?? { kind: "delete", keyspace: info }; // restoreFrom was removed halfway
   if (info.state === KeyspaceState.KEYSPACE_LOADING)
     return verdict("Loading", "the keyspace is adopted when its import or restore has ended");
   if (object.status?.id !== info.id) return obstacleOf(seen) ?? hold ?? { kind: "record", info };
   if (hold !== undefined || noted === undefined) return { kind: "hold", id: info.id };
   return planSettings(seen, info) ?? planSecrets(seen, cluster) ?? judge(info, cluster);
+}
+
+/** On this verdict, restore.ts runs the restore pod. */
+function restoring({ spec }: RheaKeyspaceObject): Verdict | undefined {
+  return spec.restoreFrom && verdict("Restoring", "the keyspace is being restored from a backup");
+}
+
+/** A restore gives a keyspace a new ID and keeps its owner. After the loss of a namespace, the owner's UID is new too. */
+function isRestoredCopy(object: RheaKeyspaceObject, cluster: ClusterFacts, { owner, state }: KeyspaceInfo): boolean {
+  if (state !== KeyspaceState.KEYSPACE_SERVING) return false;
+  const withoutUid = ownerText({ ...object, metadata: { ...object.metadata, uid: "" } });
+  return cluster.hasRestoreFrom && owner.startsWith(withoutUid);
 }
 
 function isHeld({ metadata }: RheaKeyspaceObject): boolean {
@@ -150,7 +166,11 @@ function planDeletion(seen: ObservedKeyspace): Step | Verdict {
   // The annotation is no proof: it comes along with a copied manifest.
   const isOurs = info.id === object.status?.id || info.owner === ownerText(object);
   if (!isOurs || info.state === KeyspaceState.KEYSPACE_DELETING) return { kind: "release" };
-  if (object.spec.deletionPolicy === "Delete") return { kind: "delete", keyspace: info };
+  if (
+    object.spec.deletionPolicy === "Delete" ||
+    (info.state === KeyspaceState.KEYSPACE_LOADING && object.status?.id === undefined)
+  )
+    return { kind: "delete", keyspace: info };
   if (casOf(info).length === 0 && info.owner === "") return { kind: "release" };
   return revoke(info);
 }

@@ -6,7 +6,7 @@ import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
 import { describeError } from "../pd-connection.js";
-import { endsPass, isNamespaceEnding } from "../writer.js";
+import { Writer, endsPass, isNamespaceEnding } from "../writer.js";
 import type { Connections } from "./connections.js";
 import { executeStep, writeStatus, type Means } from "./execute.js";
 import {
@@ -20,6 +20,7 @@ import {
   type Verdict,
 } from "./observed.js";
 import { planKeyspace } from "./plan.js";
+import { stopRestore, syncRestore } from "./restore.js";
 
 /** Time to the next look: a keyspace tells nobody when it changes. */
 const WAITING_MS = 3_000;
@@ -71,7 +72,16 @@ export async function reconcileKeyspace(
     if (calls !== undefined) return calls;
     throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not running: see its status`);
   };
-  const means: Means = { ...deps, admin, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
+  const jobs = source &&
+    cluster && {
+      deps: { kube: deps.kube, caches: source.caches },
+      objects: cluster,
+      writer: new Writer(deps, cluster.key, signal),
+    };
+  // A cancelled restore must have ended before its keyspace is created or deleted.
+  const isCancelled = object.spec.restoreFrom === undefined || object.metadata?.deletionTimestamp !== undefined;
+  if (isCancelled && jobs !== undefined && (await stopRestore(jobs, object))) return { requeueAfterMs: WAITING_MS };
+  const means: Means = { ...deps, admin, jobs, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
   const answer = await ask(means, keyspaceNameOf(object));
   const names = keyspaceSecretNames(object);
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
@@ -191,9 +201,11 @@ async function act(means: Means, first: ObservedKeyspace): Promise<{ readonly re
 async function conclude(
   means: Means,
   seen: ObservedKeyspace,
-  standing: Verdict,
+  planned: Verdict,
 ): Promise<{ readonly requeueAfterMs: number }> {
+  const standing = means.jobs === undefined ? planned : await syncRestore(means.jobs, seen, planned);
   await writeStatus(means, seen, standing);
+  if (standing.reason === "RestoreFailed") return { requeueAfterMs: UNKNOWN_MS }; // the kubelet retries
   const kind = REASONS[standing.reason];
   // A new cluster or mode is told by its watch.
   if (standing.reason === "ClusterNotFound" || standing.reason === "ClusterPaused")

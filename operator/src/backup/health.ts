@@ -1,0 +1,71 @@
+/** The restorable window and the BackupHealthy condition. */
+import type { BackupLocation, ClusterBackupStatus } from "../api/index.js";
+import type { JobState } from "./job-state.js";
+import type { BackupCondition, Gate } from "./restore-gate.js";
+
+/** An idle cluster gets a restore point once a minute. The chart's alerts use the same limits. */
+const MAX_POINT_AGE_MS = 5 * 60_000;
+const MAX_VERIFICATION_AGE_MS = 24 * 3_600_000;
+const MAX_ERROR_LENGTH = 600;
+const TIMES = ["earliestRestorableTime", "latestRestorableTime", "lastBaseTime", "lastVerifiedTime"] as const;
+
+/** The agent's `/status`. */
+export type AgentReport = Omit<ClusterBackupStatus, "destination"> & { readonly error?: string };
+
+/** Keeps only what the CRD accepts: the agent may be of another version, and one rejected field would block the whole status. */
+export function parseAgentReport(body: unknown): AgentReport {
+  const fields = (body ?? {}) as Readonly<Record<string, unknown>>;
+  const times = TIMES.flatMap((key) => {
+    const value = fields[key];
+    const isTime =
+      typeof value === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value) && !Number.isNaN(Date.parse(value));
+    return isTime ? [[key, new Date(value).toISOString()] as const] : [];
+  });
+  const { error } = fields;
+  return {
+    ...Object.fromEntries(times),
+    ...(typeof error === "string" ? { error: error.slice(0, MAX_ERROR_LENGTH) } : {}),
+  };
+}
+
+interface BackupFacts {
+  readonly location: BackupLocation;
+  readonly gate: Gate;
+  readonly isSuspended: boolean;
+  readonly agent: JobState;
+  /** Undefined while the agent does not answer. */
+  readonly report: AgentReport | undefined;
+  readonly before: ClusterBackupStatus | undefined;
+  readonly wallMs: number;
+}
+
+/** The last known times outlive the agent, but not a change of destination. */
+export function backupHealth(facts: BackupFacts): { status: ClusterBackupStatus; condition: BackupCondition } {
+  const { s3, directory } = facts.location;
+  const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
+    .filter(Boolean)
+    .join(" on ");
+  const { error: _error, ...times } = facts.report ?? {};
+  const status = { ...(facts.before?.destination === destination ? facts.before : {}), destination, ...times };
+  const [holds, reason, message] = judge(facts, status);
+  return { status, condition: { type: "BackupHealthy", status: holds, reason, message } };
+}
+
+function judge(
+  { gate, isSuspended, agent, report, wallMs }: BackupFacts,
+  { latestRestorableTime: latest, lastVerifiedTime: verified }: ClusterBackupStatus,
+): [status: BackupCondition["status"], reason: string, message: string] {
+  if (isSuspended) return ["Unknown", "Suspended", "the cluster is suspended"];
+  if (gate !== "open") return ["Unknown", "WaitingForRestore", "backups start after the restore"];
+  if ("why" in agent) return ["False", "AgentFailed", agent.why];
+  if (report?.error !== undefined) return ["False", "BackupFailed", report.error];
+  if (report === undefined && agent.kind === "running" && agent.lastFailure !== undefined)
+    return ["False", "AgentFailed", agent.lastFailure];
+  if (latest !== undefined && wallMs - Date.parse(latest) > MAX_POINT_AGE_MS)
+    return ["False", "BackupStale", `the newest restore point is from ${latest}`];
+  if (report === undefined) return ["Unknown", "Starting", "waiting for the backup agent to answer"];
+  if (latest === undefined) return ["Unknown", "Starting", "waiting for the first base backup"];
+  if (verified !== undefined && wallMs - Date.parse(verified) > MAX_VERIFICATION_AGE_MS)
+    return ["False", "VerificationStale", `the last verification was at ${verified}`];
+  return ["True", "Archiving", "changes are archived continuously"];
+}

@@ -1,0 +1,16 @@
+/**
+ * backup: the decisions about backups and restores that Kubernetes and local clusters share. Pure: a spec and observations go in, and
+ * `rheactl` commands and conditions come out. The platforms run the commands; the operator itself never opens a backup.
+ */
+export { backupHealth, parseAgentReport, type AgentReport } from "./health.js";
+export { describeFailure, parseResult, type JobState } from "./job-state.js";
+export {
+  agentJob,
+  argumentsOf,
+  clusterRestoreJob,
+  keyspaceRestoreJob,
+  onDemandJob,
+  secretProblem,
+  type Job,
+} from "./jobs.js";
+export { gateOf, restoredCondition, withBackupConditions, type BackupCondition, type Gate } from "./restore-gate.js";

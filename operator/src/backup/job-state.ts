@@ -1,0 +1,38 @@
+/** What a platform observes of a job. */
+
+/** The restore point that a job has written or restored. */
+interface JobResult {
+  readonly id: string;
+  readonly time: string;
+}
+
+export type JobState =
+  | { readonly kind: "starting" }
+  /** It cannot start, for example without its Secret. */
+  | { readonly kind: "blocked"; readonly why: string }
+  /** `lastFailure` is why the previous attempt ended. */
+  | { readonly kind: "running"; readonly lastFailure?: string | undefined }
+  | { readonly kind: "failed"; readonly why: string }
+  | { readonly kind: "succeeded"; readonly result: JobResult | undefined };
+
+const MAX_MESSAGE_LENGTH = 600;
+
+/** Reads what `rheactl --result-file` wrote; undefined for anything else. */
+export function parseResult(text: string): JobResult | undefined {
+  try {
+    const { id, time } = JSON.parse(text) as Record<string, unknown>;
+    return typeof id === "string" && typeof time === "string" ? { id, time: new Date(time).toISOString() } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
+export function describeFailure(output: string, exit: string): string {
+  const lines = output.trim().split("\n");
+  const start = lines.findLastIndex((line) => /^error\b/.test(line));
+  const cause = start < 0 ? [exit, lines.at(-1)].filter(Boolean).join(": ") : lines.slice(start).join(" ");
+  if (/unknown command/.test(cause))
+    return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
+  return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
+}

@@ -1,0 +1,120 @@
+/** The runs of `rheactl` that a spec asks for. */
+import {
+  isCrossNamespace,
+  keyspaceNameOf,
+  reservedNameProblem,
+  secretsOf,
+  type BackupLocation,
+  type BackupSpec,
+  type RheaClusterSpec,
+  type SecretTexts,
+} from "../api/index.js";
+import { defined } from "../defined.js";
+
+/** One run of `rheactl`. It holds only what the user specified, so it does not change with the operator's version. */
+export interface Job extends Pick<BackupSpec, "resources" | "podTemplate"> {
+  readonly kind: "agent" | "once" | "restore";
+  readonly location: BackupLocation;
+  readonly flags: Readonly<Record<string, string | number | undefined>>;
+}
+
+const COMMANDS = {
+  agent: ["backup", "run"],
+  once: ["backup", "run", "--once"],
+  restore: ["restore", "--yes", "--progress"],
+} as const;
+
+/** Archives continuously. */
+export function agentJob({ destination, schedule, retention, resources, podTemplate }: BackupSpec): Job {
+  return {
+    kind: "agent",
+    location: destination,
+    flags: { schedule, retention },
+    ...defined({ resources, podTemplate }),
+  };
+}
+
+/** Takes the backup of a RheaBackup. */
+export function onDemandJob(backup: BackupSpec): Job {
+  return { ...agentJob(backup), kind: "once", flags: {} };
+}
+
+/** Undefined if the spec asks for no restore. */
+export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job | undefined {
+  const location = restoreFrom?.source ?? backup?.destination;
+  if (restoreFrom === undefined || location === undefined) return undefined;
+  const { time, id, resources = backup?.resources, podTemplate = backup?.podTemplate } = restoreFrom;
+  const flags = {
+    at: time,
+    id,
+    "source-cluster": restoreFrom.sourceClusterId,
+    "revision-margin": restoreFrom.revisionMargin,
+    "sequence-margin": restoreFrom.sequenceMargin,
+  };
+  return { kind: "restore", location, flags, ...defined({ resources, podTemplate }) };
+}
+
+/**
+ * Returns the job, or why it is refused. The job runs as the cluster's administrator, so an object in another namespace chooses only the point.
+ *
+ * @param owner marks the restored keyspace, so that a repeated job changes nothing
+ */
+export function keyspaceRestoreJob(
+  object: Parameters<typeof keyspaceNameOf>[0],
+  { backup }: Pick<RheaClusterSpec, "backup">,
+  owner?: string,
+): Job | string {
+  const { source, keyspace, time, id, revisionMargin } = object.spec.restoreFrom ?? {};
+  if (isCrossNamespace(object) && (source !== undefined || keyspace !== undefined))
+    return "restoreFrom.source and restoreFrom.keyspace are allowed only in the cluster's namespace: remove them to restore this keyspace from the cluster's backups";
+  const reserved = reservedNameProblem({ metadata: { name: keyspace }, spec: object.spec });
+  if (reserved !== undefined) return `restoreFrom.keyspace: ${reserved}`;
+  const location = source ?? backup?.destination;
+  if (location === undefined)
+    return `restoreFrom has no source, and RheaCluster ${object.spec.clusterName} has no spec.backup`;
+  const name = keyspaceNameOf(object);
+  const flags = { keyspace: keyspace ?? name, as: name, owner, at: time, id, "revision-margin": revisionMargin };
+  return {
+    kind: "restore",
+    location,
+    flags,
+    ...defined({ resources: backup?.resources, podTemplate: backup?.podTemplate }),
+  };
+}
+
+/** The paths and addresses that a platform gives a job. */
+interface JobPaths {
+  /** Resolves `directory.path`. */
+  readonly directory: (path: string) => string;
+  readonly keyFile: string;
+  readonly resultFile: string;
+  readonly statusAddress: string;
+}
+
+/** Every value is joined to its flag, so none can be taken for another flag. */
+export function argumentsOf({ kind, location, flags }: Job, paths: JobPaths): readonly string[] {
+  const { s3, directory, encryptionKeySecret } = location;
+  const all: Job["flags"] = {
+    [kind === "restore" ? "from" : "to"]: s3?.url ?? paths.directory(directory?.path ?? ""),
+    "s3-endpoint": s3?.endpoint,
+    "s3-region": s3?.region,
+    "encryption-key-file": encryptionKeySecret === undefined ? undefined : paths.keyFile,
+    ...flags,
+    ...(kind === "agent" ? { "status-listen": paths.statusAddress } : { "result-file": paths.resultFile }),
+  };
+  return [
+    ...COMMANDS[kind],
+    ...Object.entries(all).flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`])),
+  ];
+}
+
+/** Names the first Secret or entry that a location needs and `secrets` lacks. */
+export function secretProblem(location: BackupLocation, secrets: SecretTexts): string | undefined {
+  for (const { name, keys } of secretsOf(location)) {
+    const entries = secrets.get(name);
+    if (entries === undefined) return `Secret ${name} does not exist`;
+    const missing = keys.find((key) => (entries[key] ?? "") === "");
+    if (missing !== undefined) return `Secret ${name} has no entry named ${missing}`;
+  }
+  return undefined;
+}

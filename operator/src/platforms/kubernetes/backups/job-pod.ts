@@ -1,0 +1,136 @@
+/** Keeps the pod of a backup or restore job, and reads the job's state from it. */
+import { createHash } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import { secretsOf } from "../../../api/index.js";
+import { describeFailure, parseResult, secretProblem, type Job, type JobState } from "../../../backup/index.js";
+import { RESOURCES, rheaContainerStatus, type ObjectMeta, type Pod } from "../../../kube/index.js";
+import {
+  JOB_ANNOTATION,
+  RESTARTED_AT_ANNOTATION,
+  buildBackupNetworkPolicy,
+  buildBackupPod,
+  secretTexts,
+} from "../../../specs/index.js";
+import { currentImage, imageForPods } from "../cluster-image.js";
+import type { ClusterObjects } from "../cluster-objects.js";
+import type { PlatformDeps } from "../deps.js";
+import { findInitProblem, findProblem } from "../pending.js";
+import { keep } from "../sync-objects.js";
+import { endsPass, type Writer } from "../writer.js";
+
+const READ_TIMEOUT_MS = 2_000;
+
+export interface JobContext {
+  /** The caches are those of the cluster's namespace. */
+  readonly deps: Pick<PlatformDeps, "kube" | "caches">;
+  readonly objects: ClusterObjects;
+  readonly writer: Writer;
+}
+
+/** Names the pod that works for one object, within the 63 characters of a host name. */
+export function jobPodName(clusterName: string, kind: "backup" | "restore", uid = ""): string {
+  return `${clusterName}-${kind}-${hashOf(uid).slice(0, 14)}`;
+}
+
+/** Looks in the cache. */
+export function findJobPod({ deps, objects }: JobContext, name: string): Pod | undefined {
+  return deps.caches.pods.store.get(`${objects.identity.namespace}/${name}`);
+}
+
+/** A job is judged by its own container, because a sidecar may keep the pod running. */
+export function jobStateOf(pod: Pod | undefined): JobState {
+  if (pod === undefined) return { kind: "starting" };
+  const { state, lastState } = rheaContainerStatus(pod) ?? {};
+  if (state?.terminated?.exitCode === 0)
+    return { kind: "succeeded", result: parseResult(state.terminated.message ?? "") };
+  if (pod.metadata?.deletionTimestamp !== undefined) return { kind: "starting" };
+  const last = state?.terminated ?? lastState?.terminated;
+  const why = last && describeFailure(last.message ?? "", `exit code ${last.exitCode} (${last.reason ?? "Error"})`);
+  if (pod.status?.phase === "Failed") return { kind: "failed", why: pod.status.message ?? why ?? "its pod has failed" };
+  if (state?.running !== undefined) return { kind: "running", lastFailure: why };
+  if (why !== undefined) return { kind: "failed", why };
+  const problem = findInitProblem(pod) ?? findProblem(pod, [], []);
+  if (problem === undefined || problem.cause === "starting") return { kind: "starting" };
+  return { kind: "blocked", why: `pod ${pod.metadata?.name ?? ""}: ${problem.why}` };
+}
+
+/**
+ * Creates the pod, or deletes one that is outdated or was evicted, for the next call to replace. A pod stays while its replacement is invalid.
+ *
+ * @param ownerReferences default: the cluster
+ */
+export async function keepJobPod(
+  context: JobContext,
+  name: string,
+  job: Job,
+  ownerReferences?: ObjectMeta["ownerReferences"],
+): Promise<JobState> {
+  const { deps, objects, writer } = context;
+  try {
+    const wanted = await wantedPod(context, name, job);
+    if (objects.desired.networkPolicy.isEnabled)
+      await keep(
+        deps.caches.networkpolicies.store,
+        RESOURCES.networkPolicies,
+        buildBackupNetworkPolicy(objects.identity),
+        writer,
+      );
+    const pod = findJobPod(context, name);
+    if (pod === undefined) {
+      await writer.create(RESOURCES.pods, {
+        ...wanted,
+        metadata: { ...wanted.metadata, ...(ownerReferences && { ownerReferences }) },
+      });
+      return { kind: "starting" };
+    }
+    const state = jobStateOf(pod);
+    const isOutdated = pod.metadata?.annotations?.[JOB_ANNOTATION] !== wanted.metadata?.annotations?.[JOB_ANNOTATION];
+    // A node's shutdown leaves even an agent's pod Succeeded.
+    const hasEnded = pod.status?.phase === "Failed" || (job.kind === "agent" && pod.status?.phase === "Succeeded");
+    const isReplaceable = job.kind !== "once" || state.kind === "blocked";
+    if (!isReplaceable || (!isOutdated && !hasEnded)) return state;
+    if (state.kind === "running") await requireValid(context, wanted);
+    await writer.remove(RESOURCES.pods, pod);
+    return isOutdated ? { kind: "starting" } : state;
+  } catch (error) {
+    const { code, message } = RheaError.from(error);
+    if (endsPass(error) || code === "INTERNAL") throw error;
+    return { kind: "blocked", why: message };
+  }
+}
+
+/** Admission and validation run before the name is found to be taken. A full quota has room again once the old pod is gone. */
+async function requireValid({ deps }: JobContext, pod: Pod): Promise<void> {
+  try {
+    await deps.kube.create(RESOURCES.pods, pod, { isDryRun: true, isStrict: true, timeoutMs: READ_TIMEOUT_MS });
+  } catch (error) {
+    const { code, message } = RheaError.from(error);
+    if (code !== "ALREADY_EXISTS" && !message.includes("exceeded quota")) throw error;
+  }
+}
+
+/** The user's Secrets lack the operator's labels, so no cache has them. */
+async function wantedPod({ deps, objects }: JobContext, name: string, job: Job): Promise<Pod> {
+  const { identity: cluster, desired, object } = objects;
+  const secrets = new Map<string, Record<string, string>>();
+  for (const each of secretsOf(job.location)) {
+    const secret = await deps.kube.find(
+      RESOURCES.secrets,
+      { namespace: cluster.namespace, name: each.name },
+      { timeoutMs: READ_TIMEOUT_MS },
+    );
+    if (secret !== undefined) secrets.set(each.name, secretTexts(secret));
+  }
+  const problem = secretProblem(job.location, secrets);
+  if (problem !== undefined) throw new RheaError("INVALID_CONFIG", problem);
+  // A new image reaches these pods last, so that one that cannot start does not stop the backups.
+  const image = currentImage(objects) ?? imageForPods(objects);
+  const hasFixedIds = object.spec.userIds !== "Platform";
+  const restartedAt = object.metadata?.annotations?.[RESTARTED_AT_ANNOTATION];
+  const hash = hashOf([cluster.uid, job, image, hasFixedIds, desired.imagePullSecrets, restartedAt, [...secrets]]);
+  return buildBackupPod({ cluster, desired, name, image, hasFixedIds, job, hash });
+}
+
+function hashOf(value: unknown): string {
+  return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
+}

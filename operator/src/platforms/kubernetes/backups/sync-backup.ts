@@ -1,0 +1,121 @@
+/** The part of a cluster's reconcile that concerns `spec.restoreFrom` and `spec.backup`. */
+import { RheaError } from "@rhea/common";
+import type { ClusterBackupStatus } from "../../../api/index.js";
+import {
+  agentJob,
+  backupHealth,
+  clusterRestoreJob,
+  gateOf,
+  parseAgentReport,
+  restoredCondition,
+  type BackupCondition,
+  type Gate,
+  type JobState,
+} from "../../../backup/index.js";
+import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
+import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
+import { isReady } from "../../conditions.js";
+import type { ClusterMemory } from "../memory.js";
+import type { Pass } from "../pass.js";
+import { isRheaReady } from "../readiness.js";
+import { attempt } from "../writer.js";
+import { findJobPod, jobStateOf, keepJobPod } from "./job-pod.js";
+
+const POLL_MS = 5_000;
+/** The window moves every few seconds, and every status write wakes all who watch the cluster. */
+const STATUS_EVERY_MS = 60_000;
+
+export interface BackupOutcome {
+  readonly conditions: readonly (BackupCondition | undefined)[];
+  readonly status?: ClusterBackupStatus;
+}
+
+/** Keeps the restore pod and the agent. In the Plan and Paused modes it only observes them. */
+export async function syncBackup(pass: Pass): Promise<BackupOutcome> {
+  const { deps, objects, observed, times, writer } = pass;
+  const { identity, desired } = objects;
+  const { spec, status: live } = objects.object;
+  const gate = gateOf(spec, live?.conditions, observed.view);
+  const restored = restoredCondition(spec, gate, await syncRestore(pass, gate), live?.conditions);
+  const name = `${identity.name}-backup`;
+  const agent = await syncAgent(pass, name, gate);
+  const policy = deps.caches.networkpolicies.store.get(objectKey(buildBackupNetworkPolicy(identity)));
+  if (policy !== undefined && !desired.networkPolicy.isEnabled && pass.plan.mode === "Reconcile")
+    await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
+  if (spec.backup === undefined) {
+    deps.metrics?.showBackup(identity, undefined);
+    return { conditions: [restored] };
+  }
+  const polled = agent.kind === "running" ? await pollAgent(pass, findJobPod(pass, name)) : undefined;
+  const facts = {
+    location: spec.backup.destination,
+    gate,
+    isSuspended: desired.suspend,
+    agent,
+    before: live?.backup,
+    wallMs: times.wallMs,
+  };
+  deps.metrics?.showBackup(
+    identity,
+    desired.suspend || gate === "closed" ? undefined : backupHealth({ ...facts, report: polled?.report }),
+  );
+  const { status, condition } = backupHealth({ ...facts, report: polled?.shown });
+  return { conditions: [restored, condition], status };
+}
+
+async function syncRestore(pass: Pass, gate: Gate): Promise<JobState> {
+  const { object, identity, desired } = pass.objects;
+  const name = `${identity.name}-restore`;
+  const pod = findJobPod(pass, name);
+  const state = jobStateOf(pod);
+  if (pass.plan.mode !== "Reconcile" || gate === "unknown") return state;
+  const job = gate === "manual" ? undefined : clusterRestoreJob(object.spec);
+  // A restore opens the gate shortly before it reports its result.
+  if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running")) await removePod(pass, pod);
+  else if (gate === "closed" && (pod !== undefined || isReady(pass.plan.status))) return keepJobPod(pass, name, job);
+  return state;
+}
+
+async function syncAgent(pass: Pass, name: string, gate: Gate): Promise<JobState> {
+  const { object, desired, pods } = pass.objects;
+  const { backup } = object.spec;
+  const pod = findJobPod(pass, name);
+  if (pass.plan.mode !== "Reconcile") return jobStateOf(pod);
+  // A lost node never confirms the deletion. Two agents at once are safe: each writes its own chain.
+  if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < pass.times.wallMs) await removePod(pass, pod, 0);
+  else if (backup === undefined || desired.suspend || gate === "closed" || gate === "manual")
+    await removePod(pass, pod);
+  else if (gate === "open" && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
+    return keepJobPod(pass, name, agentJob(backup));
+  return jobStateOf(pod);
+}
+
+async function removePod({ deps, writer }: Pass, pod: Pod | undefined, graceSeconds?: number): Promise<void> {
+  if (pod === undefined) return;
+  for (const { object, reason } of await attempt(objectKey(pod), () =>
+    writer.remove(RESOURCES.pods, pod, graceSeconds),
+  ))
+    deps.logger.log("warn", "a backup pod could not be deleted", { pod: object, error: reason });
+}
+
+async function pollAgent(
+  { deps, memory, times: { nowMs } }: Pass,
+  pod: Pod | undefined,
+): Promise<ClusterMemory["agent"]> {
+  const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
+  const last = memory.agent?.podUid === podUid ? memory.agent : undefined;
+  if (ip === undefined || (last !== undefined && nowMs - last.atMs < POLL_MS)) return last;
+  const report = await deps
+    .readAgentStatus?.(`${ip.includes(":") ? `[${ip}]` : ip}:${AGENT_PORT}`)
+    .then(parseAgentReport, (error: unknown) => {
+      deps.logger.log("debug", "the backup agent is not responding", { ip, error: RheaError.from(error).message });
+      return undefined;
+    });
+  // A first time, and an error that begins or ends, are shown at once.
+  const isNews =
+    report !== undefined &&
+    (last?.shown === undefined || Object.keys(report).join() !== Object.keys(last.shown).join());
+  const isDue = last === undefined || isNews || nowMs - last.shownAtMs >= STATUS_EVERY_MS;
+  memory.agent = { ...(isDue ? { shown: report, shownAtMs: nowMs } : last), podUid, report, atMs: nowMs };
+  return memory.agent;
+}

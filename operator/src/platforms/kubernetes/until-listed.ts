@@ -1,0 +1,31 @@
+import { RheaError } from "@rhea/common";
+import { delay, type KubeObject, type Resource } from "../../kube/index.js";
+import type { ClusterControllerOptions } from "./controller.js";
+
+const ASK_AGAIN_MS = 30_000;
+const ADVICE: Readonly<Record<string, string>> = {
+  KUBE_NOT_FOUND: "are not served, because their CRD is not installed: kubectl apply --server-side -f crds/",
+  KUBE_FORBIDDEN: "are not served, because the operator may not list them: give it the chart's present roles",
+};
+
+/** Waits until a kind's objects can be listed, and says once why they cannot. An operator may be newer than its CRDs and roles. */
+export async function untilListed(
+  { kube, scheduler, logger, namespace }: ClusterControllerOptions,
+  resource: Resource<KubeObject>,
+  signal: AbortSignal,
+): Promise<void> {
+  let told = "";
+  for (;;) {
+    try {
+      await kube.list(resource, { namespace, signal });
+      return;
+    } catch (thrown) {
+      if (signal.aborted) throw thrown;
+      const { code, message } = RheaError.from(thrown);
+      if (code !== told)
+        logger.log("warn", `${resource.kind}s ${ADVICE[code] ?? "cannot be listed yet"}`, { error: message });
+      told = code;
+    }
+    await delay(scheduler, ASK_AGAIN_MS, signal);
+  }
+}

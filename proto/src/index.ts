@@ -13,7 +13,15 @@ export {
 } from "./methods.js";
 export type { Method } from "./methods.js";
 export { CLUSTER_SETTINGS, labelNames, numbersOutOfRange, type ClusterSettingName } from "./cluster-settings.js";
-export { FEATURE_LEVEL, GUESTS_LEVEL, KEYSPACES_LEVEL, MERGE_LEVEL, SEVERAL_CHILDREN_LEVEL } from "./feature-level.js";
+export {
+  FEATURE_LEVEL,
+  GUESTS_LEVEL,
+  KEYSPACE_AUTH_LEVEL,
+  KEYSPACES_LEVEL,
+  MERGE_LEVEL,
+  RAISE_LEVEL,
+  SEVERAL_CHILDREN_LEVEL,
+} from "./feature-level.js";
 export {
   ALL_KEYSPACES,
   DEFAULT_KEYSPACE,
@@ -24,6 +32,7 @@ export {
   keyspaceRange,
 } from "./keyspaces.js";
 export { LIMITS, LOCK_LIMITS, PROCEDURE_LIMITS, TIMESTAMP_LIMITS, WATCH_LIMITS, maxKeysOf } from "./limits.js";
+export { MAX_RAISED_REVISION, defaultMargins } from "./margins.js";
 export { decodeLoggedCommand } from "./logged-command.js";
 export {
   TooManyFields,

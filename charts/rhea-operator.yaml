@@ -121,6 +121,8 @@ spec:
             - clusterName
             type: object
           status:
+            default:
+              phase: Pending
             description: RheaBackupStatus is the progress or result of the backup.
               Read-only.
             properties:
@@ -3291,4 +3293,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 9621793f0957551b48e82b3577efdfbb98ff62b9e3cc0ffea297fe132dd386dc
+# checksum: a282cc6e3c6464150e0cb032f47980308cc6239ec7d1d809b35c9366103c7372

@@ -68,6 +68,7 @@ spec:
             status:
               description: RheaBackupStatus is the progress or result of the backup. Read-only.
               type: object
+              default: { phase: Pending }
               properties:
                 phase:
                   description: Completed and Failed are final. To try again, create another RheaBackup.

@@ -40,6 +40,8 @@ const DAY = 86_400;
 const OPERATOR_LEADS = operator("leader_election_master_status");
 const PD_LEADS = pd("rhea_pd_is_leader", 'pod="demo-pd-0"');
 const PD_UNREACHABLE = cluster("rhea_cluster_pd_unreachable");
+const LATEST_POINT = cluster("rhea_cluster_backup_latest_restorable_timestamp_seconds");
+const VERIFIED = cluster("rhea_cluster_backup_last_verified_timestamp_seconds");
 const VANISHES = "1+0x60 stale";
 
 export const ALERT_CASES: Readonly<Record<string, Cases>> = {
@@ -58,6 +60,11 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   RheaClusterNotReady: threshold(cluster("rhea_cluster_ready"), 0, 1),
   RheaClusterBlocked: threshold(cluster("rhea_cluster_blocked"), 1, 0),
   RheaReplicasDiffer: threshold(store("rhea_store_odd_replicas_total"), "0+0x60 1+0x10", 1),
+  RheaBackupStale: { firing: [{ [LATEST_POINT]: 3_000 }], quiet: [{ [LATEST_POINT]: "1+60" }, { [LATEST_POINT]: 0 }] },
+  RheaBackupMissing: threshold(LATEST_POINT, 0, "0+0x20 1200+60x50"),
+  // promtool's clock starts at 0.
+  RheaBackupNotVerified: { firing: [{ [VERIFIED]: 0 }, { [VERIFIED]: -DAY }], quiet: [{ [VERIFIED]: -DAY / 4 }] },
+  RheaBackupFailing: threshold(cluster("rhea_cluster_backup_failing"), 1, "0+0x60 1+0x10"),
   RheaCertificateExpires: threshold(cluster("rhea_cluster_certificate_expiry_seconds"), 6 * DAY, 8 * DAY),
   RheaCaExpires: threshold(cluster("rhea_cluster_ca_expiry_seconds"), 29 * DAY, 31 * DAY),
   RheaWritesSlow: {

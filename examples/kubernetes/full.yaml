@@ -154,3 +154,47 @@ spec:
     clientNamespaceSelector:
       matchLabels:
         rhea-clients: "true"
+  backup:
+    destination:
+      s3: # or directory: { path: demo, claimName: backups }
+        url: s3://backups/full
+        endpoint: https://s3.example.com
+        region: eu-west-1
+        credentialsSecret: bucket
+        serviceAccountName: backup # for workload identity, instead of credentialsSecret
+        caSecret: bucket-ca
+      encryptionKeySecret: backup-key
+    schedule: "0 2 * * *"
+    retention: 30d
+    resources:
+      requests: { cpu: 100m, memory: 256Mi, ephemeral-storage: 1Gi }
+      limits: { cpu: 2, memory: 1Gi, ephemeral-storage: 20Gi }
+    podTemplate:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      spec:
+        nodeSelector: { kubernetes.io/os: linux }
+  restoreFrom: # only when the cluster is created
+    source:
+      s3: # or directory: { path: demo, claimName: backups }
+        url: s3://backups/old
+        endpoint: https://s3.example.com
+        region: eu-west-1
+        credentialsSecret: bucket
+        serviceAccountName: backup # for workload identity, instead of credentialsSecret
+        caSecret: bucket-ca
+      encryptionKeySecret: backup-key
+    time: "2026-05-01T12:00:00Z" # or id
+    sourceClusterId: 123456789
+    revisionMargin: 100000000000
+    sequenceMargin: 1000000000
+    resources:
+      requests: { cpu: 100m, memory: 256Mi, ephemeral-storage: 1Gi }
+      limits: { cpu: 2, memory: 1Gi, ephemeral-storage: 20Gi }
+    podTemplate:
+      metadata:
+        labels: { team: platform }
+        annotations: { example.com/owner: platform }
+      spec:
+        nodeSelector: { kubernetes.io/os: linux }

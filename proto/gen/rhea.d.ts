@@ -1193,10 +1193,12 @@ export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, Clus
 export interface PdRestore {
   backup: string;
   since: number;
+  atBootstrap: boolean;
 }
 export interface PdRestoreInit {
   readonly backup?: string | undefined;
   readonly since?: number | undefined;
+  readonly atBootstrap?: boolean | undefined;
 }
 export declare const PdRestore: MessageCodec<PdRestore, PdRestoreInit>;
 export interface SetRestoreRequest {

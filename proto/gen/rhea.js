@@ -2193,19 +2193,22 @@ export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (
 function readPdRestore(r) {
   let $backup = "";
   let $since = 0;
+  let $atBootstrap = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $backup = r.stringVerify(); break;
       case 16: $since = r.uint64(); break;
+      case 80: $atBootstrap = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { backup: $backup, since: $since };
+  return { backup: $backup, since: $since, atBootstrap: $atBootstrap };
 }
-function writePdRestore({ backup: $backup, since: $since }, w = new Writer()) {
+function writePdRestore({ backup: $backup, since: $since, atBootstrap: $atBootstrap }, w = new Writer()) {
   if ($backup != null && $backup !== "") w.uint32(10).string($backup);
   if ($since != null && $since !== 0) w.uint32(16).uint64($since);
+  if ($atBootstrap != null && $atBootstrap !== false) w.uint32(80).bool($atBootstrap);
   return w;
 }
 export const PdRestore = { encode: writePdRestore, decode: (bytes) => readPdRestore(readerOf(bytes)) };

@@ -59,6 +59,30 @@ spec:
           labels: { severity: critical }
           annotations:
             summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} found inconsistent replicas. Run kubectl rhea verify to list the regions." | quote }}
+        - alert: RheaBackupStale
+          expr: time() - (rhea_cluster_backup_latest_restorable_timestamp_seconds != 0) > 300
+          for: 5m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has no recent restore point. See its BackupHealthy condition." | quote }}
+        - alert: RheaBackupMissing
+          expr: rhea_cluster_backup_latest_restorable_timestamp_seconds == 0
+          for: 30m
+          labels: { severity: critical }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has never been backed up to its destination. See its BackupHealthy condition." | quote }}
+        - alert: RheaBackupNotVerified
+          expr: rhea_cluster_backup_last_verified_timestamp_seconds == 0 or time() - rhea_cluster_backup_last_verified_timestamp_seconds > 86400
+          for: 1h
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has no backup that was verified in the last day. See its BackupHealthy condition." | quote }}
+        - alert: RheaBackupFailing
+          expr: rhea_cluster_backup_failing == 1
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "RheaCluster {{ $labels.namespace }}/{{ $labels.name }} has a failing backup agent. See its BackupHealthy condition." | quote }}
         - alert: RheaCertificateExpires
           expr: rhea_cluster_certificate_expiry_seconds < 7 * 86400
           for: 1h

@@ -38,6 +38,7 @@ export async function showStatus({ kube, cli, output, wallMs }: PluginContext, n
   if (certificates?.nextExpiryAt !== undefined) {
     await write(cli.stdout, `certificates: the next expires in ${untilText(certificates.nextExpiryAt, wallMs)}\n`);
   }
+  if (cluster.status.backup !== undefined) await write(cli.stdout, backupLine(cluster.status.backup, wallMs));
   for (const { object, reason, since } of blocked) {
     await write(cli.stdout, `blocked: ${object}: ${reason} (for ${sinceText(since, wallMs)})\n`);
   }
@@ -141,6 +142,14 @@ function headline({ name, namespace, object, status }: FoundCluster, wallMs: () 
       ? "no status yet: is the operator running?"
       : `${ready.status === "True" ? "Ready" : "not Ready"} for ${sinceText(ready.lastTransitionTime, wallMs)}`;
   return `${namespace}/${name}: ${words}${lag}`;
+}
+
+function backupLine(backup: NonNullable<FoundCluster["status"]["backup"]>, wallMs: () => number): string {
+  const { destination = "", earliestRestorableTime: from, latestRestorableTime: to, lastVerifiedTime } = backup;
+  const window = to === undefined ? "no restore point yet" : `restorable from ${from ?? to} to ${to}`;
+  const verified =
+    lastVerifiedTime === undefined ? "never verified" : `verified ${sinceText(lastVerifiedTime, wallMs)} ago`;
+  return `backup: ${destination}: ${window}, ${verified}\n`;
 }
 
 function conditionTable(conditions: readonly Condition[], wallMs: () => number): string {

@@ -1,4 +1,4 @@
-# Argo CD health checks for RheaCluster, RheaStore and RheaKeyspace. Merge `data` into the existing argocd-cm ConfigMap:
+# Argo CD health checks for RheaCluster, RheaStore, RheaKeyspace and RheaBackup. Merge `data` into the existing argocd-cm ConfigMap:
 #   kubectl -n argocd patch configmap argocd-cm --patch-file examples/gitops/argocd/argocd-cm.yaml
 # operator/src/api/gitops.test.ts runs these scripts.
 apiVersion: v1
@@ -80,3 +80,7 @@ data:
       end
     end
     return health
+  resource.customizations.health.rheakv.io_RheaBackup: |
+    local status = obj.status or {}
+    local health = { Completed = "Healthy", Failed = "Degraded" }
+    return { status = health[status.phase or ""] or "Progressing", message = status.error or status.id or "" }

@@ -53,6 +53,11 @@ spec:
       inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
       failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
       current: "status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')"
+    - apiVersion: rheakv.io/v1alpha1
+      kind: RheaBackup
+      inProgress: "!has(status.phase)"
+      failed: "status.phase == 'Failed'"
+      current: "status.phase == 'Completed'"
     # The operator creates the stores, so Flux checks one only if it is in git, or under `healthChecks` with `wait` off.
     - apiVersion: rheakv.io/v1alpha1
       kind: RheaStore

@@ -42,7 +42,15 @@ describe("examples", () => {
     const { spec } = RHEA_CLUSTER_SCHEMA["properties"] as Readonly<Record<string, Node>>;
     assert.ok(spec);
     const missing = leaves(spec, "spec").filter((path) => valuesAt(full, path.split(".")).length === 0);
-    assert.deepEqual(missing, ["spec.image", "spec.pd.cluster"], "they exclude version, and the rest of pd");
+    const directories = ["backup.destination", "restoreFrom.source"].flatMap((at) => [
+      `spec.${at}.directory.path`,
+      `spec.${at}.directory.claimName`,
+    ]);
+    assert.deepEqual(
+      missing,
+      ["spec.image", "spec.pd.cluster", ...directories, "spec.restoreFrom.id"],
+      "they exclude version, the rest of pd, s3 and time",
+    );
   });
 
   it("the first of them fits on one node with 2 CPUs", () => {

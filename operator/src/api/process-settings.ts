@@ -6,7 +6,9 @@ import type { ChangelogSpec, ProceduresSpec, RaftSpec } from "./gen/rhea-cluster
 import { DEFAULT_CHANGELOG, type DesiredCluster } from "./resolve.js";
 
 /** Values by their dotted keys in a program's configuration. What is undefined or an empty list is left out. */
-export type ProcessSettings = Readonly<Record<string, string | number | readonly (string | number)[] | undefined>>;
+export type ProcessSettings = Readonly<
+  Record<string, string | number | boolean | readonly (string | number)[] | undefined>
+>;
 
 /** The settings of PD that follow the spec. A member starts with them, and the plan changes them while it runs. */
 export function clusterSettings(desired: DesiredCluster) {

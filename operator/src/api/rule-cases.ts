@@ -53,7 +53,22 @@ function everywhere(metadata: object): object {
   return { pd: shared, stores: { ...shared, logStorage: { metadata } }, etcd: { service: { metadata } } };
 }
 
+const BUCKET = { s3: { url: "s3://backups/demo" } };
+const TWO_POINTS = { time: "2026-05-01T12:00:00Z", id: "a" };
+
 const SPECS: Rows = [
+  ["a restore from the destination", {}, { backup: { destination: BUCKET }, restoreFrom: {} }, ACCEPTED],
+  [
+    "two destinations",
+    undefined,
+    { backup: { destination: { ...BUCKET, directory: { path: "a" } } } },
+    "exactly one of",
+  ],
+  ["a retention without a unit", undefined, { backup: { destination: BUCKET, retention: "7" } }, "schema"],
+  ["an empty source", undefined, { restoreFrom: { source: {} } }, "exactly one of"],
+  ["a restore from nowhere", undefined, { restoreFrom: {} }, "restoreFrom needs a source"],
+  ["a restore of two points", undefined, { restoreFrom: { source: BUCKET, ...TWO_POINTS } }, "mutually exclusive"],
+  ["a restore of a guest", undefined, { pd: { cluster: "host" }, restoreFrom: { source: BUCKET } }, "requires a PD"],
   ["added metadata", undefined, everywhere({ labels: { "a.b/c": "" }, annotations: { d: "e f" } }), ACCEPTED],
   ["a reserved label", undefined, everywhere({ labels: { "app.kubernetes.io/name": "a" } }), "label keys must"],
   ["a reserved annotation", undefined, everywhere({ annotations: { "rheakv.io/a": "" } }), "annotation keys must"],
@@ -340,6 +355,9 @@ const SPECS: Rows = [
 ];
 
 const KEYSPACES: readonly (readonly [name: string, old: object | undefined, now: object, outcome: string])[] = [
+  ["restored from a bucket", {}, { restoreFrom: { source: BUCKET, keyspace: "old" } }, ACCEPTED],
+  ["restored from an empty source", undefined, { restoreFrom: { source: {} } }, "exactly one of"],
+  ["restored from two points", undefined, { restoreFrom: TWO_POINTS }, "mutually exclusive"],
   ["with nothing but its cluster", undefined, {}, ACCEPTED],
   ["in another namespace", { clusterNamespace: "db" }, { clusterNamespace: "db", quota: "1Gi" }, ACCEPTED],
   [

@@ -1,4 +1,5 @@
 /** What a platform observes of a job. */
+import type { RheaBackupStatus } from "../api/index.js";
 
 /** The restore point that a job has written or restored. */
 interface JobResult {
@@ -35,4 +36,28 @@ export function describeFailure(output: string, exit: string): string {
   if (/unknown command/.test(cause))
     return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
   return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
+}
+
+/** Why a job cannot start, has failed, or failed before its current attempt. */
+export function problemOf(state: JobState): string | undefined {
+  if (state.kind === "running") return state.lastFailure;
+  return "why" in state ? state.why : undefined;
+}
+
+/** The status of a RheaBackup. */
+export function onDemandStatus(state: JobState): RheaBackupStatus {
+  switch (state.kind) {
+    case "starting":
+      return { phase: "Pending" };
+    case "blocked":
+      return { phase: "Pending", error: state.why };
+    case "running":
+      return { phase: "Running" };
+    case "failed":
+      return { phase: "Failed", error: state.why };
+    case "succeeded":
+      return state.result === undefined
+        ? { phase: "Failed", error: "rheactl ended without reporting a backup" }
+        : { phase: "Completed", ...state.result };
+  }
 }

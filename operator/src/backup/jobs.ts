@@ -21,7 +21,7 @@ export interface Job extends Pick<BackupSpec, "resources" | "podTemplate"> {
 const COMMANDS = {
   agent: ["backup", "run"],
   once: ["backup", "run", "--once"],
-  restore: ["restore", "--yes", "--progress"],
+  restore: ["restore", "--yes", "--skip-if-restored", "--progress"],
 } as const;
 
 /** Archives continuously. */
@@ -62,7 +62,7 @@ export function clusterRestoreJob({ backup, restoreFrom }: RheaClusterSpec): Job
 export function keyspaceRestoreJob(
   object: Parameters<typeof keyspaceNameOf>[0],
   { backup }: Pick<RheaClusterSpec, "backup">,
-  owner?: string,
+  owner: string,
 ): Job | string {
   const { source, keyspace, time, id, revisionMargin } = object.spec.restoreFrom ?? {};
   if (isCrossNamespace(object) && (source !== undefined || keyspace !== undefined))

@@ -4,7 +4,7 @@
  */
 import type { Condition, RheaClusterSpec } from "../api/index.js";
 import type { PdView, Plan } from "../plan/index.js";
-import type { JobState } from "./job-state.js";
+import { problemOf, type JobState } from "./job-state.js";
 
 export type BackupCondition = Pick<Condition, "type" | "status" | "reason" | "message">;
 
@@ -55,7 +55,7 @@ export function restoredCondition(
           "the cluster refuses clients until a restore has finished: run rheactl restore, or set spec.restoreFrom",
         );
   if (gate === "closed") {
-    const why = job.kind === "running" ? job.lastFailure : "why" in job ? job.why : undefined;
+    const why = problemOf(job);
     if (why !== undefined) return condition("False", "RestoreFailed", why);
     return condition("False", "Restoring", "the cluster refuses clients until the backup is restored");
   }

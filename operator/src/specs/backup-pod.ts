@@ -91,6 +91,7 @@ function containerOf({ desired, image, job }: BackupPodInput): Container {
     // The kubelet would expand $(AWS_SECRET_ACCESS_KEY) in an argument, and an error message would then show it.
     args: args.map((arg) => arg.split("$").join("$$")),
     env: [
+      { name: "RHEA_DUAL_STACK", value: "true" },
       { name: "RHEA_CLUSTER_FILE", value: "/etc/rhea/client/cluster.json" },
       ...(credentialsSecret === undefined ? [] : credentials(credentialsSecret)),
       ...(caSecret === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: "/etc/rhea/s3-ca/ca.crt" }]),

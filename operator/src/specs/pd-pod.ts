@@ -29,7 +29,7 @@ export function buildPdPod(input: PdPodInput): Pod {
   const { configMap, paths = [] } = desired.plugins;
   const plugins = configMap === undefined ? paths : [...paths, PLUGINS_DIRECTORY];
   // An older image ignores the variable and refuses the flag: an existing cluster keeps running, and a new one does not start empty.
-  const awaitRestore = input.awaitsRestore === true && !hasServed ? "true" : undefined;
+  const awaitRestore = input.awaitsRestore === true && !hasServed ? true : undefined;
   const settings = { join: isFirst ? undefined : join, ...pdSettings(desired), plugins, awaitRestore };
   const initialState = isInitialised ? "existing" : isFirst && hasServed ? "lost" : "new";
   return buildPod({ ...input, component: "pd", hasLogVolume: false, plugins: configMap, settings, initialState });

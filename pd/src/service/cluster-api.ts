@@ -55,7 +55,7 @@ export async function bootstrap(
   }
   const region = regionFromProto(firstRegion);
   requireFirstRegion(region, coordinator);
-  const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs) } : null;
+  const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs), atBootstrap: true } : null;
   const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt: wallMs, restore });
   // It was found out meanwhile that there is a cluster already.
   coordinator.loss.requireRecords();

@@ -60,5 +60,8 @@ function nextState(state: RestoreState, request: SetRestoreRequest, level: numbe
     const why = `restores need feature level ${RAISE_LEVEL}, the cluster is at ${level}`;
     throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);
   }
-  return { restore: { backup, since: restore?.since ?? Math.floor(wallMs) }, restoredFrom: "" };
+  return {
+    restore: { backup, since: restore?.since ?? Math.floor(wallMs), atBootstrap: restore?.atBootstrap ?? false },
+    restoredFrom: "",
+  };
 }

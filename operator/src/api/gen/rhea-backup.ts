@@ -87,6 +87,9 @@ export const RHEA_BACKUP_SCHEMA: Readonly<Record<string, unknown>> = {
     "status": {
       "description": "RheaBackupStatus is the progress or result of the backup. Read-only.",
       "type": "object",
+      "default": {
+        "phase": "Pending"
+      },
       "properties": {
         "phase": {
           "description": "Completed and Failed are final. To try again, create another RheaBackup.",

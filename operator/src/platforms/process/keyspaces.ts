@@ -1,11 +1,15 @@
 import { KeyspaceState, type KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { keyspaceNameOf, type RheaKeyspace } from "../../api/index.js";
+import { keyspaceRestoreJob, problemOf } from "../../backup/index.js";
 import { keyspaceSettings } from "../keyspace-settings.js";
+import type { LocalJobs } from "./backups/local-jobs.js";
 import { rheactlCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { Platform } from "./platform.js";
 
+/** Marks a keyspace while it is being restored. */
+const RESTORE_OWNER = "restoreFrom";
 const KUBERNETES_FIELDS = ["secretName", "deletionPolicy"] as const;
 
 /**
@@ -17,13 +21,15 @@ const KUBERNETES_FIELDS = ["secretName", "deletionPolicy"] as const;
 export class LocalKeyspaces {
   readonly #platform: Platform;
   readonly #layout: Layout;
+  readonly #jobs: LocalJobs;
   readonly #onEvent: (line: string) => void;
   /** Documents not applied yet, each with the error of its last attempt. */
   #pending = new Map<RheaKeyspace, string | undefined>();
 
-  constructor(platform: Platform, layout: Layout, onEvent: (line: string) => void) {
+  constructor(platform: Platform, layout: Layout, jobs: LocalJobs, onEvent: (line: string) => void) {
     this.#platform = platform;
     this.#layout = layout;
+    this.#jobs = jobs;
     this.#onEvent = onEvent;
   }
 
@@ -65,6 +71,10 @@ export class LocalKeyspaces {
     const [document, lastError] = next;
     this.#pending.delete(document);
     try {
+      if (await this.#isRestoring(document)) {
+        this.#pending.set(document, "being restored");
+        return false;
+      }
       const change = await apply(this.#platform.admin.keyspaces, document);
       if (change !== undefined) this.#onEvent(`keyspace ${keyspaceNameOf(document)}: ${change}`);
       return true;
@@ -75,6 +85,24 @@ export class LocalKeyspaces {
       this.#pending.set(document, `${code}: ${message}`);
       return false;
     }
+  }
+
+  /** Runs the document's restore until the keyspace serves. Throws while the restore is failing. */
+  async #isRestoring(document: RheaKeyspace): Promise<boolean> {
+    if (document.spec.restoreFrom === undefined) return false;
+    const name = keyspaceNameOf(document);
+    const { keyspaces } = this.#platform.admin;
+    const info = await keyspaces.describe(name);
+    if (info?.state === KeyspaceState.KEYSPACE_SERVING) {
+      await this.#jobs.stop(`restore.${name}`);
+      if (info.owner === RESTORE_OWNER) await keyspaces.configure(info, { owner: "" });
+      return false;
+    }
+    if (info?.state === KeyspaceState.KEYSPACE_LOADING && info.owner !== RESTORE_OWNER) return true;
+    const job = keyspaceRestoreJob(document, this.#platform.state.accepted.spec, RESTORE_OWNER);
+    const problem = typeof job === "string" ? job : problemOf(await this.#jobs.keep(`restore.${name}`, job));
+    if (problem !== undefined) throw new RheaError("UNAVAILABLE", `its restore has failed: ${problem}`);
+    return true;
   }
 }
 

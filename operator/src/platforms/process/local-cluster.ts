@@ -1,3 +1,4 @@
+import { dirname, resolve } from "node:path";
 import { InvariantError, RheaError, writeError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import {
@@ -10,6 +11,8 @@ import {
 import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
 import { createAlarm } from "./alarm.js";
+import { LocalBackups } from "./backups/local-backups.js";
+import { LocalJobs } from "./backups/local-jobs.js";
 import { createSourceReader, type SourceReader } from "./cluster-source.js";
 import { requireCluster, requirePlace } from "./data-dir.js";
 import { firstReading, initialState, isSame, refusalOfName } from "./initial-state.js";
@@ -85,6 +88,8 @@ class Operator implements LocalCluster {
   readonly #reader: SourceReader;
   readonly #platform: Platform;
   readonly #keyspaces: LocalKeyspaces;
+  readonly #jobs: LocalJobs;
+  readonly #backups: LocalBackups;
   readonly #alarm = createAlarm();
   readonly #listeners = new Set<(status: LocalStatus, look: number) => void>();
   /** Actions that failed when they were tried last, by description. */
@@ -119,7 +124,15 @@ class Operator implements LocalCluster {
       onEvent: (line) => this.#tell(line),
       onEnd: () => this.#alarm.ring(),
     });
-    this.#keyspaces = new LocalKeyspaces(this.#platform, layout, (line) => this.#tell(line));
+    this.#jobs = new LocalJobs({
+      layout,
+      script: options.programs?.rheactl ?? BUILT_PROGRAMS.rheactl,
+      baseDir: resolve("file" in options.source ? dirname(options.source.file) : "."),
+      onEvent: (line) => this.#tell(line),
+      onEnd: () => this.#alarm.ring(),
+    });
+    this.#backups = new LocalBackups(this.#platform, this.#jobs, (line) => this.#tell(line));
+    this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#tell(line));
   }
 
   /** Resolves after the first look. */
@@ -190,6 +203,9 @@ class Operator implements LocalCluster {
     try {
       await this.#looping;
     } finally {
+      await this.#jobs.stopAll();
+      if (!stopProcesses && this.#platform.state.accepted.spec.backup !== undefined)
+        this.#tell("warning: no backups are taken without an operator: attach one, or run rheactl backup run");
       if (stopProcesses) await this.#platform.stopAll();
       this.#platform.close();
       this.#lock.release();
@@ -220,7 +236,8 @@ class Operator implements LocalCluster {
     await this.#takeOverFile();
     const observed = await this.#platform.observe(this.#desired);
     this.#lock.requireHeld();
-    const decided = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
+    const planned = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
+    const decided = await this.#backups.sync(planned, observed.view);
     this.#platform.remember(decided.autoscale);
     this.#publish(decided, look);
     if (decided.mode === "Reconcile" && decided.actions.length > 0) {
@@ -253,7 +270,9 @@ class Operator implements LocalCluster {
     await this.#acceptOtherDocuments(reading);
   }
 
-  async #acceptOtherDocuments({ keyspaces, unused }: ClusterManifests): Promise<void> {
+  async #acceptOtherDocuments(manifests: ClusterManifests): Promise<void> {
+    const { keyspaces, unused } = manifests;
+    await this.#backups.accept(manifests);
     if (unused.length > 0) this.#tell(`not used by a local cluster: ${unused.join(", ")}`);
     await this.#keyspaces.accept(keyspaces);
   }
@@ -279,7 +298,7 @@ class Operator implements LocalCluster {
   #publish(decided: Plan, look: number): void {
     const pending = this.#keyspaces.problems;
     const shown = pending.length === 0 ? decided : withKeyspacesPending(decided);
-    const problems = [...this.#failures.values(), ...pending];
+    const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
     this.#status = status;
     this.#options.onStatus?.(status);

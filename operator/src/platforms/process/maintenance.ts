@@ -2,6 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
+import { gateOf, restoredCondition, withBackupConditions } from "../../backup/index.js";
 import { plan } from "../../plan/index.js";
 import type { CommandNames } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
@@ -43,7 +44,10 @@ export async function inspectLocalCluster(
   try {
     platform.adopt();
     const desired = resolveLocalCluster(state.accepted, state.generation);
-    const decided = plan(await platform.observe(desired), desired, nodeClock.monotonicMs());
+    const observed = await platform.observe(desired);
+    const { spec } = state.accepted;
+    const restored = restoredCondition(spec, gateOf(spec, [], observed.view), { kind: "starting" });
+    const decided = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), [restored]);
     const operatorPid = lockHolder(layout)?.pid;
     const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts
     return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };

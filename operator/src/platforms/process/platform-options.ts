@@ -6,15 +6,18 @@ import type { OperatorState } from "./state-file.js";
 export interface Programs {
   readonly store: string;
   readonly pd: string;
+  /** Runs backups and restores. Default: that of this build. */
+  readonly rheactl?: string;
   /** Whether the store knows `etcd.address`. Default: its `--help` is consulted. */
   readonly servesEtcd?: boolean;
 }
 
 /** The programs of this version in a checkout or an installed package. */
-export function programsIn(root: string): Programs {
+export function programsIn(root: string): Required<Programs> {
   return {
     store: join(root, "store/dist/bin/rhea-store.js"),
     pd: join(root, "pd/dist/bin/rhea-pd.js"),
+    rheactl: join(root, "cli/dist/bin/rheactl.js"),
     servesEtcd: true,
   };
 }

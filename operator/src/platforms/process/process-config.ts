@@ -41,6 +41,7 @@ export function pdConfig(
     dataDir: layout.pdDir(name),
     ...(initialised ? { initialState: "existing" } : isFirst ? { initialState: hasServed ? "lost" : "new" } : {}),
     join: isFirst ? undefined : others,
+    awaitRestore: state.accepted.spec.restoreFrom === undefined ? undefined : true,
     ...pdSettings(desired),
   });
 }

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
-import type { RheaCluster } from "../../api/index.js";
+import type { RheaBackupStatus, RheaCluster } from "../../api/index.js";
 import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";
@@ -59,6 +59,8 @@ export interface OperatorState {
   readonly refusedFile?: string | undefined;
   /** The names of the RheaKeyspaces in the cluster file that was accepted last. */
   readonly keyspaces?: readonly string[];
+  /** The RheaBackups that have ended. None of these names runs again. */
+  readonly backups?: readonly (RheaBackupStatus & { readonly name: string })[];
   /** The port base that was given last; absent: the default ports. */
   readonly portBase?: number;
   /** Ordinals are never used again, so this only rises. */

@@ -22,11 +22,15 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
   const { cluster, problems } = status;
   const ready = cluster.conditions.find(({ type }) => type === "Ready");
   const heading = `${status.name}: ${status.isReady ? "Ready" : (ready?.reason ?? "NotReady")}; ${ready?.message ?? ""}`;
+  const { earliestRestorableTime: since, latestRestorableTime: to, lastVerifiedTime = "never" } = cluster.backup ?? {};
   const planned = cluster.plan.map(({ action, reason }) => `  next: ${action} (${reason})`);
   return [
     heading,
     "",
     ...renderProcesses([HEADINGS, ...status.processes.map((row) => cells(row, from))], columns),
+    ...(to === undefined
+      ? []
+      : ["", `backup: restorable from ${since ?? to} to ${to}; last verified: ${lastVerifiedTime}`]),
     ...(planned.length + problems.length > 0 ? [""] : []),
     ...planned,
     ...problems.map((problem) => `  ! ${problem}`),

@@ -1,7 +1,7 @@
 /** Reconciles one RheaBackup. Its pod is never restarted, and is deleted only once the status holds the result. */
 import { isDeepStrictEqual } from "node:util";
 import { API_VERSION, BACKUP_KIND, type RheaBackupSpec, type RheaBackupStatus } from "../../../api/index.js";
-import { gateOf, onDemandJob, type JobState } from "../../../backup/index.js";
+import { gateOf, onDemandJob, onDemandStatus, type JobState } from "../../../backup/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
 import { gatherObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
@@ -45,7 +45,7 @@ export async function reconcileBackup(
       object.status?.phase === "Running"
         ? { kind: "failed", why: `pod ${name} was deleted before it finished` }
         : await start(deps, writer, object, name);
-  const status = statusOf(state);
+  const status = onDemandStatus(state);
   if (!isDeepStrictEqual(status, object.status)) await writer.applyStatus(BACKUPS, { metadata: keyOf(object), status });
   return { requeueAfterMs: POLL_MS };
 }
@@ -72,21 +72,4 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);
   const owners = [{ apiVersion: API_VERSION, kind: BACKUP_KIND, name, uid }];
   return keepJobPod({ deps, objects, writer }, podName, onDemandJob(spec.backup), owners);
-}
-
-function statusOf(state: JobState): RheaBackupStatus {
-  switch (state.kind) {
-    case "starting":
-      return { phase: "Pending" };
-    case "blocked":
-      return { phase: "Pending", error: state.why };
-    case "running":
-      return { phase: "Running" };
-    case "failed":
-      return { phase: "Failed", error: state.why };
-    case "succeeded":
-      return state.result === undefined
-        ? { phase: "Failed", error: "the pod ended without reporting a backup" }
-        : { phase: "Completed", ...state.result };
-  }
 }

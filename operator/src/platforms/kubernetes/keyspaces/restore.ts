@@ -1,6 +1,6 @@
 /** Runs the pod that restores a keyspace. It lives in the cluster's namespace, so a tenant never holds the cluster's credentials. */
 import { isCrossNamespace } from "../../../api/index.js";
-import { keyspaceRestoreJob } from "../../../backup/index.js";
+import { keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { findJobPod, jobPodName, keepJobPod, type JobContext } from "../backups/job-pod.js";
 import { ownerText, verdict, type ObservedKeyspace, type RheaKeyspaceObject, type Verdict } from "./observed.js";
@@ -28,7 +28,7 @@ export async function syncRestore(
     return verdict("RestoreFailed", job);
   }
   const state = await keepJobPod(context, podName(object), job);
-  const why = state.kind === "running" ? state.lastFailure : "why" in state ? state.why : undefined;
+  const why = problemOf(state);
   if (why === undefined) return standing;
   if (!isCrossNamespace(object)) return verdict("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.

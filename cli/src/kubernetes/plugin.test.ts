@@ -206,6 +206,20 @@ describe("kubectl rhea", () => {
     }
   });
 
+  it("shows the restorable window and the last verification", async () => {
+    const backup = {
+      destination: "s3://b",
+      earliestRestorableTime: "2026-01-01T00:00:00Z",
+      latestRestorableTime: "2026-01-02T00:00:00Z",
+      lastVerifiedTime: new Date(NOW - 600_000).toISOString(),
+    };
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { backup } });
+    assert.match(
+      (await plugin(["status", "demo"])).out,
+      /s3:..b: restorable from 2026-01-01\S+ to 2026-01-02\S+, verified 10 min ago/,
+    );
+  });
+
   it("says that a change has not been seen yet", async () => {
     Object.assign(objects["rheaclusters"]?.[0]?.metadata ?? {}, { generation: 3 });
     assert.match((await plugin(["status", "demo"])).out, /has not seen the last change/);

@@ -9,7 +9,7 @@ import { refusal } from "./api-server/requests.js";
 import { createSimulatedClient } from "./api-server/simulated-client.js";
 import { timestampOf } from "./timestamp.js";
 
-describe("an operator without the CRD of RheaKeyspace", () => {
+describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
   it("serves clusters, says once what to do, and serves keyspaces when the CRD is there", async () => {
     const [time, random, user] = [new VirtualTime(), createRandom(1), { manager: "kubectl" }];
     const { clock, scheduler } = time;
@@ -19,7 +19,7 @@ describe("an operator without the CRD of RheaKeyspace", () => {
     const real = createSimulatedClient({ server, queue: time, random, ...connection });
     let hasCrd = false;
     const list: KubeClient["list"] = (resource, options) =>
-      hasCrd || resource.kind !== "RheaKeyspace"
+      resource.kind !== "RheaBackup" && (hasCrd || resource.kind !== "RheaKeyspace")
         ? real.list(resource, options)
         : Promise.reject(refusal("list", 404, "NotFound", "none"));
     const said: string[] = [];
@@ -34,6 +34,7 @@ describe("an operator without the CRD of RheaKeyspace", () => {
       settings: { defaultImage: "rhea:1" },
       leaderElection: { namespace: "ns", name: "operator" },
       hasKeyspaces: true,
+      hasBackups: true,
     });
     const key = { namespace: "ns", name: "demo" };
     server.create(
@@ -44,7 +45,8 @@ describe("an operator without the CRD of RheaKeyspace", () => {
     await time.advance(70_000);
     assert.ok(server.find(RESOURCES.services, { ...key, name: "demo-pd" }));
     assert.equal(operator.readinessProblem(), undefined);
-    assert.equal(said.filter((line) => line.includes("CRD is not installed: kubectl apply")).length, 1);
+    const advice = said.filter((line) => line.includes("CRD is not installed: kubectl apply"));
+    assert.deepEqual(advice.map((line) => line.split(" ")[0]).sort(), ["RheaBackups", "RheaKeyspaces"]);
 
     hasCrd = true;
     server.create(RESOURCES.rheaKeyspaces, { metadata: key, spec: { clusterName: "demo" } }, user);

@@ -19,7 +19,7 @@ import { firstReading, initialState, isSame, refusalOfName } from "./initial-sta
 import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
-import { describeCluster, withKeyspacesPending, type LocalStatus } from "./local-status.js";
+import { describeCluster, withPending, type LocalStatus } from "./local-status.js";
 import { lockDataDir, type DataDirLock } from "./lock.js";
 import { BUILT_PROGRAMS } from "./platform-options.js";
 import { Platform } from "./platform.js";
@@ -297,7 +297,8 @@ class Operator implements LocalCluster {
 
   #publish(decided: Plan, look: number): void {
     const pending = this.#keyspaces.problems;
-    const shown = pending.length === 0 ? decided : withKeyspacesPending(decided);
+    const reason = pending.length > 0 ? "KeyspacesPending" : this.#backups.isBusy ? "BackupRunning" : undefined;
+    const shown = reason === undefined ? decided : withPending(decided, reason);
     const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
     this.#status = status;

@@ -89,11 +89,11 @@ export function describeCluster(
   };
 }
 
-/** Withholds Ready from a healthy cluster whose keyspaces are not all applied. */
-export function withKeyspacesPending(decided: Plan): Plan {
+/** Withholds Ready from a healthy cluster whose other documents are not all applied, so that `--once` waits for them. */
+export function withPending(decided: Plan, reason: string): Plan {
   if (decided.mode !== "Reconcile" || !isReady(decided.status)) return decided;
   const conditions = decided.status.conditions.map((condition) =>
-    condition.type === "Ready" ? { ...condition, status: "False" as const, reason: "KeyspacesPending" } : condition,
+    condition.type === "Ready" ? { ...condition, status: "False" as const, reason } : condition,
   );
   return { ...decided, status: { ...decided.status, conditions } };
 }

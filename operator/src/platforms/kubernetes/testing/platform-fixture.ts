@@ -140,3 +140,9 @@ function merge(target: unknown, patch: unknown): unknown {
   const merged = Object.entries(patch).map(([key, value]) => [key, merge(base[key], value)] as const);
   return Object.fromEntries([...new Map([...Object.entries(base), ...merged])].filter(([, value]) => value !== null));
 }
+
+/** The status of a backup or restore pod, as a patch: running, or ended with this exit code and termination message. */
+export function jobPodStatus(exitCode?: number, message = "") {
+  const state = exitCode === undefined ? { running: {} } : { terminated: { exitCode, message } };
+  return { status: { podIP: "127.0.0.1", containerStatuses: [containerWith({ name: "backup", state })] } };
+}

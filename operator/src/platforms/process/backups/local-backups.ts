@@ -41,6 +41,11 @@ export class LocalBackups {
     this.#onEvent = onEvent;
   }
 
+  /** Whether a RheaBackup is running. */
+  get isBusy(): boolean {
+    return this.#names.some((name) => this.#jobs.state(`backup.${name}`).kind === "running");
+  }
+
   /** Takes the documents that the file has now. */
   async accept({ backups = [], secrets }: ClusterManifests): Promise<void> {
     const names = backups.map(({ metadata }) => metadata?.name ?? "");

@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { silentLogger } from "@rhea/common";
+import { Registry } from "prom-client";
+import type { RheaClusterSpec } from "../../../api/index.js";
+import { withBackupConditions } from "../../../backup/index.js";
+import { RESOURCES } from "../../../kube/index.js";
+import type { PdView } from "../../../plan/index.js";
+import { secretData, selectorOf } from "../../../specs/index.js";
+import { CLUSTERS } from "../deps.js";
+import { ClusterMemory } from "../memory.js";
+import { createPlatformMetrics } from "../metrics.js";
+import type { Pass } from "../pass.js";
+import { isSubset } from "../subset.js";
+import { containerWith, jobPodStatus, makeFixture, metadataOf } from "../testing/platform-fixture.js";
+import { syncBackup } from "./sync-backup.js";
+
+const backup = { destination: { s3: { url: "s3://b/demo", credentialsSecret: "bucket" } } };
+const TIME = "2026-05-01T12:00:00.000Z";
+
+/** A healthy cluster. `pass` returns its conditions as `status reason: message`. */
+function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate"]) {
+  const api = makeFixture(spec);
+  const status = {
+    conditions: [{ type: "Ready", status: "True" }],
+    containerStatuses: [containerWith({ ready: true })],
+  };
+  api.put(RESOURCES.pods, { metadata: metadataOf("demo-store-0"), status });
+  const data = secretData({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
+  api.put(RESOURCES.secrets, { metadata: { name: "bucket", namespace: "ns" }, data });
+  const world = { restoreGate, hasView: true, nowMs: 0, report: {} };
+  const [memory, registry] = [new ClusterMemory("cluster-1"), new Registry()];
+  const deps = {
+    ...api,
+    logger: silentLogger,
+    metrics: createPlatformMetrics(registry),
+    readAgentStatus: () => Promise.resolve(world.report),
+  };
+  const pass = async () => {
+    api.writes.splice(0);
+    const objects = api.objects();
+    const plan = {
+      mode: objects.desired.mode,
+      status: { conditions: [...status.conditions, { type: "Stalled", status: "False" }] },
+    };
+    const observed = { view: world.hasView ? { isBootstrapped: true, restoreGate: world.restoreGate } : undefined };
+    const times = { nowMs: world.nowMs, wallMs: Date.parse(TIME) + world.nowMs };
+    const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as Pass;
+    const outcome = await syncBackup(input);
+    const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
+    api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status } });
+    return conditions.map((each) => `${each.type}=${each.status} ${each.reason}: ${each.message}`).join("\n");
+  };
+  return { api, world, pass, registry };
+}
+
+describe("spec.backup", () => {
+  it("runs one agent that no selector of members matches, and then writes nothing", async () => {
+    const { api, pass } = setUp({ backup });
+    await pass();
+    assert.deepEqual(api.writes, ["apply networkpolicies demo.backup", "create pods demo-backup"]);
+    const labels = api.get(RESOURCES.pods, "demo-backup")?.metadata?.labels;
+    for (const component of ["pd", "store"] as const)
+      assert.ok(!isSubset(selectorOf({ name: "demo" }, component), labels));
+    await pass();
+    assert.deepEqual(api.writes, []);
+  });
+
+  for (const [what, resource, name, patch] of [
+    ["a changed Secret", RESOURCES.secrets, "bucket", { data: secretData({ AWS_ACCESS_KEY_ID: "new" }) }],
+    ["a new image", CLUSTERS, "demo", { status: { image: "rhea:2" } }],
+    ["other user IDs", CLUSTERS, "demo", { spec: { userIds: "Platform" } }],
+    ["a suspension", CLUSTERS, "demo", { spec: { suspend: true } }],
+    ["its removal from the spec", CLUSTERS, "demo", { spec: { backup: null } }],
+    ["an eviction", RESOURCES.pods, "demo-backup", { status: { phase: "Failed" } }],
+  ] as const)
+    it(`deletes the agent after ${what}`, async () => {
+      const { api, pass } = setUp({ backup });
+      await pass();
+      api.edit(resource, name, patch);
+      await pass();
+      assert.deepEqual(api.writes, ["delete pods demo-backup"]);
+    });
+
+  for (const [change, cause] of [
+    [{ destination: { encryptionKeySecret: "nope" } }, "Secret nope does not exist"],
+    [{ destination: { encryptionKeySecret: "bucket" } }, "Secret bucket has no entry named key"],
+    [{ destination: { s3: null, directory: { path: "a" } } }, "directory.claimName is required"],
+    [{ podTemplate: { spec: { restartPolicy: "Never" } } }, "podTemplate.spec.restartPolicy cannot be set"],
+  ] as const)
+    it(`keeps the agent and Ready, and reports: ${cause}`, async () => {
+      const { api, pass, registry } = setUp({ backup });
+      await pass();
+      api.edit(CLUSTERS, "demo", { spec: { backup: change } });
+      assert.match(await pass(), new RegExp(`Ready=True[^]*BackupHealthy=False AgentFailed: ${cause}`));
+      assert.deepEqual(api.writes, []);
+      assert.match(await registry.metrics(), /backup_failing{.*} 1[^]*latest_restorable_timestamp_seconds{.*} 0/);
+    });
+
+  it("moves the window once a minute, shows an error at once, and notices an old point", async () => {
+    const { api, world, pass } = setUp({ backup });
+    await pass();
+    api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
+    const shown = new Set();
+    for (; world.nowMs <= 130_000; world.nowMs += 10_000) {
+      world.report = { latestRestorableTime: new Date(Date.parse(TIME) + world.nowMs).toISOString() };
+      assert.match(await pass(), /BackupHealthy=True/);
+      shown.add(api.objects().object.status?.backup?.latestRestorableTime);
+    }
+    assert.equal(shown.size, 3);
+    world.report = { error: "access denied" };
+    assert.match(await pass(), /BackupFailed: access denied/);
+    Object.assign(world, { report: { latestRestorableTime: "soon" }, nowMs: 600_000 });
+    assert.match(await pass(), /BackupStale: .*12:02:00/);
+  });
+});
+
+describe("spec.restoreFrom", () => {
+  it("withholds Ready, reports a failure, retries a corrected spec, and starts the agent last", async () => {
+    const { api, world, pass } = setUp({ backup, restoreFrom: { id: "typo" } }, "closed");
+    assert.match(await pass(), /Ready=False Restoring/);
+    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "reading\nerror NOT_FOUND: no point typo\n"));
+    assert.match(await pass(), /Stalled=True RestoreFailed: NOT_FOUND: no point typo/);
+    api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { id: "p1" } } });
+    await pass();
+    await pass();
+    assert.ok(api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.includes("--id=p1"));
+    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(0, JSON.stringify({ id: "p1", time: TIME })));
+    world.restoreGate = undefined;
+    await pass();
+    assert.deepEqual(api.writes, ["delete pods demo-restore", "create pods demo-backup"]);
+    assert.match(await pass(), /Ready=True[^]*Restored=True Restored: restored point p1/);
+  });
+
+  it("does nothing to an existing cluster without a status, or during a user's restore", async () => {
+    const { api, world, pass } = setUp({ restoreFrom: { source: backup.destination } });
+    world.hasView = false;
+    assert.match(await pass(), /Restored=Unknown/);
+    world.hasView = true;
+    assert.match(await pass(), /Restored=True AlreadyInitialized/);
+    world.restoreGate = "manual";
+    assert.match(await pass(), /Ready=False ManualRestore/);
+    assert.equal(api.caches.pods.store.size + api.caches.networkpolicies.store.size, 1);
+  });
+
+  it("starts nothing in mode Plan", async () => {
+    for (const gate of ["closed", undefined] as const) {
+      const { api, pass } = setUp({ backup, restoreFrom: {}, mode: "Plan" }, gate);
+      await pass();
+      assert.deepEqual(api.writes, []);
+    }
+  });
+});

@@ -12,6 +12,7 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .description("archive continuously until stopped, or take one backup")
     .requiredOption("--to <location>", LOCATION)
     .option("--once", "take one full backup, which never expires, and exit")
+    .option("--result-file <path>", "for jobs, with --once: write the backup's id and time there, as JSON")
     .option("--interval <time>", "time between restore points, default 5s")
     .option("--schedule <cron>", 'when to take a new base, in UTC, default "0 0 * * *"')
     .option("--retention <time>", "how far back a restore can go, default 7d")

@@ -38,6 +38,11 @@ export function addRestoreCommand(program: Command, run: Runner): void {
         "for jobs: succeed at once if the cluster awaits no restore, or the keyspace serves and has this --owner",
       ).conflicts(["prefix", "replace"]),
     )
+    .addOption(
+      new Option("--result-file <path>", "for jobs: write the restored point's id and time there, as JSON").conflicts(
+        "dryRun",
+      ),
+    )
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")
     .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");

@@ -22,6 +22,7 @@ export interface RestoreFlags extends RepositoryFlags {
   readonly skipIfRestored?: boolean;
   readonly revisionMargin?: string;
   readonly sequenceMargin?: string;
+  readonly resultFile?: string;
   readonly scratchDir?: string;
 }
 

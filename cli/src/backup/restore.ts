@@ -11,6 +11,7 @@ import { bytesText, keyText } from "../output.js";
 import { openRepositoryStorage } from "./repository-flags.js";
 import { requestOf, type RestoreFlags } from "./restore-flags.js";
 import { countsText, planRecord, planText, scopeText, type Preview } from "./restore-report.js";
+import { writeResultFile } from "./result-file.js";
 
 const MAX_EXAMPLES = 20;
 /** A long load should outlast an election or a write stall. */
@@ -103,6 +104,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const record = { result: "restored", ...planRecord(plan), keys, seconds };
   const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
   await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
+  await writeResultFile(cli.cwd, flags.resultFile, record.point);
 }
 
 /** Names the point, because a running agent has archived the incomplete state as the newest. */

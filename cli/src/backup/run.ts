@@ -2,12 +2,13 @@
 import { once } from "node:events";
 import { BackupAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { RheaError, type Logger } from "@rhea/common";
-import { createLogger, startStatusServer } from "@rhea/common/env-node";
+import { createLogger, startStatusServer, withDualStack } from "@rhea/common/env-node";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { progressBar, startProgress } from "../notes.js";
 import { bytesText } from "../output.js";
 import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
+import { writeResultFile } from "./result-file.js";
 import { RUNTIME, openSource } from "./run-source.js";
 
 /** How long an interrupted backup may take to unpin its cut. */
@@ -19,6 +20,7 @@ const INTERVAL_LIMITS = { minMs: 100, maxMs: 60_000 };
 interface RunFlags extends RepositoryFlags {
   readonly to: string;
   readonly once?: boolean;
+  readonly resultFile?: string;
   readonly interval?: string;
   readonly schedule?: string;
   readonly retention?: string;
@@ -70,10 +72,12 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
   const { id, location, rows, bytes, storedBytes } = result;
   const size = `${rows} rows, ${bytesText(bytes)} (${bytesText(storedBytes)} stored)`;
   await printText(context, result, `backup ${id} is saved in ${location}: ${size}\n`);
+  await writeResultFile(context.cli.cwd, flags.resultFile, result);
 }
 
 async function runAgent(context: CommandContext, flags: RunFlags): Promise<void> {
   const { interval = "5s", schedule = "0 0 * * *", retention = "7d", statusListen } = flags;
+  if (flags.resultFile !== undefined) throw new RheaError("INVALID_ARGUMENT", "--result-file needs --once");
   const settings = {
     intervalMs: durationMs(interval, "--interval", INTERVAL_LIMITS),
     schedule: parseSchedule(schedule),
@@ -100,7 +104,7 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
       if (total > 0 && agent.status().latestRestorableTime === undefined) bar(done, total);
     };
     const agent = new BackupAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
-    const server = statusListen === undefined ? undefined : await serveStatus(statusListen, agent);
+    const server = statusListen === undefined ? undefined : await serveStatus(context, statusListen, agent);
     logger.log("info", `archiving to ${options.repository.store.location}`, {
       interval,
       schedule,
@@ -118,7 +122,12 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
   logger.log("info", "stopped");
 }
 
-function serveStatus(address: string, agent: BackupAgent): ReturnType<typeof startStatusServer> {
+async function serveStatus(
+  { cli }: CommandContext,
+  listen: string,
+  agent: BackupAgent,
+): ReturnType<typeof startStatusServer> {
+  const { address } = await withDualStack({ address: listen, dualStack: cli.env["RHEA_DUAL_STACK"] === "true" });
   return startStatusServer({
     address,
     routes: {

@@ -50,7 +50,14 @@ const autoscale = (min: number | undefined, maxReplicas: number) => ({
 /** A spec with this metadata in every place that takes any. */
 function everywhere(metadata: object): object {
   const shared = { storage: { metadata }, service: { metadata }, podTemplate: { metadata } };
-  return { pd: shared, stores: { ...shared, logStorage: { metadata } }, etcd: { service: { metadata } } };
+  const podTemplate = { metadata };
+  return {
+    pd: shared,
+    backup: { destination: BUCKET, podTemplate },
+    restoreFrom: { podTemplate },
+    stores: { ...shared, logStorage: { metadata } },
+    etcd: { service: { metadata } },
+  };
 }
 
 const BUCKET = { s3: { url: "s3://backups/demo" } };

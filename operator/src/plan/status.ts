@@ -25,6 +25,8 @@ export interface PlannedStatus {
   readonly stores: readonly StoreStatus[];
   readonly regions?: NonNullable<RheaClusterStatus["regions"]>;
   readonly plan: readonly PlannedAction[];
+  /** Added by the platform. */
+  readonly backup?: NonNullable<RheaClusterStatus["backup"]>;
   /** What the processes run; absent while it is not the same everywhere. */
   readonly image?: string;
   readonly autoscale?: { readonly wantedStores: number; readonly regionsPerStore?: number; readonly message: string };

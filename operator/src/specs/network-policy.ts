@@ -48,10 +48,10 @@ export function buildNetworkPolicy(
         { from: [ownPods], ports: ownPorts },
         { from: [namespaces(clientNamespaceLabels), operator], ports: clientPorts },
         { ports: [tcp(PORTS.pdStatus), tcp(PORTS.storeStatus)] },
-        ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
         ...(guests.length === 0 || clientNamespaceLabels === undefined
           ? []
           : [{ from: guests.map((name) => podsOf(name, "backup")), ports: [tcp(PORTS.pd)] }]),
+        ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
         ...(etcd === undefined ? [] : [{ from: etcdClients, ports: [tcp(PORTS.etcd)] }]),
       ],
       egress: [

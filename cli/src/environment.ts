@@ -45,6 +45,8 @@ export interface CliEnvironment {
   onInterrupt?(listener: () => void): () => void;
   /** The cluster that `kubectl rhea` has chosen; absent: flags, variables and files choose it. */
   readonly target?: Target | undefined;
+  /** Waits until the operator of that cluster has nothing left to repair, and returns its state in words. */
+  untilReady?(timeoutMs: number): Promise<string>;
   connect(target: Target): Promise<RheaClient>;
   /** Makes a client with connections of its own, where `connect` lends the same one to all. */
   connectAnother?(target: Target): Promise<RheaClient>;

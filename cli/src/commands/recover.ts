@@ -77,7 +77,8 @@ function describe(plan: RecoveryPlan): string {
           stores.map(({ storeId, name, state }) => [storeId, name, state]),
         ),
         ...(regions.length > 0 ? describeResets(plan) : ["Every region has a quorum, so none is reset."]),
-        lost && `Lost stores can never return: ${lost}. Stop them permanently first.`,
+        lost &&
+          `Lost stores can never return: ${lost}. Stop them permanently first. An operator deletes their volumes.`,
         plan.rebuildsPd && "PD's records are rebuilt. Reapply users, settings and labels that were set by hand.",
         "All stores stop serving until the recovery has finished.",
       ]
@@ -129,7 +130,7 @@ async function untilReplicated(context: CommandContext, waitMs: number): Promise
         if (!mayPass(error)) throw error;
         return { isFinal: false, text: error.message };
       });
-      if (isFinal) return text;
+      if (isFinal) return (await cli.untilReady?.(untilMs - cli.now())) ?? text;
       if (cli.now() >= untilMs)
         throw new RheaError(
           "DEADLINE_EXCEEDED",

@@ -23,7 +23,11 @@ export interface ClusterConnection {
 }
 
 /** Reads the cluster's addresses and client certificate and opens a tunnel; nothing is connected before a command needs it. */
-export async function connectCluster(context: PluginContext, name: string): Promise<ClusterConnection> {
+export async function connectCluster(
+  context: PluginContext,
+  name: string,
+  { expectsStoresDown = false } = {},
+): Promise<ClusterConnection> {
   const { kube, cli } = context;
   const cluster = await findRheaCluster(kube, name);
   const { pd, stores } = await addressesOf(kube, cluster);
@@ -33,7 +37,10 @@ export async function connectCluster(context: PluginContext, name: string): Prom
   const tls = await clientCertificate(kube, cluster);
   const tunnel = openTunnel(
     (pod, port, socket) => kube.forward(pod, port, socket),
-    (address, error) => warn(context, `tunnel to ${address}: ${RheaError.from(error).message}`),
+    (address, error) => {
+      const isExpected = expectsStoresDown && address.endsWith(`:${STORE_PORT}`);
+      if (!isExpected) warn(context, `tunnel to ${address}: ${RheaError.from(error).message}`);
+    },
   );
   const target: Target = {
     pd,

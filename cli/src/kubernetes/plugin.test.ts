@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
-import type { Admin, RheaClient } from "@rhea/client";
+import type { Admin, RecoveryOptions, RheaClient } from "@rhea/client";
 import type { KubeObject } from "@rhea/operator/kube";
 import type { Target } from "../environment.js";
 import { runPlugin } from "./plugin.js";
@@ -107,11 +107,13 @@ describe("kubectl rhea", () => {
   let targets: (Target & { readonly files: readonly string[]; readonly dialled: string | undefined })[];
   let values: Map<string, string>;
   let cwd: string;
+  let planned: RecoveryOptions[];
 
   beforeEach(() => {
     objects = world();
     patches = [];
     targets = [];
+    planned = [];
     values = new Map();
     cwd = mkdtempSync(join(tmpdir(), "rhea-plugin-test-"));
   });
@@ -126,7 +128,7 @@ describe("kubectl rhea", () => {
     assert.match(JSON.stringify(await plugin(["explain", "demo", "demo-store-0"])), /code 137 \(OOMKilled\)/);
   });
 
-  async function plugin(args: readonly string[], input = "") {
+  async function plugin(args: readonly string[], input = "", isTerminal = false) {
     const stdout = new PassThrough();
     const stderr = new PassThrough();
     const note = (target: Target) => {
@@ -147,14 +149,18 @@ describe("kubectl rhea", () => {
         stdin: Readable.from([input]),
         stdout,
         stderr,
-        isTerminal: false,
+        isTerminal,
         connect: async (target) => {
           note(target);
           return client;
         },
         connectAdmin: async (target) => {
           note(target);
-          return { close: () => undefined } as Admin;
+          const planRecovery = async (options: RecoveryOptions) => {
+            planned.push(options);
+            return { isNeeded: false, stores: [], regions: [] };
+          };
+          return { planRecovery, close: () => undefined } as unknown as Admin;
         },
         now: () => 0,
         sleep: async () => undefined,
@@ -315,6 +321,37 @@ describe("kubectl rhea", () => {
 
   it("says that nothing needs recovery while every region has a quorum", async () => {
     assert.match((await plugin(["recover", "demo"])).out, /every region has a quorum \(1 in total\)/);
+  });
+
+  it("plans a recovery on a terminal, and gives scripts and -o json the report without connecting", async () => {
+    await plugin(["recover", "demo"], "recover\n");
+    const { out } = await plugin(["recover", "demo", "-o", "json"], "", true);
+    assert.deepEqual([Object.keys(JSON.parse(out) as object), targets], [["regions", "missingStores"], []]);
+    await plugin(["recover", "demo"], "", true);
+    assert.equal(planned.length, 1);
+  });
+
+  it("passes the flags of a recovery on", async () => {
+    const { code } = await plugin([
+      "recover",
+      "demo",
+      "--yes",
+      "--lost",
+      "a,b",
+      "--from-copies",
+      "--revision-margin=7",
+      "--sequence-margin=0",
+    ]);
+    assert.deepEqual(
+      [code, planned],
+      [0, [{ lost: ["a", "b"], fromCopies: true, revisionMargin: 7, sequenceMargin: 0 }]],
+    );
+  });
+
+  it("does not let --yes declare a store lost that may only be starting", async () => {
+    const { err } = await plugin(["recover", "demo", "--yes"]);
+    assert.match(err, /may still have their data: demo-store-0; .*--lost/);
+    assert.deepEqual(planned, []);
   });
 
   it("collects a report with the logs of runs before, and without secrets", async () => {

@@ -3,10 +3,11 @@ import type { Command } from "commander";
 import { createProgram, outputOption, runProgram } from "../command-line.js";
 import { durationMs } from "../commands/duration.js";
 import type { OutputFormat } from "../output.js";
+import { buildProgram } from "../program.js";
 import { drainStore, restartAll, undoDrain } from "./change.js";
 import { connectCluster } from "./connection.js";
 import type { KubeChoice, PluginContext, PluginEnvironment } from "./context.js";
-import { previewRecovery } from "./recover.js";
+import { recoverCluster } from "./recover.js";
 import { writeReport } from "./report.js";
 import { runShell } from "./shell.js";
 import { explain, showPlan, showStatus } from "./show.js";
@@ -32,6 +33,9 @@ const PASSED_ON: Readonly<Record<string, string>> = {
   check: "check that random reads and writes are linearizable",
   ctl: "run any other rheactl command: ctl NAME COMMAND ...",
 };
+
+const RECOVER =
+  "force a new quorum after stores are lost, or start from volume copies; asks first, and in a script without flags only reports";
 
 interface GlobalOptions extends KubeChoice {
   readonly timeout: string;
@@ -89,9 +93,7 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
   command("drain <name> <store>", "drain a store and replace it").action(run(drainStore));
   command("undo <name> <store>", "cancel a drain").action(run(undoDrain));
   command("restart <name>", "restart all pods, one by one").action(run(restartAll));
-  command("recover <name>", "show what a lost quorum affects and what can be recovered; changes nothing").action(
-    run(previewRecovery),
-  );
+  addRecoverFlags(command("recover <name>", RECOVER), environment).action(run(recoverCluster));
   command("report <name>", "write status, events, pods and logs into a directory")
     .option("--directory <path>", "output directory; default: ./rhea-report-NAME-TIME")
     .action(run(writeReport));
@@ -105,6 +107,13 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
       );
   }
   return program;
+}
+
+/** Gives the command the flags of `rheactl recover`. */
+function addRecoverFlags(command: Command, { cli }: PluginEnvironment): Command {
+  const original = buildProgram(cli).commands.find((each) => each.name() === "recover");
+  for (const option of original?.options ?? []) command.addOption(option);
+  return command;
 }
 
 async function passOn(context: PluginContext, name: string, args: readonly string[]): Promise<number> {

@@ -1,40 +1,104 @@
-/** `recover NAME`: what is lost when a quorum is gone for good, and what can still come back. It changes nothing. */
-import type { StoreStatus } from "@rhea/operator";
-import { renderDocument, write } from "../output.js";
-import { findRheaCluster } from "./cluster-objects.js";
+/** `recover NAME`: runs `rheactl recover` through the tunnel, and waits for the operator to replace the lost stores. */
+import type { Command } from "commander";
+import { RheaError } from "@rhea/common";
+import { rheaContainerStatus } from "@rhea/operator/kube";
+import { mayPass } from "../commands/context.js";
+import type { RecoverOptions } from "../commands/recover.js";
+import { startProgress, warn } from "../notes.js";
+import { findRheaCluster, listPods, type FoundCluster } from "./cluster-objects.js";
+import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
+import { reportQuorum } from "./quorum-report.js";
 
-/** Prints the regions without a quorum and the stores whose return would give it back. */
-export async function previewRecovery({ kube, cli, output }: PluginContext, name: string): Promise<void> {
-  const { status } = await findRheaCluster(kube, name);
-  const { regions, stores = [] } = status;
-  const missing = stores.filter(({ ready }) => !ready);
-  if (output !== "table") {
-    await write(cli.stdout, renderDocument(output, { regions: regions ?? null, missingStores: missing }));
-    return;
+const POLL_MS = 1_000;
+
+/** Returns the exit code. A script that passes no flag gets only a report, which needs no more than read access to the RheaCluster. */
+export async function recoverCluster(
+  context: PluginContext,
+  name: string,
+  options: RecoverOptions,
+  command: Command,
+): Promise<number> {
+  const { kube, cli, output } = context;
+  const flags = givenFlags(command);
+  if (flags.length === 0 && !(cli.isTerminal && output === "table")) {
+    await reportQuorum(context, name);
+    return 0;
   }
-  if (regions === undefined) {
-    await write(
-      cli.stdout,
-      `${name}: the placement driver has not reported its regions: bring its members back first (kubectl rhea explain ${name})\n`,
-    );
-    return;
-  }
-  if (regions.noQuorum === 0) {
-    await write(
-      cli.stdout,
-      `${name}: every region has a quorum (${regions.total} in total): there is nothing to recover\n`,
-    );
-    return;
-  }
-  await write(cli.stdout, `${name}: ${regions.noQuorum} of ${regions.total} regions have no quorum and cannot write\n`);
-  for (const store of missing) await write(cli.stdout, `${describe(store)}\n`);
-  await write(
-    cli.stdout,
-    "bring back one of these with its volume and the regions serve again without loss; a quorum that is lost for good cannot be forced by this version\n",
+  const cluster = await findRheaCluster(kube, name);
+  if (cluster.object.spec.suspend === true)
+    throw new RheaError("OPERATION_REFUSED", `cluster ${name} is suspended: set spec.suspend to false first`);
+  if (options.yes === true && options.dryRun !== true && options.lost === undefined)
+    await requireSurvivorsRunning(context, cluster);
+  const untilReady = (timeoutMs: number) => waitForOperator(context, name, timeoutMs);
+  // Lost and restarting stores refuse connections all the time, and the plan names those that stay silent.
+  const connection = await connectCluster({ ...context, cli: { ...cli, untilReady } }, name, {
+    expectsStoresDown: true,
+  });
+  const code = await connection.run(["recover", ...flags]).finally(() => connection.close());
+  if (code !== 0) adviseOnPd(context, cluster);
+  return code;
+}
+
+function givenFlags(command: Command): string[] {
+  return command.options.flatMap((option) => {
+    const key = option.attributeName();
+    if (key === "output" || command.getOptionValueSource(key) !== "cli") return [];
+    return option.isBoolean() ? `--${option.name()}` : `--${option.name()}=${String(command.getOptionValue(key))}`;
+  });
+}
+
+/** The operator deletes the volume of a store that is declared lost, which must not happen unasked to one that is only starting. */
+async function requireSurvivorsRunning({ kube }: PluginContext, cluster: FoundCluster): Promise<void> {
+  const running = (await listPods(kube, cluster))
+    .filter((pod) => rheaContainerStatus(pod)?.state?.running !== undefined)
+    .map(({ metadata }) => metadata?.name);
+  const { stores = [], pd } = cluster.status;
+  const stopped = stores
+    .filter(({ name, state }) => state !== "Dead" && state !== "Removed" && !running.includes(name))
+    .filter(({ id }) => id !== undefined || pd?.ready !== true) // a replacement that has not registered holds no data
+    .map(({ name }) => name);
+  if (stopped.length === 0) return;
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `cannot recover: these stores are not running, but may still have their data: ${stopped.join(", ")}; wait for them, or name all lost stores with --lost`,
   );
 }
 
-function describe({ name, state, regions, message }: StoreStatus): string {
-  return `  ${name}: ${state}, ${regions ?? 0} regions${message === undefined ? "" : `, ${message}`}`;
+function adviseOnPd(context: PluginContext, { name, namespace, status: { pd } }: FoundCluster): void {
+  const members = pd?.list ?? [];
+  const dead = members.filter(({ state }) => state === "Dead").length;
+  if (pd?.ready !== false || dead === 0 || dead * 2 < members.length) return;
+  const selector = `rheakv.io/cluster=${name},app.kubernetes.io/component=pd`;
+  warn(
+    context,
+    `If PD cannot regain its quorum, start an empty one and recover again: kubectl -n ${namespace} delete pvc,pod -l ${selector}`,
+  );
+}
+
+/** Returns the final state in words. */
+async function waitForOperator(context: PluginContext, name: string, timeoutMs: number): Promise<string> {
+  const { kube, cli } = context;
+  const progress = startProgress(context);
+  try {
+    for (const untilMs = cli.now() + timeoutMs; ; await cli.sleep(POLL_MS)) {
+      const cluster = await findRheaCluster(kube, name).catch((error: unknown) => {
+        if (!mayPass(RheaError.from(error))) throw error;
+        return undefined;
+      });
+      const ready = cluster?.status.conditions?.find(({ type }) => type === "Ready");
+      if (ready?.status === "True") return `RheaCluster ${name} is Ready`;
+      const mode = cluster?.object.spec.mode ?? "Reconcile";
+      if (mode !== "Reconcile") return `all regions serve, but no store is replaced while spec.mode is ${mode}`;
+      const state = ready?.message ?? "its status is unknown";
+      if (cli.now() >= untilMs)
+        throw new RheaError(
+          "DEADLINE_EXCEEDED",
+          `the recovery is done, but ${name} is not Ready after --wait: ${state}; see kubectl rhea explain ${name}`,
+        );
+      progress.show(`all regions serve; waiting for the operator: ${state}`);
+    }
+  } finally {
+    progress.clear();
+  }
 }

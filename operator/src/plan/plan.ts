@@ -9,6 +9,7 @@ import { decideCrowding, type Crowding } from "./crowding.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
 import { watchIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./judge.js";
+import { recoverCommand, watchQuorum } from "./lost-quorum.js";
 import type { AutoscaleMemory, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { placeStores } from "./placement.js";
@@ -75,10 +76,11 @@ function decide(context: Context, { wanted }: Scaling, crowding: Crowding): Plan
       : reconcileParts(planForGuests(context, observed.guests));
   return reconcileParts(
     joinParts(
+      watchQuorum(context),
       observed.host === undefined ? planPdMembers(context) : NOTHING,
       planProcesses(context),
       planClusterConfig(context),
-      context.view?.isPartial === true ? PARTIAL : changeStores(context, wanted, crowding),
+      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, wanted, crowding),
       watchSpace(context),
       watchDisputes(context),
       watchIsolation(context),
@@ -88,11 +90,13 @@ function decide(context: Context, { wanted }: Scaling, crowding: Crowding): Plan
 }
 
 /** What no region is known to need may be needed by one that is not known. */
-const PARTIAL = blocked(
-  "stores",
-  "the placement driver's records were rebuilt, and not every key range has been reported by a leader yet: until then no store is moved, restarted or removed; if this persists, " +
-    "bring back the stores that are missing: some keys can be neither read nor written",
-);
+function waitForRegions(context: Context): PlanPart {
+  return blocked(
+    "stores",
+    "the placement driver's records were rebuilt, and not every key range has been reported by a leader yet: until then no store is moved, restarted or removed; if this persists, " +
+      `bring back the stores that are missing: some keys can be neither read nor written; if they are lost, or a recovery was interrupted, run ${recoverCommand(context)}`,
+  );
+}
 
 function changeStores(context: Context, wanted: number, crowding: Crowding): PlanPart {
   return joinParts(
@@ -130,7 +134,8 @@ function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluste
   return mode === "Paused" && pause?.untilMs !== undefined && wallMs >= pause.untilMs ? "Reconcile" : mode;
 }
 
-function stalePd({ view, pds, desired, observed }: Context): PlanPart {
+function stalePd(context: Context): PlanPart {
+  const { view, pds, desired, observed } = context;
   const { pdError, host } = observed;
   if (host?.obstacle !== undefined) return waitForHost(host, pdError);
   if (view !== undefined) return NOTHING;
@@ -138,7 +143,8 @@ function stalePd({ view, pds, desired, observed }: Context): PlanPart {
     return blocked(
       "pd",
       `run kubectl rhea pd ${desired.name} rebuild (without Kubernetes: rheactl pd rebuild): the placement driver has lost its data ` +
-        `(${observed.view.recordsLost}) and is rebuilt from the stores; they keep serving, and nothing is changed meanwhile`,
+        `(${observed.view.recordsLost}) and is rebuilt from the stores; they keep serving, and nothing is changed meanwhile; ` +
+        `if stores are lost too, or run on volume copies, instead run ${recoverCommand(context)}`,
     );
   }
   if (host !== undefined) return waitForHost(host, pdError);

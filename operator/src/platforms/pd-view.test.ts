@@ -43,6 +43,18 @@ describe("view of PD", () => {
     assert.equal(new Set(regions.map(({ regionId }) => regionId)).size, total);
   });
 
+  it("is partial while a bootstrapped PD knows no region", async () => {
+    for (const bootstrapped of [true, false]) {
+      const admin = {
+        clusterInfo: () => Promise.resolve({ bootstrapped, members: [] }),
+        stores: () => Promise.resolve([]),
+        operations: () => Promise.resolve([]),
+        regions: () => Promise.resolve({ routes: [], health: [] }),
+      };
+      assert.equal((await readPdView(admin as unknown as Admin, 100)).isPartial === true, bootstrapped);
+    }
+  });
+
   it("does not count a region twice that has grown between two answers", async () => {
     const route = (id: number, start: number, end?: number) => {
       const [startKey, endKey] = [start, end].map((n) => Buffer.from(n ? String(n).padStart(5, "0") : ""));

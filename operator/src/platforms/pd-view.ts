@@ -46,12 +46,14 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
         admin.operations({ ...options, includeFinished: true, limit: OPERATIONS }),
       ]));
   const health = new Map(regions.health.map((entry) => [entry.regionId, entry]));
+  // A forced recovery makes PD forget all regions until their leaders report.
+  const isPartial = info.loss?.whole === false || (info.bootstrapped && regions.routes.length === 0);
   return {
     ageMs: 0,
     isBootstrapped: info.bootstrapped,
     ...(info.restore ? { restoreGate: info.restore.atBootstrap ? ("closed" as const) : ("manual" as const) } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),
-    ...(info.loss?.whole === false ? { isPartial: true as const } : {}),
+    ...(isPartial ? { isPartial: true as const } : {}),
     members: info.members.map(({ memberId, name, leader, voter, healthy, silentMs }) => ({
       memberId,
       name,

@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import type { PdStore, StoreRecord } from "./observed.js";
+import {
+  DISK_LOST,
+  KILLED,
+  actionsOf,
+  blockedOf,
+  observed,
+  pdStore,
+  record,
+  region,
+  view,
+} from "./testing/plan-fixture.js";
+
+const COMMAND = /kubectl rhea recover demo \(without Kubernetes: rheactl recover\)/;
+
+function twoDown(
+  store: Partial<StoreRecord>,
+  pd: Partial<PdStore> = {},
+  regions = [region(5, [0, 1, 2], { hasQuorum: false })],
+) {
+  const silent = { state: "disconnected", heartbeatMsAgo: 30_000, ...pd } as const;
+  return observed({
+    stores: [record(0), record(1, store), record(2, store)],
+    view: view({ stores: [pdStore(0), pdStore(1, silent), pdStore(2, silent)], regions }),
+  });
+}
+
+describe("plan: a lost quorum", () => {
+  it("names the missing stores and the command first", () => {
+    for (const store of [{ process: DISK_LOST }, {}]) {
+      const [first = ""] = blockedOf(twoDown(store)).split("\n");
+      assert.match(first, /bring back demo-store-1, demo-store-2/);
+      assert.match(first, COMMAND);
+    }
+  });
+
+  it("suggests no recovery for stores that are restarting, or for a minority", () => {
+    assert.doesNotMatch(blockedOf(twoDown({ process: KILLED })), COMMAND);
+    assert.doesNotMatch(blockedOf(twoDown({ process: DISK_LOST }, {}, [region(5, [0, 1, 2, 3, 4])])), COMMAND);
+  });
+
+  it("neither stops nor removes stale stores that a recovery needs", () => {
+    assert.doesNotMatch(actionsOf(twoDown({}, { diskLost: true })).join(), /demo-store-[012]/);
+  });
+
+  it("names the command while PD knows no regions", () => {
+    for (const change of [{ isPartial: true }, { recordsLost: "it is empty" }] as const)
+      assert.match(blockedOf(observed({ view: view({ ...change, regions: [] }) })), COMMAND);
+  });
+
+  it("replaces the stores that a recovery has declared lost, while regions have one voter", () => {
+    const seen = twoDown({ process: DISK_LOST }, { state: "tombstone" }, [
+      region(5, [0], { isFullyReplicated: false }),
+    ]);
+    assert.match(actionsOf(seen).join(), /delete.*demo-store-1.*delete.*demo-store-2.*add.*demo-store-3/);
+    assert.doesNotMatch(blockedOf(seen), COMMAND);
+  });
+});

@@ -1,5 +1,6 @@
 /** `spec.backup`, RheaBackup and `restoreFrom` in the file of a local cluster. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +9,8 @@ import { connect } from "@rhea/client/env-node";
 import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 
 const WAIT_MS = 90_000;
-const KEY = "ab".repeat(32);
+const keyOf = (seed: string) => createHash("sha256").update(seed).digest("hex");
+const KEY = keyOf("right");
 
 const object = (kind: string, name: string, spec: object) => ({
   apiVersion: "rheakv.io/v1alpha1",
@@ -76,7 +78,7 @@ describe("a local cluster with backups in its file", () => {
     await stop();
     rmSync(dataDir, { recursive: true });
 
-    writeFileSync(file, manifests("cd".repeat(32), { restoreFrom: {} }, keyspace("a", {})));
+    writeFileSync(file, manifests(keyOf("wrong"), { restoreFrom: {} }, keyspace("a", {})));
     cluster = await start();
     const failed = await reason(cluster, "RestoreFailed");
     assert.equal(failed.isReady, false);

@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { describeFailure, parseResult } from "./job-state.js";
+
+describe("the output of a job", () => {
+  it("is a result only if it is complete", () => {
+    fc.assert(
+      fc.property(fc.string(), fc.nat(), fc.nat(), (id, seconds, cut) => {
+        const result = { id, time: new Date(seconds * 1000).toISOString() };
+        const text = JSON.stringify(result);
+        assert.deepEqual(parseResult(text), result);
+        assert.equal(parseResult(text.slice(0, cut % text.length)), undefined);
+      }),
+      { seed: Number(process.env["SEED"] ?? 1) },
+    );
+  });
+
+  it("explains an image without backups, and an exit without an error", () => {
+    assert.match(describeFailure("error INVALID_ARGUMENT: unknown command 'backup'", ""), /upgrade the cluster/);
+    assert.equal(describeFailure("", "exit code 137 (OOMKilled)"), "exit code 137 (OOMKilled)");
+  });
+});

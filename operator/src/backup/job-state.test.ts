@@ -11,7 +11,6 @@ describe("the output of a job", () => {
         assert.deepEqual(parseResult(text), result);
         assert.equal(parseResult(text.slice(0, cut % text.length)), undefined);
       }),
-      { seed: Number(process.env["SEED"] ?? 1) },
     );
   });
 

@@ -51,12 +51,14 @@ export interface ReleaseCutResponse {
   leaders: CutLeader[];
   replicas: CutReplica[];
   needsLongerHold: boolean;
+  restoring: boolean;
 }
 export interface ReleaseCutResponseInit {
   readonly boot?: string | undefined;
   readonly leaders?: readonly CutLeaderInit[] | undefined;
   readonly replicas?: readonly CutReplicaInit[] | undefined;
   readonly needsLongerHold?: boolean | undefined;
+  readonly restoring?: boolean | undefined;
 }
 export declare const ReleaseCutResponse: MessageCodec<ReleaseCutResponse, ReleaseCutResponseInit>;
 export interface CutReplica {

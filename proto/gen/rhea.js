@@ -106,6 +106,7 @@ function readReleaseCutResponse(r) {
   let $leaders = [];
   let $replicas = [];
   let $needsLongerHold = false;
+  let $restoring = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -113,16 +114,18 @@ function readReleaseCutResponse(r) {
       case 18: { const end = r.enter(); $leaders.push(readCutLeader(r)); r.leave(end); break; }
       case 26: { const end = r.enter(); $replicas.push(readCutReplica(r)); r.leave(end); break; }
       case 32: $needsLongerHold = r.bool(); break;
+      case 40: $restoring = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold };
+  return { boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring };
 }
-function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold }, w = new Writer()) {
+function writeReleaseCutResponse({ boot: $boot, leaders: $leaders, replicas: $replicas, needsLongerHold: $needsLongerHold, restoring: $restoring }, w = new Writer()) {
   if ($boot != null && $boot !== "") w.uint32(10).string($boot);
   if ($leaders != null) for (let i = 0; i < $leaders.length; i++) writeCutLeader($leaders[i], w.uint32(18).fork()).ldelim();
   if ($replicas != null) for (let i = 0; i < $replicas.length; i++) writeCutReplica($replicas[i], w.uint32(26).fork()).ldelim();
   if ($needsLongerHold != null && $needsLongerHold !== false) w.uint32(32).bool($needsLongerHold);
+  if ($restoring != null && $restoring !== false) w.uint32(40).bool($restoring);
   return w;
 }
 export const ReleaseCutResponse = { encode: writeReleaseCutResponse, decode: (bytes) => readReleaseCutResponse(readerOf(bytes)) };

@@ -41,7 +41,8 @@ export async function recover(context: CommandContext, flags: RecoverOptions): P
   await printText(context, { ...toJson(done), recovered: true, health }, `Recovered: ${health}.\n`);
 }
 
-function parseOptions(flags: RecoverOptions) {
+/** Throws INVALID_ARGUMENT. */
+export function parseOptions(flags: RecoverOptions) {
   const margin = (text: string | undefined, flag: string, min: number) =>
     text === undefined ? undefined : wholeNumber(text, flag, min);
   const lost = flags.lost?.split(",").map((name) => name.trim());

@@ -11,7 +11,7 @@ const CLUSTER_LABEL = "rheakv.io/cluster";
 export interface KubeAccess {
   /** The namespace asked for, or that of the context. */
   readonly namespace: string;
-  readonly client: Pick<KubeClient, "find" | "list" | "mergePatch" | "podLog">;
+  readonly client: Pick<KubeClient, "find" | "list" | "mergePatch" | "delete" | "podLog">;
   /** Carries a byte stream to a port of a pod. */
   forward(pod: string, port: number, socket: Duplex): Promise<{ close(): Promise<void> }>;
   close(): void;

@@ -107,12 +107,14 @@ describe("kubectl rhea", () => {
   let targets: (Target & { readonly files: readonly string[]; readonly dialled: string | undefined })[];
   let values: Map<string, string>;
   let cwd: string;
+  let deleted: string[];
   let planned: RecoveryOptions[];
 
   beforeEach(() => {
     objects = world();
     patches = [];
     targets = [];
+    deleted = [];
     planned = [];
     values = new Map();
     cwd = mkdtempSync(join(tmpdir(), "rhea-plugin-test-"));
@@ -127,6 +129,16 @@ describe("kubectl rhea", () => {
     objects = { ...objects, pods: (objects["pods"] ?? []).map((pod) => ({ ...pod, status: { containerStatuses } })) };
     assert.match(JSON.stringify(await plugin(["explain", "demo", "demo-store-0"])), /code 137 \(OOMKilled\)/);
   });
+
+  function setPdStatus(pd: object): void {
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { pd } });
+  }
+
+  function losePd(...states: string[]): void {
+    setPdStatus({ ready: false, list: states.map((state, at) => ({ name: `demo-pd-${at}`, state })) });
+    objects["pods"]?.pop();
+    objects["persistentvolumeclaims"] = [{ metadata: { name: "data-demo-pd-0" } }];
+  }
 
   async function plugin(args: readonly string[], input = "", isTerminal = false) {
     const stdout = new PassThrough();
@@ -174,6 +186,11 @@ describe("kubectl rhea", () => {
           mergePatch: async (_resource, { name }, patch) => {
             patches.push({ name, patch });
             return {} as never;
+          },
+          delete: async (_resource, { name }) => {
+            deleted.push(name);
+            setPdStatus({ ready: false, message: "it has lost its data: see Blocked" });
+            return "gone";
           },
           podLog: async ({ name }, options) => {
             assert.equal(options.container, name.split("-")[1]);
@@ -352,6 +369,25 @@ describe("kubectl rhea", () => {
     const { err } = await plugin(["recover", "demo", "--yes"]);
     assert.match(err, /may still have their data: demo-store-0; .*--lost/);
     assert.deepEqual(planned, []);
+  });
+
+  it("resets a PD whose majority lost its disks, only once that is confirmed", async () => {
+    losePd("Starting", "Dead", "Dead");
+    assert.match((await plugin(["recover", "demo", "--dry-run", "--yes"])).err, /data-demo-pd-0/);
+    assert.match((await plugin(["recover", "demo"], "no\n", true)).err, /nothing was changed/);
+    assert.match((await plugin(["recover", "demo", "--yes", "--wait", "soon"])).err, /INVALID_ARGUMENT/);
+    assert.equal(deleted.length, 0);
+    for (let run = 0; run < 2; run++) await plugin(["recover", "demo", "--yes"]);
+    assert.deepEqual([deleted, planned.length], [["data-demo-pd-0", "demo-pd-0"], 2]);
+  });
+
+  it("needs --reset-pd for members that may return, and never resets a PD with a leader", async () => {
+    assert.match((await plugin(["recover", "demo", "--reset-pd"], "reset\n")).err, /has no effect/);
+    losePd("Starting", "Starting", "Dead");
+    assert.match((await plugin(["recover", "demo", "--yes"])).err, /add --reset-pd/);
+    assert.equal(deleted.length, 0);
+    assert.equal((await plugin(["recover", "demo", "--yes", "--reset-pd"])).code, 0);
+    assert.equal(deleted.length, 2);
   });
 
   it("collects a report with the logs of runs before, and without secrets", async () => {

@@ -109,11 +109,14 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
   return program;
 }
 
-/** Gives the command the flags of `rheactl recover`. */
+/** Gives the command the flags of `rheactl recover`, and one of its own. */
 function addRecoverFlags(command: Command, { cli }: PluginEnvironment): Command {
   const original = buildProgram(cli).commands.find((each) => each.name() === "recover");
   for (const option of original?.options ?? []) command.addOption(option);
-  return command;
+  return command.option(
+    "--reset-pd",
+    "most PD members are permanently lost: delete the rest and start an empty PD; implied by lost or stale volumes",
+  );
 }
 
 async function passOn(context: PluginContext, name: string, args: readonly string[]): Promise<number> {

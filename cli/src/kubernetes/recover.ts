@@ -3,12 +3,14 @@ import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "@rhea/operator/kube";
 import { mayPass } from "../commands/context.js";
-import type { RecoverOptions } from "../commands/recover.js";
-import { startProgress, warn } from "../notes.js";
+import { durationMs } from "../commands/duration.js";
+import { parseOptions, type RecoverOptions } from "../commands/recover.js";
+import { startProgress } from "../notes.js";
 import { findRheaCluster, listPods, type FoundCluster } from "./cluster-objects.js";
 import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
 import { reportQuorum } from "./quorum-report.js";
+import { resetPdIfLost, type ResetPdOptions } from "./reset-pd.js";
 
 const POLL_MS = 1_000;
 
@@ -16,7 +18,7 @@ const POLL_MS = 1_000;
 export async function recoverCluster(
   context: PluginContext,
   name: string,
-  options: RecoverOptions,
+  options: RecoverOptions & ResetPdOptions,
   command: Command,
 ): Promise<number> {
   const { kube, cli, output } = context;
@@ -25,19 +27,23 @@ export async function recoverCluster(
     await reportQuorum(context, name);
     return 0;
   }
+  // A mistyped flag must fail before PD is reset.
+  parseOptions(options);
+  durationMs(options.wait, "--wait", { minMs: 0 });
   const cluster = await findRheaCluster(kube, name);
   if (cluster.object.spec.suspend === true)
     throw new RheaError("OPERATION_REFUSED", `cluster ${name} is suspended: set spec.suspend to false first`);
   if (options.yes === true && options.dryRun !== true && options.lost === undefined)
     await requireSurvivorsRunning(context, cluster);
+  await resetPdIfLost(context, cluster, options);
   const untilReady = (timeoutMs: number) => waitForOperator(context, name, timeoutMs);
   // Lost and restarting stores refuse connections all the time, and the plan names those that stay silent.
   const connection = await connectCluster({ ...context, cli: { ...cli, untilReady } }, name, {
     expectsStoresDown: true,
   });
-  const code = await connection.run(["recover", ...flags]).finally(() => connection.close());
-  if (code !== 0) adviseOnPd(context, cluster);
-  return code;
+  return connection
+    .run(["recover", ...flags.filter((flag) => flag !== "--reset-pd")])
+    .finally(() => connection.close());
 }
 
 function givenFlags(command: Command): string[] {
@@ -62,17 +68,6 @@ async function requireSurvivorsRunning({ kube }: PluginContext, cluster: FoundCl
   throw new RheaError(
     "OPERATION_REFUSED",
     `cannot recover: these stores are not running, but may still have their data: ${stopped.join(", ")}; wait for them, or name all lost stores with --lost`,
-  );
-}
-
-function adviseOnPd(context: PluginContext, { name, namespace, status: { pd } }: FoundCluster): void {
-  const members = pd?.list ?? [];
-  const dead = members.filter(({ state }) => state === "Dead").length;
-  if (pd?.ready !== false || dead === 0 || dead * 2 < members.length) return;
-  const selector = `rheakv.io/cluster=${name},app.kubernetes.io/component=pd`;
-  warn(
-    context,
-    `If PD cannot regain its quorum, start an empty one and recover again: kubectl -n ${namespace} delete pvc,pod -l ${selector}`,
   );
 }
 

@@ -1,6 +1,7 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
 import { isGone, pdQuorum, type JudgedPd } from "./judge-pd.js";
+import { recoverCommand } from "./lost-quorum.js";
 import { JUST_ASKED_MS, describeEnd, hadEnded, hostLossOf } from "./member-facts.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeGoing } from "./volumes.js";
@@ -24,7 +25,7 @@ export function planPdMembers(context: Context): PlanPart {
     if (hasBegunAnew) return NOTHING;
     const joiner = pds.find(({ record }) => joins(record));
     if (joiner === undefined || pds.some((pd) => pd !== joiner && !isGone(pd)))
-      return joinParts(...pds.map(lostForGood));
+      return joinParts(...pds.map((pd) => lostForGood(pd, context)));
     // It would wait for ever for those that it was to join. Once it has stopped, it is started as the one that begins.
     const { name, process } = joiner.record;
     return process.kind === "stopping"
@@ -50,7 +51,8 @@ function joins({ initialised, process, joins: isJoiner }: PdRecord): boolean {
 }
 
 /** What is left of PD may still be restored: then nothing needs to be learned anew, so a person decides. */
-function lostForGood({ record, verdict }: JudgedPd, _: number, pds: readonly JudgedPd[]): PlanPart {
+function lostForGood({ record, verdict }: JudgedPd, context: Context): PlanPart {
+  const { pds } = context;
   if (verdict.kind !== "dead" || !verdict.isDiskLost) return NOTHING;
   const isLost = (pd: JudgedPd) => pd.verdict.kind === "dead" && pd.verdict.isDiskLost;
   if (pds.filter(isLost).length * 2 < pds.length) return NOTHING; // the others only have to answer again
@@ -59,7 +61,8 @@ function lostForGood({ record, verdict }: JudgedPd, _: number, pds: readonly Jud
   return blocked(
     record.name,
     `the placement driver's data is lost (${verdict.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
-      "or volumes: a new one is then rebuilt from the stores; they keep serving meanwhile",
+      "or volumes: a new one is then rebuilt from the stores; they keep serving meanwhile; " +
+      `if stores are lost too, or run on volume copies, run ${recoverCommand(context)}`,
   );
 }
 
@@ -79,7 +82,7 @@ function bury({ record, verdict, member }: JudgedPd, { pds, now }: Context, view
 function replaceMember({ record, verdict, member }: JudgedPd, context: Context, view: PdView): PlanPart {
   const { name } = record;
   const why = verdict.kind === "dead" ? verdict.why : "";
-  if (context.pds.length === 1) return joinParts(...context.pds.map(lostForGood));
+  if (context.pds.length === 1) return joinParts(...context.pds.map((pd) => lostForGood(pd, context)));
   if (member === undefined) {
     // It has never been a voter, so nothing is lost with it.
     if (!hadEnded(record.process, view, context.now)) return NOTHING;

@@ -19,7 +19,7 @@ const CLUSTERS = join(
 );
 const STORY_LIMIT_MS = 20 * 60_000;
 const TEST_LIMIT_MS = 5 * 60_000;
-/** The previous release. One story rolls back to it, so it must support the current feature level. */
+/** The previous release. */
 const UPGRADE_FROM = process.env["RHEA_UPGRADE_FROM"] ?? "656cb410";
 const OWN_NAME = /^rhea(\d+)$/;
 

@@ -39,12 +39,42 @@ describe("operator killed every 30 s", () => {
     note("operator killed", `${await killer.stop()} times`);
   });
 
-  it("apply, 3 -> 5 -> 3", async () => {
+  // The feature level rises once the last store is upgraded, so only an unfinished upgrade can always be rolled back.
+  it("an upgrade is rolled back half-way and then completed, under load: no operation fails", async function () {
+    this.timeout(600_000); // a start and three rollouts
+    const before = previousImage(this);
+    const runs = async (wanted: string) =>
+      (await demo().pods()).every(({ spec: { containers } }) => containers[0]?.image === wanted);
+    await demo().apply(spec(3, { image: before }));
+    await demo().untilReady(180_000);
+    const load = await startLoad(await demo().connect(), { writers: 2, pauseMs: 20, prefix: "rolling/" });
+    await demo().apply(spec());
+    const isUpgraded = ({ spec: { containers }, status }: Pod) =>
+      containers[0]?.image === image() && status?.containerStatuses?.[0]?.ready === true;
+    await until(
+      "PD and the first store are upgraded",
+      async () => (await demo().pods("store")).some(isUpgraded),
+      180_000,
+    );
+    await demo().apply(spec(3, { image: before }));
+    await until("every pod runs the image before", () => runs(before), 240_000);
+    await demo().untilReady(120_000);
     const { seconds } = await timed(async () => {
       await demo().apply(spec());
-      await demo().untilReady(180_000);
+      await until("every pod runs this image", () => runs(image()), 300_000);
+      await demo().untilReady(120_000);
     });
-    note("apply to Ready", `${seconds} s`);
+    const seen = await load.stop();
+    note(
+      "rolling upgrade",
+      `${seconds} s, ${seen.ok} operations, ${seen.failed} failed, longest pause ${seen.maxPauseMs} ms`,
+    );
+    assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
+  });
+
+  it("apply, 3 -> 5 -> 3", async () => {
+    await demo().apply(spec());
+    await demo().untilReady(180_000);
     const client = await demo().connect();
     for (let at = 0; at < 100; at++) await client.put(`data/${at}`, `${at}`);
     const before = await checksum(client, { start: "data/", end: "data0" });
@@ -65,27 +95,6 @@ describe("operator killed every 30 s", () => {
     await demo().untilReady(240_000);
     assert.ok(!(await demo().pods("store")).some(hasChanged));
     const seen = await load.stop();
-    assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
-  });
-
-  it("back to the previous release, and the rolling upgrade to this one under load: no operation fails", async function () {
-    const before = previousImage(this);
-    const runs = async (wanted: string) =>
-      (await demo().pods()).every(({ spec: { containers } }) => containers[0]?.image === wanted);
-    await demo().apply(spec(3, { image: before }));
-    await until("every pod runs the image before", () => runs(before), 240_000);
-    await demo().untilReady(120_000);
-    const load = await startLoad(await demo().connect(), { writers: 2, pauseMs: 20, prefix: "rolling/" });
-    const { seconds } = await timed(async () => {
-      await demo().apply(spec());
-      await until("every pod runs this image", () => runs(image()), 300_000);
-      await demo().untilReady(120_000);
-    });
-    const seen = await load.stop();
-    note(
-      "rolling upgrade",
-      `${seconds} s, ${seen.ok} operations, ${seen.failed} failed, longest pause ${seen.maxPauseMs} ms`,
-    );
     assert.equal(seen.failed, 0, JSON.stringify(seen.errors));
   });
 

@@ -1,5 +1,5 @@
 /** A real kube-apiserver on loopback, and an HTTPS client for it. */
-import { spawn } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, openSync, writeFileSync } from "node:fs";
@@ -37,9 +37,16 @@ async function freePort(): Promise<number> {
 
 export class Apiserver {
   #port = 0;
+  #child: ChildProcess | undefined;
 
   /** Resolves when the server is ready. It logs to `FOLDER/NAME.log`, and is killed when this process exits. */
-  async start(program: string, folder: string, name: string, endpoints: readonly string[]): Promise<void> {
+  async start(
+    program: string,
+    folder: string,
+    name: string,
+    endpoints: readonly string[],
+    flags: readonly string[] = [],
+  ): Promise<void> {
     this.#port = await freePort();
     const log = openSync(`${folder}/${name}.log`, "w");
     const args = [
@@ -56,9 +63,11 @@ export class Apiserver {
       `--token-auth-file=${folder}/tokens.csv`,
       "--authorization-mode=RBAC",
       "--endpoint-reconciler-type=none",
+      ...flags,
     ];
     mkdirSync(`${folder}/${name}`);
     const child = spawn(program, args, { argv0: "kube-apiserver", stdio: ["ignore", log, log] });
+    this.#child = child;
     process.on("exit", () => child.kill("SIGKILL"));
     const serves = async (path: string) => (await this.send("GET", path).catch(() => undefined))?.status === 200;
     for (const deadline = Date.now() + READY_TIMEOUT_MS; Date.now() < deadline;) {
@@ -67,6 +76,10 @@ export class Apiserver {
       if ((await serves("/readyz")) && (await serves("/api/v1/namespaces/default"))) return;
     }
     throw new Error(`not ready after ${READY_TIMEOUT_MS / 1000} s`);
+  }
+
+  kill(): void {
+    this.#child?.kill("SIGKILL");
   }
 
   /** Sends a request and reads the whole response. */

@@ -94,6 +94,7 @@ const KINDS = {
   ClusterRoleBinding: group("rbac.authorization.k8s.io/v1", "clusterrolebindings", false),
   StorageClass: group("storage.k8s.io/v1", "storageclasses", false),
   CustomResourceDefinition: group("apiextensions.k8s.io/v1", "customresourcedefinitions", false),
+  RheaBackup: group("rheakv.io/v1alpha1", "rheabackups"),
   RheaCluster: group("rheakv.io/v1alpha1", "rheaclusters"),
   RheaKeyspace: group("rheakv.io/v1alpha1", "rheakeyspaces"),
   RheaStore: group("rheakv.io/v1alpha1", "rheastores"),

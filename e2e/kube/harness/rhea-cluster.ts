@@ -39,6 +39,9 @@ export interface RheaClusterObject extends KubeObject {
     readonly plan?: readonly unknown[];
     readonly endpoints?: unknown;
     readonly pd?: unknown;
+    readonly backup?: Readonly<
+      Partial<Record<"earliestRestorableTime" | "latestRestorableTime" | "lastVerifiedTime", string>>
+    >;
   };
 }
 
@@ -207,12 +210,13 @@ export class RheaClusterHandle {
     });
   }
 
-  /** Closes the clients. Called by the lane. */
+  /** Closes the clients. Called by the lane, and by stories that recreate the cluster. */
   async close(): Promise<void> {
     clearInterval(this.#look);
     for (const client of this.#clients.splice(0)) await client.close();
     for (const admin of this.#admins.splice(0)) admin.close();
     if (this.#tlsFolder !== undefined) rmSync(this.#tlsFolder, { recursive: true, force: true });
+    this.#look = this.#tlsFolder = undefined;
   }
 
   /**

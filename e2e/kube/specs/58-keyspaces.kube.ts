@@ -2,48 +2,27 @@
 import assert from "node:assert/strict";
 import { randomBytes, randomInt } from "node:crypto";
 import { on } from "node:events";
-import { Client, credentials, status } from "@grpc/grpc-js";
+import { status } from "@grpc/grpc-js";
 import { createCa, issue } from "@rhea/operator";
-import { PutRequest, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
-import { conditionOf, until, useLane, type RheaClusterObject, type Secret } from "../harness/index.js";
+import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
+import {
+  conditionOf,
+  connectEtcd,
+  etcdGet,
+  etcdPut,
+  keyspaceFiles,
+  until,
+  useLane,
+  type RheaClusterObject,
+  type KeyspaceFiles as Files,
+} from "../harness/index.js";
 
-type Files = Readonly<Record<string, string>>;
 const key = Buffer.from("k");
 const bytes = (encoded: { finish(): Uint8Array }) => Buffer.from(encoded.finish());
 const deadline = () => ({ deadline: Date.now() + 15_000 });
 
-function connect(files: Files): Client {
-  const pem = (name: string) => Buffer.from(files[name] ?? "");
-  return new Client(
-    new URL(files["endpoints"] ?? "").host,
-    credentials.createSsl(pem("ca.crt"), pem("tls.key"), pem("tls.crt")),
-  );
-}
-
-function call(files: Files, method: string, request: { finish(): Uint8Array }): Promise<Buffer> {
-  const client = connect(files);
-  return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(
-      `/etcdserverpb.KV/${method}`,
-      bytes,
-      (answer) => answer,
-      request,
-      deadline(),
-      (error, answer) => {
-        client.close();
-        if (error === null) resolve(answer ?? Buffer.alloc(0));
-        else reject(error);
-      },
-    );
-  });
-}
-
-const put = (files: Files, value: string) => call(files, "Put", PutRequest.encode({ key, value: Buffer.from(value) }));
-
-async function get(files: Files): Promise<string[]> {
-  const { kvs } = RangeResponse.decode(await call(files, "Range", RangeRequest.encode({ key })));
-  return kvs.map(({ value }) => Buffer.from(value).toString());
-}
+const put = (files: Files, value: string) => etcdPut(files, "k", value);
+const get = (files: Files) => etcdGet(files, "k");
 
 /** A refusal may also end the connection, so whoever calls this shows next to it that the Service answers others. */
 function assertRefused(files: Files): Promise<void> {
@@ -64,16 +43,7 @@ describe("keyspaces", () => {
       metadata: { name },
       spec: { clusterName: "demo", ...spec },
     });
-    const ready = async () => conditionOf(await home.get<RheaClusterObject>("RheaKeyspace", name), "Ready");
-    await until(`${name} is Ready`, async () => (await ready())?.status === "True", 60_000, {
-      describe: async () => JSON.stringify(await ready()),
-    });
-    const { data = {} } = (await home.get<Secret>("Secret", `${name}-etcd`)) ?? {};
-    const files = Object.fromEntries(
-      Object.entries(data).map(([file, text]) => [file, Buffer.from(text, "base64").toString()]),
-    );
-    await until("the Service leads to it", () => get(files), 20_000);
-    return files;
+    return keyspaceFiles(home, name);
   }
 
   it("each tenant puts, gets and watches its own keys through the Service", async () => {
@@ -84,7 +54,7 @@ describe("keyspaces", () => {
     });
     await demo().untilReady(120_000);
     [a, b] = await Promise.all([keyspace("a"), keyspace("b", { deletionPolicy: "Delete" })]);
-    const client = connect(a);
+    const client = connectEtcd(a);
     const stream = client.makeBidiStreamRequest(
       "/etcdserverpb.Watch/Watch",
       bytes,

@@ -151,6 +151,7 @@ describe("forced recovery", () => {
       restored.push(...(await copyVolume(pod)));
       await sleep(COPY_GAP_MS);
     }
+    await sleep(COPY_GAP_MS); // PD records log positions up to 5 s late
     for (const pod of await demo.pods("pd")) restored.push(...(await copyVolume(pod)));
     await writes.stop();
     lastNumber = (await client.getSequence("ids", 1)).start;

@@ -6,6 +6,7 @@ import {
   actionsOf,
   blockedOf,
   observed,
+  pdRecord,
   pdStore,
   record,
   region,
@@ -47,6 +48,14 @@ describe("plan: a lost quorum", () => {
   it("names the command while PD knows no regions", () => {
     for (const change of [{ isPartial: true }, { recordsLost: "it is empty" }] as const)
       assert.match(blockedOf(observed({ view: view({ ...change, regions: [] }) })), COMMAND);
+  });
+
+  it("names --reset-pd only when most PD members are on lost nodes", () => {
+    const host = { name: "node", state: "notReady", isCordoned: false, labels: {} } as const;
+    const withLost = (count: number) =>
+      observed({ view: undefined, pds: [0, 1, 2].map((at) => pdRecord(at, at < count ? { host } : {})) });
+    assert.match(blockedOf(withLost(2)), /nodes of demo-pd-0, demo-pd-1; .*recover demo --reset-pd/);
+    assert.doesNotMatch(blockedOf(withLost(1)), /recover/);
   });
 
   it("replaces the stores that a recovery has declared lost, while regions have one voter", () => {

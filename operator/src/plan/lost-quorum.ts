@@ -1,5 +1,6 @@
 import { NOTHING, blocked, type PlanPart } from "./action.js";
 import { isInTransit, type Context } from "./judge.js";
+import { hostLossOf } from "./member-facts.js";
 import type { PdRegion } from "./observed.js";
 
 /** The command for a forced recovery. The operator never runs one itself, because it can lose acknowledged writes. */
@@ -10,16 +11,26 @@ export function recoverCommand({ desired }: Context): string {
 /** Reports regions that would have no quorum even with the stores that are starting. */
 export function watchQuorum(context: Context): PlanPart {
   const { view, stores } = context;
+  if (view === undefined) return watchPdHosts(context);
   const missing = stores.filter((store) => store.pd?.isConnected === false && !isInTransit(store));
   const missingIds = new Set(missing.map(({ pd }) => pd?.storeId));
   const isLost = ({ hasQuorum, peers }: PdRegion) => {
     const voters = peers.filter(({ isVoter }) => isVoter);
     return !hasQuorum && voters.filter(({ storeId }) => missingIds.has(storeId)).length * 2 >= voters.length;
   };
-  if (view?.regions.some(isLost) !== true) return NOTHING;
+  if (!view.regions.some(isLost)) return NOTHING;
   return blocked(
     "regions",
     `some have no quorum: bring back ${missing.map(({ record }) => record.name).join(", ")}; ` +
       `if their volumes are lost or are stale copies, or a recovery was interrupted, run ${recoverCommand(context)}`,
+  );
+}
+
+function watchPdHosts({ pds, desired }: Context): PlanPart {
+  const lost = pds.filter(({ record }) => hostLossOf(record) !== undefined).map(({ record }) => record.name);
+  if (lost.length * 2 <= pds.length) return NOTHING;
+  return blocked(
+    "nodes",
+    `PD has no quorum: bring back the nodes of ${lost.join(", ")}; if they are permanently lost, run kubectl rhea recover ${desired.name} --reset-pd`,
   );
 }

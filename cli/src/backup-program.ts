@@ -15,7 +15,7 @@ export function addBackupCommands(program: Command, run: Runner): void {
     .option("--result-file <path>", "for jobs, with --once: write the backup's id and time there, as JSON")
     .option("--interval <time>", "time between restore points, default 5s")
     .option("--schedule <cron>", 'when to take a new base, in UTC, default "0 0 * * *"')
-    .option("--retention <time>", "how far back a restore can go, default 7d")
+    .option("--retention <time>", "how far back a restore can go, such as 7d; without it, nothing is deleted")
     .option("--status-listen <address>", "serve /healthz and /status on host:port")
     .action(run(lazy(async () => (await import("./backup/run.js")).runBackup)));
   backup

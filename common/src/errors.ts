@@ -185,6 +185,8 @@ export interface RegionDetail {
 
 /** Typed extras of an error; all optional. */
 export interface ErrorDetails {
+  /** The cause, for readers without credentials: it names no key, keyspace or identity. */
+  readonly summary?: string;
   readonly regionId?: number;
   /** The regions that cover the request's range now, for EPOCH_NOT_MATCH and KEY_NOT_IN_REGION. */
   readonly currentRegions?: readonly RegionDetail[];

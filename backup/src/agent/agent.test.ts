@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { sleep } from "@rhea/common";
+import { RheaError, sleep } from "@rhea/common";
 import { createRandom } from "@rhea/testkit";
 import { objectCodec } from "../objects/object-codec.js";
 import { listBackups, listPoints } from "../repository/list.js";
@@ -107,6 +107,86 @@ describe("BackupAgent", () => {
     await time.advance(10_000);
     assert.match(agent.status().error ?? "", /--encryption-key-file/);
     assert.deepEqual(await names(), before);
+  });
+
+  it("reports an emptied destination at the next point, and takes a full base", async () => {
+    const { time, cluster, repository, store, startAgent, names } = archiveFixture();
+    const agent = startAgent({ schedule: everyMinute });
+    await time.advance(71_000);
+    cluster.write("a", "2");
+    for (const name of await names()) await store.delete(name);
+    await time.advance(5_000);
+    assert.match(agent.status().error ?? "", /disappeared/);
+    assert.equal(agent.status().latestRestorableTime, undefined);
+    await time.advance(5_000);
+    assert.equal(agent.status().error, undefined);
+    assert.equal(agent.status().earliestRestorableTime, "2023-11-14T22:14:40.000Z");
+    assert.deepEqual(await archivedRows(repository), { a: "2", z: "1" });
+  });
+
+  it("deletes nothing without a retention", async () => {
+    const { time, store, startAgent, point, newWriter } = archiveFixture();
+    for (let i = 0; i < 3; i++) {
+      await point(newWriter());
+      await time.advance(30 * 86_400_000);
+    }
+    const agent = startAgent({ retentionMs: undefined });
+    await time.advance(4_000);
+    assert.equal((await listPoints(store)).length, 4);
+    assert.equal(agent.status().earliestRestorableTime, "2023-11-14T22:13:25.000Z");
+  });
+
+  it("refuses a cluster that is behind its backup, until its counters are raised", async () => {
+    const { time, cluster, startAgent, once, names, repository } = archiveFixture();
+    await once();
+    const before = await names();
+    cluster.rows.delete("a");
+    cluster.storeBoots = ["second"];
+    for (const region of cluster.regions) region.revision = 1;
+    await assert.rejects(once(), /older data than its backup/);
+    cluster.leaderless = "z";
+    const agent = startAgent();
+    await time.advance(6_000);
+    cluster.leaderless = undefined;
+    await time.advance(6_000);
+    assert.match(agent.status().error ?? "", /rheactl restore.*recover --from-copies.*new location/);
+    assert.deepEqual(await names(), before);
+    for (const region of cluster.regions) region.revision += 1_000;
+    await time.advance(6_000);
+    assert.equal(agent.status().error, undefined);
+    assert.deepEqual(await archivedRows(repository), { z: "1" });
+  });
+
+  it("keeps keys and identities out of its status, and logs them", async () => {
+    const { time, cluster, repository, store, logs, startAgent } = archiveFixture();
+    cluster.split("secret");
+    cluster.leaderless = "z";
+    const put = () => Promise.reject(new RheaError("PERMISSION_DENIED", "role/backup is denied"));
+    const agents = [startAgent(), startAgent({ repository: { ...repository, store: { ...store, put } } })];
+    await time.advance(1_000);
+    assert.deepEqual(
+      agents.map((agent) => agent.status().error),
+      [
+        "archiving failed: some regions have no leader or cannot be read",
+        "archiving failed: the destination or the cluster denies access",
+      ],
+    );
+    for (const text of [/secret/, /role\/backup/]) assert.match(logs.join(), text);
+  });
+
+  it("writes a last point, idle or not, and gives up on a stalled store", async () => {
+    const { time, cluster, repository, store, logs, startAgent } = archiveFixture();
+    const agent = startAgent();
+    await time.advance(1_000);
+    await agent.writeLastPoint();
+    assert.equal((await listPoints(store)).length, 2);
+    cluster.write("a", "2");
+    await agent.writeLastPoint();
+    assert.deepEqual(await archivedRows(repository), { a: "2", z: "1" });
+    cluster.write("a", "3");
+    cluster.onRead = () => new Promise(() => undefined);
+    await agent.writeLastPoint();
+    assert.match(logs.join(), /without a last restore point/);
   });
 
   it("bounds the repository, and can restore the whole retention window", async () => {

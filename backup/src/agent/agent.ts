@@ -5,7 +5,7 @@ import type { ClusterMetadata } from "../repository/restore-point.js";
 import { applyRetention } from "../repository/retention.js";
 import { verifyPoint } from "../repository/verify.js";
 import { cancellable, pause } from "./cancellation.js";
-import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
+import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
 import type { BackupOptions } from "./once.js";
 import { loadNewestChain } from "./resume.js";
@@ -17,6 +17,7 @@ const HOUR_MS = 3_600_000;
 const VERIFY_INTERVAL_MS = 6 * HOUR_MS;
 const MAINTENANCE_POLL_MS = 1_000;
 const MAINTENANCE_RETRY_MS = 60_000;
+const LAST_POINT_WAIT_MS = 3_000;
 const METADATA_WAIT_MS = 3_000;
 /** A restore keeps a reference to each change block in memory, so a chain with more gets a new base early. */
 const MAX_CHANGE_BLOCKS = 1_000_000;
@@ -29,7 +30,8 @@ export interface AgentOptions extends BackupOptions {
   readonly intervalMs: number;
   /** When to take a new base. */
   readonly schedule: Schedule;
-  readonly retentionMs: number;
+  /** Without it, nothing is deleted. */
+  readonly retentionMs?: number | undefined;
 }
 
 export class BackupAgent {
@@ -50,6 +52,7 @@ export class BackupAgent {
   #verifiedMs: number | undefined;
   /** The last chain that failed verification, and how many did in a row. */
   #damage: { chain: string; count: number } | undefined;
+  #lastRound = Promise.resolve(true);
 
   constructor(options: AgentOptions) {
     this.#options = { ...options, repository: cancellable(options.repository, options.signal) };
@@ -81,9 +84,23 @@ export class BackupAgent {
     await Promise.race([refreshMetadata(), pause(env.scheduler, METADATA_WAIT_MS, signal)]);
     void this.#repeat(intervalMs, refreshMetadata);
     await Promise.all([
-      this.#repeat(intervalMs, () => this.#failures.attempt("archiving", () => this.#archive())),
+      this.#repeat(intervalMs, () => this.#queueRound(false)),
       this.#repeat(MAINTENANCE_POLL_MS, () => this.#maintain()),
     ]);
+  }
+
+  /** Call before aborting `signal`, to archive the last writes. Gives up with a warning after a few seconds. */
+  async writeLastPoint(): Promise<void> {
+    const { env, signal } = this.#options;
+    if (this.#writer?.state === undefined) return;
+    const isWritten = await Promise.race([this.#queueRound(true), pause(env.scheduler, LAST_POINT_WAIT_MS, signal)]);
+    if (isWritten !== true)
+      env.logger.log("warn", "stopping without a last restore point: recent writes may not be archived");
+  }
+
+  #queueRound(force: boolean): Promise<boolean> {
+    this.#lastRound = this.#lastRound.then(() => this.#failures.attempt("archiving", () => this.#archive(force)));
+    return this.#lastRound;
   }
 
   async #repeat(intervalMs: number, work: () => Promise<unknown>): Promise<void> {
@@ -99,7 +116,7 @@ export class BackupAgent {
     return new ChainWriter({ ...this.#options, ...start, metadata: () => this.#metadata });
   }
 
-  async #archive(): Promise<void> {
+  async #archive(force: boolean): Promise<void> {
     const { repository, cuts, signal, env } = this.#options;
     if (this.#clusterId === undefined) {
       await checkKey(repository);
@@ -110,15 +127,26 @@ export class BackupAgent {
     }
     this.#writer ??= this.#newWriter({ resume: await loadNewestChain(repository, this.#clusterId, env.logger) });
     const writer = this.#writer;
-    const entry = await this.#completeRound(writer);
+    const entry = await this.#completeRound(writer, force);
     if (writer === this.#writer) this.#publish(entry);
   }
 
-  async #completeRound(writer: ChainWriter): Promise<ManifestEntry> {
-    const { last } = await writer.round();
+  async #completeRound(writer: ChainWriter, force = false): Promise<ManifestEntry> {
+    const hadChain = writer.state !== undefined;
+    const { last } = await writer.round({ force }).catch((thrown: unknown) => {
+      if (hadChain && writer.state === undefined) this.#forgetChains();
+      throw thrown;
+    });
     if (writer.segment !== undefined) this.#ownSegments.add(writer.segment.segment);
-    if (!last.entry.isComplete) throw uncovered(last.gaps);
+    if (!last.entry.isComplete) throw gapsError(last.gaps);
     return last.entry;
+  }
+
+  /** After the destination was emptied, nothing is restorable and nothing can be reused. */
+  #forgetChains(): void {
+    this.#writer = this.#newWriter({});
+    this.#nextWriter = this.#latest = this.#earliestMs = this.#verifiedMs = undefined;
+    this.#dueMs.retention = 0;
   }
 
   #publish(entry: ManifestEntry): void {
@@ -131,7 +159,7 @@ export class BackupAgent {
   }
 
   async #maintain(): Promise<void> {
-    const { env, retentionMs, intervalMs } = this.#options;
+    const { env, retentionMs = Infinity, intervalMs } = this.#options;
     const runIfDue = async (
       task: "base" | "verification" | "retention",
       pauseMs: number,
@@ -143,6 +171,7 @@ export class BackupAgent {
       this.#dueMs[task] = env.clock.monotonicMs() + Math.min(pauseMs, MAINTENANCE_RETRY_MS);
     };
     if (this.#needsBase()) await runIfDue("base", intervalMs, () => this.#buildBase());
+    else this.#failures.clear("base");
     const latest = this.#latest;
     if (latest !== undefined && latest.chain !== this.#damage?.chain)
       await runIfDue("verification", VERIFY_INTERVAL_MS, () => this.#verify(latest));
@@ -167,7 +196,9 @@ export class BackupAgent {
     const writer = (this.#nextWriter ??= this.#newWriter({ reuse }));
     await this.#completeRound(writer);
     // The first round may take minutes. The second catches up with the running chain.
-    this.#publish(await this.#completeRound(writer));
+    const entry = await this.#completeRound(writer);
+    if (writer !== this.#nextWriter) return;
+    this.#publish(entry);
     [this.#writer, this.#nextWriter] = [writer, undefined];
   }
 
@@ -196,7 +227,7 @@ export class BackupAgent {
   }
 
   async #expire(clusterId: number): Promise<void> {
-    const { repository, env, retentionMs } = this.#options;
+    const { repository, env, retentionMs = Infinity } = this.#options;
     const activeChains = [this.#writer, this.#nextWriter]
       .flatMap((writer) => [writer?.segment?.chain, writer?.state?.last.entry.chain])
       .filter((chain) => chain !== undefined);

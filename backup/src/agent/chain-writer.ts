@@ -1,8 +1,8 @@
 /** Appends restore points to a chain, one for each round. */
 import { RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
-import { describeGaps } from "../repository/key-ranges.js";
-import { encodeManifest, parseManifest, type Manifest } from "../repository/manifest.js";
+import { describeGaps } from "../cut/key-ranges.js";
+import { encodeManifest, parseManifest, type Manifest, type Origin } from "../repository/manifest.js";
 import { chainName, dataName, headName, manifestEntry, newSegment, type SegmentId } from "../repository/names.js";
 import { RangeMap } from "../repository/range-map.js";
 import { objectRef } from "../repository/read-blocks.js";
@@ -10,6 +10,7 @@ import type { ClusterMetadata, Repository } from "../repository/restore-point.js
 import { WRITER_GRACE_MS } from "../repository/retention.js";
 import { BlockPacker } from "./block-packer.js";
 import { copyRegions } from "./copy-regions.js";
+import { behindError, findOrigin, isBehind, newestManifest } from "./history.js";
 import { planRegion, type RegionPlan } from "./plan-region.js";
 import { UploadQueue } from "./upload-queue.js";
 
@@ -37,8 +38,10 @@ export interface ChainWriterOptions {
   readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined;
 }
 
-export function uncovered(gaps: Cut["gaps"]): RheaError {
-  return new RheaError("UNAVAILABLE", `the backup does not cover ${describeGaps(gaps)}`);
+export function gapsError(gaps: Cut["gaps"]): RheaError {
+  return new RheaError("UNAVAILABLE", `the backup does not cover ${describeGaps(gaps)}`, {
+    details: { summary: "some regions have no leader or cannot be read" },
+  });
 }
 
 function settingsOf(metadata: ClusterMetadata | undefined): string {
@@ -52,6 +55,8 @@ export class ChainWriter {
   #state: ChainState | undefined;
   /** A put that failed may have succeeded, so this manifest is retried unchanged before another cut is taken. */
   #pending: ChainState | undefined;
+  /** PD's `restoredFrom`, once it has been looked up in vain. */
+  #foreignPoint: string | undefined;
 
   constructor(options: ChainWriterOptions) {
     this.#options = options;
@@ -83,18 +88,18 @@ export class ChainWriter {
 
   /**
    * Archives a cut, and returns the chain's state, whose last point may have gaps. It starts a new chain if the cut cannot continue this one.
-   * It may be called again after a failure, but not concurrently.
+   * It may be called again after a failure, but not concurrently. `force` writes a point even if the cluster is idle.
    */
-  async round(): Promise<ChainState> {
+  async round({ force = false } = {}): Promise<ChainState> {
     await this.#flush();
     const cut = await this.#options.cuts.take(this.#options.signal);
     try {
-      if (cut.regions.length > 0) this.#pending = await this.#archive(cut);
+      if (cut.regions.length > 0) this.#pending = await this.#archive(cut, force);
     } finally {
       await cut.close();
     }
     await this.#flush();
-    if (cut.regions.length === 0 || this.#state === undefined) throw uncovered(cut.gaps);
+    if (cut.regions.length === 0 || this.#state === undefined) throw gapsError(cut.gaps);
     return this.#state;
   }
 
@@ -102,8 +107,14 @@ export class ChainWriter {
     if (this.#pending === undefined) return;
     const { last, ranges } = this.#pending;
     await this.#uploads.flush();
+    const { store } = this.#options.repository;
+    if (last.entry.index > 0 && (await store.get(headName(last.entry))) === undefined) {
+      this.#state = this.#pending = this.#segment = undefined;
+      const summary = "the backup has disappeared from the destination, and needs a new base";
+      throw new RheaError("NOT_FOUND", `${summary}: ${headName(last.entry)} is missing`, { details: { summary } });
+    }
     await this.#uploads.put(last.entry.name, last.content);
-    await this.#options.repository.store.put(headName(last.entry), Buffer.from(last.entry.name));
+    await store.put(headName(last.entry), Buffer.from(last.entry.name));
     ranges.apply(last);
     [this.#state, this.#pending] = [this.#pending, undefined];
   }
@@ -118,18 +129,31 @@ export class ChainWriter {
     return isUsable ? state : undefined;
   }
 
+  /** The origin is inherited, because the source's point expires and a rebuilt PD forgets it. */
+  async #originOf(cut: Cut, previous: Manifest | undefined): Promise<Origin | undefined> {
+    if (previous?.restoredFrom !== undefined || cut.restoredFrom === this.#foreignPoint) return previous?.restoredFrom;
+    const origin = await findOrigin(this.#options.repository, cut);
+    if (origin === undefined) this.#foreignPoint = cut.restoredFrom;
+    return origin;
+  }
+
   /** Returns the next manifest with the ranges that it is to be applied to, or undefined if the cluster is idle. */
-  async #archive(cut: Cut): Promise<ChainState | undefined> {
+  async #archive(cut: Cut, force: boolean): Promise<ChainState | undefined> {
     const { repository, env, isOnce = false, reuse, onProgress } = this.#options;
     const state = this.#ifUsable(this.#state, cut);
     const parent = state?.last;
     const ranges = state?.ranges ?? new RangeMap({ keepsChanges: false });
     const reusable = this.#state === undefined ? this.#ifUsable(reuse?.(), cut) : undefined;
+    const previous = parent ?? reusable?.last ?? (await newestManifest(repository, cut.clusterId));
+    // The region with the highest revision may be in a gap.
+    if (previous !== undefined && isBehind(cut, previous))
+      throw cut.gaps.length > 0 ? gapsError(cut.gaps) : behindError(previous);
+    const restoredFrom = await this.#originOf(cut, previous);
     const plans = cut.regions.map((region) => planRegion(region, ranges, reusable?.ranges));
     const earlier = (this.#state ?? reusable)?.last;
     const metadata =
       this.#options.metadata?.() ?? (earlier?.clusterId === cut.clusterId ? earlier.metadata : undefined);
-    if (parent !== undefined && isIdle(parent, cut, plans, metadata)) return undefined;
+    if (!force && parent !== undefined && isIdle(parent, cut, plans, metadata)) return undefined;
 
     // Times rise within a chain even if the clock steps back.
     const timeMs = Math.max(Math.ceil(cut.timeMs), (parent?.timeMs ?? 0) + 1);
@@ -155,7 +179,7 @@ export class ChainWriter {
       parent: parent?.self,
       keyId: repository.codec.keyId,
       storeBoots: cut.storeBoots,
-      lowestRevision: revisions.reduce((a, b) => Math.min(a, b)),
+      restoredFrom,
       highestRevision: revisions.reduce((a, b) => Math.max(a, b), parent?.highestRevision ?? 0),
       metadata,
       gaps,

@@ -1,7 +1,7 @@
 /** Carries out the plans of one round. */
 import { RheaError } from "@rhea/common";
 import type { Cut, RowBlock } from "../cut/cut.js";
-import { byStart } from "../repository/key-ranges.js";
+import { byStart } from "../cut/key-ranges.js";
 import type { ManifestBody, RangeUpdate, StoredBlock } from "../repository/manifest.js";
 import { rangeState } from "../repository/range-map.js";
 import { readAhead } from "../repository/read-ahead.js";

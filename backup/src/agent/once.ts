@@ -3,7 +3,7 @@ import { RheaError, sleep, type Environment } from "@rhea/common";
 import { pointId, rfc3339 } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";
 import { cancellable } from "./cancellation.js";
-import { ChainWriter, uncovered, type ChainWriterOptions } from "./chain-writer.js";
+import { ChainWriter, gapsError, type ChainWriterOptions } from "./chain-writer.js";
 import { checkKey } from "./check-key.js";
 import type { BackupResult } from "./status.js";
 
@@ -44,7 +44,7 @@ export async function backupOnce(options: BackupOptions): Promise<BackupResult> 
         ...totals,
         storedBytes: writer.storedBytes,
       };
-    if (round === MAX_ROUNDS) throw uncovered(last.gaps);
+    if (round === MAX_ROUNDS) throw gapsError(last.gaps);
     await sleep(options.env.scheduler, RETRY_DELAY_MS);
   }
 }

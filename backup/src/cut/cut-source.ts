@@ -49,7 +49,7 @@ export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): Cu
       const { reachable, failures } = await stores.probe(
         Math.min(count * PROBE_TIMEOUT_MS.first, PROBE_TIMEOUT_MS.longest),
       );
-      const { cut, pausedMs, needsLongerHold } = await attempt(env, stores.clusterId, reachable, holdMs);
+      const { cut, pausedMs, needsLongerHold } = await attempt(env, stores, reachable, holdMs);
       if (!needsLongerHold && pausedMs < holdMs / 8)
         holdMs = Math.max(MIN_HOLD_MS, Math.floor(HOLD_DECAY_RATIO * holdMs));
       if (cut.gaps.length === 0) return cut;
@@ -72,12 +72,13 @@ function restoring(): RheaError {
   return new RheaError(
     "OPERATION_REFUSED",
     "the cluster is being restored; it can be backed up once that has finished",
+    { details: { summary: "the cluster is being restored" } },
   );
 }
 
 async function attempt(
   env: CutEnvironment,
-  clusterId: number,
+  { clusterId, restoredFrom }: StoreLinks,
   links: readonly StoreLink[],
   holdMs: number,
 ): Promise<Attempt> {
@@ -108,7 +109,7 @@ async function attempt(
   }
   const storeBoots = reports.map(({ boot }) => boot).sort();
   return {
-    cut: { clusterId, timeMs, storeBoots, regions, gaps, ...opened },
+    cut: { clusterId, restoredFrom, timeMs, storeBoots, regions, gaps, ...opened },
     pausedMs,
     needsLongerHold: reports.some(({ wasHeld, needsLongerHold }) => needsLongerHold || !wasHeld),
   };

@@ -31,6 +31,8 @@ export interface RowBlock {
 
 export interface Cut {
   readonly clusterId: number;
+  /** The id of the point from which the cluster was last restored, if PD knows one. */
+  readonly restoredFrom?: string;
   /** The instant of the cut in Unix time, by the caller's clock. */
   readonly timeMs: number;
   /** Identifies each store process that took part. Revisions of two cuts are comparable only if they share a process, since disks can be rolled back. */

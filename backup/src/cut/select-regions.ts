@@ -2,6 +2,7 @@
 import { toLatin1 } from "@rhea/common";
 import { PeerRole, type CutLeader, type Peer, type ReleaseCutResponse } from "@rhea/proto";
 import type { Cut, CutRegion, KeyRange } from "./cut.js";
+import { overlaps } from "./key-ranges.js";
 
 export interface StoreReport extends Pick<ReleaseCutResponse, "leaders" | "replicas"> {
   readonly storeId: number;
@@ -19,13 +20,11 @@ interface Candidate extends KeyRange {
   readonly storeId: number;
   readonly leader: CutLeader;
   /** Why the region does not count. */
-  objection: string | undefined;
+  rejectReason: string | undefined;
 }
 
 const replicaId = (storeId: number, regionId: number, peerId: number): string => `${storeId}/${regionId}/${peerId}`;
-const overlaps = (a: KeyRange, b: KeyRange): boolean =>
-  (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
-const counts = ({ objection }: Candidate): boolean => objection === undefined;
+const counts = ({ rejectReason }: Candidate): boolean => rejectReason === undefined;
 
 export function selectRegions(reports: readonly StoreReport[]): Selection {
   const candidates = listCandidates(reports).sort((a, b) => (a.start < b.start ? -1 : 1));
@@ -36,8 +35,11 @@ export function selectRegions(reports: readonly StoreReport[]): Selection {
   return {
     regions: selected.map(toCutRegion),
     gaps: uncovered(selected).map((gap) => {
-      const { regionId = 0, objection } = rejected.find((candidate) => overlaps(candidate, gap)) ?? {};
-      return { ...gap, reason: objection === undefined ? "no leader answered" : `region ${regionId} ${objection}` };
+      const { regionId = 0, rejectReason } = rejected.find((candidate) => overlaps(candidate, gap)) ?? {};
+      return {
+        ...gap,
+        reason: rejectReason === undefined ? "no leader answered" : `region ${regionId} ${rejectReason}`,
+      };
     }),
     storeIds: new Map(selected.map(({ regionId, storeId }) => [regionId, storeId])),
   };
@@ -53,15 +55,15 @@ function listCandidates(reports: readonly StoreReport[]): Candidate[] {
       const { regionId, startKey, endKey, peers } = leader.region;
       const confirms = ({ storeId, peerId }: Peer): boolean =>
         (terms.get(replicaId(storeId, regionId, peerId)) ?? Infinity) <= leader.term;
-      const objection = objectionTo(leader, report.wasHeld, hasQuorum(peers, confirms));
+      const rejectReason = reasonToReject(leader, report.wasHeld, hasQuorum(peers, confirms));
       return [
-        { regionId, storeId: report.storeId, start: toLatin1(startKey), end: toLatin1(endKey), leader, objection },
+        { regionId, storeId: report.storeId, start: toLatin1(startKey), end: toLatin1(endKey), leader, rejectReason },
       ];
     }),
   );
 }
 
-function objectionTo(leader: CutLeader, wasHeld: boolean, isConfirmed: boolean): string | undefined {
+function reasonToReject(leader: CutLeader, wasHeld: boolean, isConfirmed: boolean): string | undefined {
   if (!isConfirmed) return "has no quorum that confirms its leader";
   if (!wasHeld) return "is led by a store that answered too late";
   if (!leader.drained) return "was still applying writes";
@@ -85,7 +87,7 @@ function rejectMergedSources(candidates: readonly Candidate[]): void {
     if (merge === null) continue;
     const ofTarget = merges.get(merge.targetId);
     const isPending = ofTarget?.targetId === merge.targetId && ofTarget.attempt === merge.attempt;
-    if (!isPending) candidate.objection = `is merging into region ${merge.targetId}`;
+    if (!isPending) candidate.rejectReason = `is merging into region ${merge.targetId}`;
   }
 }
 
@@ -94,7 +96,7 @@ function rejectOverlaps(sorted: readonly Candidate[]): void {
   let furthest: Candidate | undefined;
   for (const candidate of sorted) {
     if (furthest !== undefined && overlaps(furthest, candidate))
-      furthest.objection = candidate.objection = "overlaps another region";
+      furthest.rejectReason = candidate.rejectReason = "overlaps another region";
     if (furthest === undefined || candidate.end === "" || (furthest.end !== "" && candidate.end > furthest.end))
       furthest = candidate;
   }

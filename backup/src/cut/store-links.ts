@@ -19,6 +19,7 @@ export class StoreLinks {
   clusterId = 0;
   /** Whether PD reported a restore at the last refresh. */
   isRestoring = false;
+  restoredFrom = "";
   readonly #admin: StoreDirectory;
   readonly #net: Net;
   #links = new Map<string, StoreLink>();
@@ -36,6 +37,7 @@ export class StoreLinks {
     try {
       const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
       this.clusterId = info.clusterId;
+      this.restoredFrom = info.restoredFrom;
       this.isRestoring = info.restore !== null;
       this.#connect(stores.flatMap(({ store }) => (store === null || store.diskLost ? [] : [store])));
     } catch (cause) {

@@ -20,7 +20,10 @@ export interface ObjectHeader {
 }
 
 export function corruptObject(name: string, problem: string, cause?: unknown): RheaError {
-  return new RheaError("CORRUPTION", `backup object ${name} ${problem}`, { details: { file: name }, cause });
+  return new RheaError("CORRUPTION", `backup object ${name} ${problem}`, {
+    details: { file: name, summary: `backup object ${name} is damaged or missing` },
+    cause,
+  });
 }
 
 function hashName(name: string): Buffer {

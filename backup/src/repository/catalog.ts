@@ -1,6 +1,7 @@
 /** What a repository holds, going by names and heads. It needs no encryption key. */
 import type { RheaError } from "@rhea/common";
 import type { ObjectStore } from "../objects/object-store.js";
+import { corruptObject } from "../objects/object-header.js";
 import {
   headName,
   manifestPrefix,
@@ -12,7 +13,7 @@ import {
   type SegmentId,
 } from "./names.js";
 import { mapConcurrently } from "./read-ahead.js";
-import { damaged, missing } from "./read-blocks.js";
+import { missing } from "./read-blocks.js";
 
 /** Points between these times may have been lost. */
 interface Damage {
@@ -40,12 +41,18 @@ interface Segment {
   readonly entries: ManifestEntry[];
 }
 
-async function listSegments(store: ObjectStore, prefix: string): Promise<Iterable<Segment>> {
+/** The segments that have a head, in chains whose names begin with `prefix`. */
+export async function listHeads(store: ObjectStore, prefix = ""): Promise<SegmentId[]> {
   const ids: SegmentId[] = [];
   for await (const { name } of store.list(`heads/${prefix}`)) {
     const id = parseHeadName(name);
     if (id !== undefined) ids.push(id);
   }
+  return ids;
+}
+
+async function listSegments(store: ObjectStore, prefix: string): Promise<Iterable<Segment>> {
+  const ids = await listHeads(store, prefix);
   // Heads are read first, so that a running agent's head is never ahead of the listing.
   const segments = new Map(
     await mapConcurrently(ids, async (id): Promise<[string, Segment]> => {
@@ -69,7 +76,7 @@ function addSegment(chain: Chain, { id, head, entries }: Segment): void {
     const named = parseManifestName(head);
     const last = entries.at(-1) ?? previous;
     if (named === undefined || headName(named) !== headName(id)) {
-      const error = damaged(
+      const error = corruptObject(
         headName(id),
         "is damaged, so newer points may be missing: delete it to use those that exist",
       );

@@ -1,9 +1,9 @@
 /** The manifests from a chain's base to one of its points. */
+import { corruptObject } from "../objects/object-header.js";
 import type { Chain } from "./catalog.js";
 import { readManifest, type Manifest } from "./manifest.js";
 import { manifestPrefix, parseManifestName, type ManifestEntry } from "./names.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
-import { damaged } from "./read-blocks.js";
 import type { Repository } from "./restore-point.js";
 
 async function findLineage(
@@ -36,7 +36,7 @@ export async function* readLineage(
   for await (const manifest of readAhead(lineage, CONCURRENT_REQUESTS, (entry) => readManifest(repository, entry))) {
     const { parent, self } = manifest;
     if (parent !== undefined && parent.sha256 !== previous?.sha256)
-      throw damaged(parent.name, `does not match the SHA-256 in ${self.name}`);
+      throw corruptObject(parent.name, `does not match the SHA-256 in ${self.name}`);
     previous = self;
     yield manifest;
   }

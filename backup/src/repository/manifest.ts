@@ -1,8 +1,9 @@
 /** A manifest describes one restore point. It is a line of JSON, followed by row blocks too small for an object of their own. */
 import { RheaError } from "@rhea/common";
 import type { Cut, KeyRange, RangeState } from "../cut/cut.js";
+import { corruptObject } from "../objects/object-header.js";
 import { chainOfData, parseChain, parseManifestName, type ManifestEntry } from "./names.js";
-import { damaged, objectRef, readObject } from "./read-blocks.js";
+import { objectRef, readObject } from "./read-blocks.js";
 import type { BlockRef, ClusterMetadata, ObjectRef, Repository } from "./restore-point.js";
 
 const FORMAT = 1;
@@ -16,6 +17,14 @@ export interface RangeUpdate<Block = BlockRef> extends RangeState {
   readonly blocks: readonly Block[];
 }
 
+/** Where a restored cluster came from, if that cluster's backups are in the same repository. */
+export interface Origin {
+  /** The original cluster, through any number of restores. */
+  readonly clusterId: number;
+  /** When the restored cluster was first archived. */
+  readonly timeMs: number;
+}
+
 export interface ManifestBody<Block = StoredBlock> {
   readonly clusterId: number;
   readonly timeMs: number;
@@ -24,7 +33,7 @@ export interface ManifestBody<Block = StoredBlock> {
   /** The key that encrypts the whole chain, if any. */
   readonly keyId: string | undefined;
   readonly storeBoots: readonly string[];
-  readonly lowestRevision: number;
+  readonly restoredFrom?: Origin | undefined;
   readonly highestRevision: number;
   readonly metadata: ClusterMetadata | undefined;
   readonly gaps: Cut["gaps"];
@@ -90,7 +99,7 @@ const checkShape = record({
   parent: optional(reference(parseManifestName)),
   keyId: optional(text()),
   storeBoots: list(text()),
-  lowestRevision: count,
+  restoredFrom: optional(record({ clusterId: count, timeMs: time })),
   highestRevision: count,
   metadata: optional(record({ timeMs: time, featureLevel: count, config: record({}), timestamp: text(/^\d+$/) })),
   gaps: list(record({ start: key, end: key, reason: text() })),
@@ -137,7 +146,7 @@ export function encodeManifest(body: ManifestBody, inline: Uint8Array): Buffer {
 
 /** Throws VERSION_UNSUPPORTED for a newer format, and CORRUPTION for anything else that is invalid. */
 export function parseManifest(entry: ManifestEntry, content: Buffer): Manifest {
-  const invalid = (problem: string) => damaged(entry.name, `is not a valid manifest: ${problem}`);
+  const invalid = (problem: string) => corruptObject(entry.name, `is not a valid manifest: ${problem}`);
   const inlineOffset = content.indexOf("\n") + 1;
   let json: unknown;
   try {
@@ -168,4 +177,19 @@ export function parseManifest(entry: ManifestEntry, content: Buffer): Manifest {
 
 export async function readManifest(repository: Repository, entry: ManifestEntry): Promise<Manifest> {
   return parseManifest(entry, await readObject(repository, entry.name));
+}
+
+/** Skips manifests that are damaged, of a newer format or encrypted with another key. */
+export async function firstReadable(
+  repository: Repository,
+  entries: readonly ManifestEntry[],
+): Promise<Manifest | undefined> {
+  for (const entry of entries) {
+    try {
+      return await readManifest(repository, entry);
+    } catch (thrown) {
+      if (!["CORRUPTION", "INVALID_CONFIG", "VERSION_UNSUPPORTED"].includes(RheaError.from(thrown).code)) throw thrown;
+    }
+  }
+  return undefined;
 }

@@ -1,9 +1,9 @@
 /** The state of a chain after some of its manifests: what is archived of each key range. */
 import { firstWhere } from "@rhea/common";
 import type { KeyRange, RangeState } from "../cut/cut.js";
-import { byStart, describeRange, endsAfter, overlaps } from "./key-ranges.js";
+import { corruptObject } from "../objects/object-header.js";
+import { byStart, describeRange, endsAfter, overlaps } from "../cut/key-ranges.js";
 import type { Manifest } from "./manifest.js";
-import { damaged } from "./read-blocks.js";
 import type { BlockRef, PointRange } from "./restore-point.js";
 
 /** A linked list, newest first, so that appending and splitting copy nothing. */
@@ -43,7 +43,8 @@ export class RangeMap {
   apply({ updates, entry }: Manifest): void {
     for (const update of updates) {
       const before = update.isFullCopy ? { copy: update.blocks, lastChange: undefined } : this.containing(update);
-      if (before === undefined) throw damaged(entry.name, `changes ${describeRange(update)}, which has no full copy`);
+      if (before === undefined)
+        throw corruptObject(entry.name, `changes ${describeRange(update)}, which has no full copy`);
       let { lastChange } = before;
       for (const block of update.isFullCopy ? [] : update.blocks) {
         lastChange = { block, previous: this.#keepsChanges ? lastChange : undefined };
@@ -62,7 +63,7 @@ export class RangeMap {
     });
     const all = [...ranges, ...gaps].sort(byStart);
     if (all[0]?.start !== "" || all.some(({ end }, at) => end !== (all[at + 1]?.start ?? "")))
-      throw damaged(entry.name, "does not cover the key space");
+      throw corruptObject(entry.name, "does not cover the key space");
     return ranges.map((range) => {
       const changes: BlockRef[] = [];
       for (let change = range.lastChange; change !== undefined; change = change.previous) changes.push(change.block);

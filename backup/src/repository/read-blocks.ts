@@ -1,17 +1,14 @@
 /** Checked reads. A missing or altered object is a CORRUPTION that names it. */
 import { createHash } from "node:crypto";
-import { RheaError } from "@rhea/common";
+import type { RheaError } from "@rhea/common";
+import { corruptObject } from "../objects/object-header.js";
 import { CONCURRENT_REQUESTS, readAhead } from "./read-ahead.js";
 import type { BlockRef, ObjectRef, PointRange, Repository, RestorePoint } from "./restore-point.js";
 
 const READ_AHEAD_BYTES = 16 << 20;
 
-export function damaged(name: string, problem: string): RheaError {
-  return new RheaError("CORRUPTION", `backup object ${name} ${problem}`, { details: { file: name } });
-}
-
 export function missing(name: string): RheaError {
-  return damaged(name, "is missing: put it back, or choose another point (rheactl backup list)");
+  return corruptObject(name, "is missing: put it back, or choose another point (rheactl backup list)");
 }
 
 export function objectRef(name: string, content: Uint8Array): ObjectRef {
@@ -36,7 +33,8 @@ export function readObjects<T extends { readonly object: ObjectRef }>(
   const load = async (request: T) => {
     const { name, sha256 } = request.object;
     const content = await readObject(repository, name);
-    if (objectRef(name, content).sha256 !== sha256) throw damaged(name, "does not match the SHA-256 in its manifest");
+    if (objectRef(name, content).sha256 !== sha256)
+      throw corruptObject(name, "does not match the SHA-256 in its manifest");
     return [request, content] as const;
   };
   const minBytes = READ_AHEAD_BYTES / CONCURRENT_REQUESTS;

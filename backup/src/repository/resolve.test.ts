@@ -30,9 +30,27 @@ describe("resolving a restore point", () => {
   it("refuses an ambiguous time or one outside the window, and gives the window", async () => {
     const { repository, first, third } = await threePoints();
     const expected = { code: "INVALID_ARGUMENT", message: /from 2023-11-14T22:13:25.000Z to 2023-11-14T22:13:35.000Z/ };
-    for (const atMs of [first.timeMs - 1, third.timeMs + 1])
+    for (const atMs of [first.timeMs - 1, third.timeMs + 120_001])
       await assert.rejects(resolvePoint(repository, { atMs }), expected);
     await assert.rejects(parseAt(repository, "2023-11-14 22:13:30", 0), expected);
+  });
+
+  it("takes the newest point for a time shortly after it", async () => {
+    const { repository, third } = await threePoints();
+    const { id, warnings } = await resolvePoint(repository, { atMs: third.timeMs + 64_000 });
+    assert.equal(id, pointId(third.entry));
+    assert.match(warnings.join(), /no later write has been archived/);
+  });
+
+  it("warns when it skips newer partial points", async () => {
+    const { repository, cluster, write } = await threePoints();
+    cluster.leaderless = "z";
+    await write("4");
+    const warning = async (start: string, end: string) =>
+      (await resolvePoint(repository, { covering: [{ start, end }] })).warnings.join();
+    assert.match(await warning("", ""), /22:13:40.000Z.*\["m", end\).*--prefix or --keyspace/);
+    assert.match(await warning("x", "y"), /do not cover these keys$/);
+    assert.equal(await warning("a", "b"), "");
   });
 
   it("names each missing, truncated, altered or replaced object", async () => {
@@ -89,7 +107,7 @@ describe("resolving a restore point", () => {
   it("follows a restored cluster that archives to its source (cloudnative-pg/cloudnative-pg#6470)", async () => {
     const { repository, cluster, write, second } = await threePoints();
     cluster.clusterId = 8;
-    for (const region of cluster.regions) region.revision += 3.6e9;
+    cluster.restoredFrom = pointId(second.entry);
     await write("restored");
     assert.deepEqual(await archivedRows(repository), { a: "restored", z: "1" });
     assert.deepEqual(await archivedRows(repository, { atMs: second.timeMs }), { a: "2", z: "1" });

@@ -8,7 +8,8 @@ import { parseTime } from "./parse-time.js";
 import { RangeMap } from "./range-map.js";
 import { mapConcurrently } from "./read-ahead.js";
 import type { ObjectRef, PointSelector, PointSummary, Repository, RestorePoint } from "./restore-point.js";
-import { describeWindows, groupByCluster, selectPoint } from "./select-point.js";
+import { describeWindows, groupByCluster } from "./select-cluster.js";
+import { selectPoint } from "./select-point.js";
 
 function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }: Manifest): PointSummary {
   return { id: pointId(entry), clusterId, timeMs, gaps, highestRevision, metadata };
@@ -20,14 +21,14 @@ function summarize({ entry, clusterId, timeMs, gaps, highestRevision, metadata }
  */
 export async function resolvePoint(repository: Repository, selector: PointSelector = {}): Promise<RestorePoint> {
   const chains = await listChains(repository.store, selector.clusterId);
-  const target = await selectPoint(repository, chains, selector);
+  const { target, warnings } = await selectPoint(repository, chains, selector);
   const map = new RangeMap({ keepsChanges: true });
   const objects: ObjectRef[] = [];
   for await (const manifest of readLineage(repository, chains, target.entry)) {
     map.apply(manifest);
     for (const object of [...manifest.objects, manifest.self]) objects.push(object);
   }
-  return { ...summarize(target), ranges: map.pointRanges(target), objects };
+  return { ...summarize(target), ranges: map.pointRanges(target), objects, warnings };
 }
 
 /** The newest point of each cluster, complete or not, oldest first. */

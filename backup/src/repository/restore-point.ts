@@ -61,6 +61,8 @@ export interface RestorePoint extends PointSummary {
   readonly ranges: readonly PointRange[];
   /** The chain's objects, oldest first. */
   readonly objects: readonly ObjectRef[];
+  /** Why this may not be the point that the user expects. */
+  readonly warnings: readonly string[];
 }
 
 /** Selects the newest complete point by default. */
@@ -70,6 +72,8 @@ export interface PointSelector {
   readonly id?: string | undefined;
   /** Needed if unrelated clusters share the repository. */
   readonly clusterId?: number | undefined;
+  /** The default for `clusterId`, if that cluster has a point for the time. */
+  readonly preferredClusterId?: number | undefined;
   /** Also accept a point with gaps outside these ranges. An empty list accepts any point. */
   readonly covering?: readonly KeyRange[] | undefined;
 }

@@ -1,11 +1,11 @@
 /** Reads back a point and all earlier points of its chain. */
-import { RheaError } from "@rhea/common";
-import { decodeRowBlock } from "../cut/row-block.js";
+import { RheaError, decodeRowBlock } from "@rhea/common";
+import { corruptObject } from "../objects/object-header.js";
 import { listChains } from "./catalog.js";
 import { readLineage } from "./lineage.js";
 import { pointId, rfc3339 } from "./names.js";
 import { RangeMap } from "./range-map.js";
-import { damaged, readObjects, sliceBlock } from "./read-blocks.js";
+import { readObjects, sliceBlock } from "./read-blocks.js";
 import type { BlockRef, ObjectRef, PointSelector, Repository } from "./restore-point.js";
 import { selectPoint } from "./select-point.js";
 
@@ -19,12 +19,13 @@ export interface Verification {
   readonly rows: number;
   /** Before compression. */
   readonly bytes: number;
+  readonly warnings: readonly string[];
 }
 
 /** Decodes a block and returns its row count. */
 function checkBlock(content: Buffer, block: BlockRef): number {
   const invalid = (problem: string) =>
-    damaged(block.object.name, `has an invalid block at byte ${block.offset}: ${problem}`);
+    corruptObject(block.object.name, `has an invalid block at byte ${block.offset}: ${problem}`);
   let count = 0;
   try {
     const rows = decodeRowBlock(sliceBlock(content, block))[Symbol.iterator]();
@@ -44,7 +45,7 @@ export async function verifyPoint(
   onProgress?: (doneBytes: number, totalBytes: number) => void,
 ): Promise<Verification> {
   const chains = await listChains(repository.store, selector.chain ?? selector.clusterId);
-  const target = await selectPoint(repository, chains, selector);
+  const { target, warnings } = await selectPoint(repository, chains, selector);
   const map = new RangeMap({ keepsChanges: false });
   // Offset, size and row count of each block, flattened because a chain can have millions.
   const requests: { object: ObjectRef; blocks: number[] }[] = [];
@@ -74,5 +75,5 @@ export async function verifyPoint(
     }
     count(object);
   }
-  return { id: pointId(target.entry), time: rfc3339(target.timeMs), clusterId: target.clusterId, ...done };
+  return { id: pointId(target.entry), time: rfc3339(target.timeMs), clusterId: target.clusterId, ...done, warnings };
 }

@@ -58,6 +58,7 @@ export function archiveFixture() {
       const running = agent.run();
       return {
         status: () => agent.status(),
+        writeLastPoint: () => time.finish(agent.writeLastPoint()),
         stop: () => {
           stop.abort();
           return time.finish(running, 1);

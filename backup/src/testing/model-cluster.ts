@@ -1,8 +1,7 @@
 /** For tests: a cluster in memory whose splits, merges, restarts and read failures happen exactly when a test says. */
-import { RheaError, type Clock } from "@rhea/common";
+import { RheaError, decodeRowBlock, encodeRowBlock, type Clock, type RowChange } from "@rhea/common";
 import type { Cut, CutRegion, CutSource, KeyRange } from "../cut/cut.js";
-import { decodeRowBlock, encodeRowBlock, type RowChange } from "../cut/row-block.js";
-import { endsAfter } from "../repository/key-ranges.js";
+import { endsAfter } from "../cut/key-ranges.js";
 import { readPoint } from "../repository/read-blocks.js";
 import { resolvePoint } from "../repository/resolve.js";
 import type { PointSelector, Repository } from "../repository/restore-point.js";
@@ -14,6 +13,7 @@ export class ModelCluster implements CutSource {
   readonly #changedAt = new Map<string, number>();
   readonly rows = new Map<string, string>();
   clusterId = 7;
+  restoredFrom = "";
   storeBoots = ["first"];
   regions = [{ start: "", end: "", revision: 1, trackedFromRevision: 0 }];
   /** The region of this key is a gap in every cut. */
@@ -62,6 +62,7 @@ export class ModelCluster implements CutSource {
     this.openCuts++;
     return {
       clusterId,
+      restoredFrom: this.restoredFrom,
       storeBoots,
       timeMs: this.#clock.wallMs(),
       regions: this.regions

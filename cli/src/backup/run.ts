@@ -31,27 +31,32 @@ export function runBackup(context: CommandContext, flags: RunFlags): Promise<voi
   return flags.once === true ? runOnce(context, flags) : runAgent(context, flags);
 }
 
-/** Opens the repository and the cluster for `work`. Resolves to undefined if `work` does not end soon after an interrupt. */
+/** Opens the repository and the cluster for `work`. An interrupt runs `beforeAbort`, and then aborts `work`. Resolves to undefined if that does not end it soon. */
 function withBackupOptions<T>(
   context: CommandContext,
   flags: RunFlags,
   work: (options: BackupOptions & { readonly signal: AbortSignal }) => Promise<T>,
+  beforeAbort?: () => Promise<void> | undefined,
 ): Promise<T | undefined> {
   const { cli } = context;
   return interruptible(cli, async (stop) => {
-    const { signal } = stop;
+    const abort = new AbortController();
+    const { signal } = abort;
     const repository = await openRepositoryStorage(cli, flags.to, flags, signal);
     const source = await openSource(context, signal);
     const done = new AbortController();
     const interrupted = async (): Promise<undefined> => {
       // The scheduler's timers do not keep the process alive.
-      while (!signal.aborted) await cli.sleep(KEEP_ALIVE_MS, signal);
+      while (!stop.signal.aborted) await cli.sleep(KEEP_ALIVE_MS, stop.signal);
+      await Promise.race([beforeAbort?.(), cli.sleep(KEEP_ALIVE_MS, done.signal)]);
+      abort.abort();
       await cli.sleep(STOP_GRACE_MS, done.signal);
     };
     try {
       return await Promise.race([work({ ...source, repository, env: RUNTIME, signal }), interrupted()]);
     } finally {
       done.abort();
+      abort.abort();
       stop.abort();
       source.cuts.close();
     }
@@ -76,12 +81,12 @@ async function runOnce(context: CommandContext, flags: RunFlags): Promise<void> 
 }
 
 async function runAgent(context: CommandContext, flags: RunFlags): Promise<void> {
-  const { interval = "5s", schedule = "0 0 * * *", retention = "7d", statusListen } = flags;
+  const { interval = "5s", schedule = "0 0 * * *", retention, statusListen } = flags;
   if (flags.resultFile !== undefined) throw new RheaError("INVALID_ARGUMENT", "--result-file needs --once");
   const settings = {
     intervalMs: durationMs(interval, "--interval", INTERVAL_LIMITS),
     schedule: parseSchedule(schedule),
-    retentionMs: durationMs(retention, "--retention", { minMs: 1_000 }),
+    retentionMs: retention === undefined ? undefined : durationMs(retention, "--retention", { minMs: 1_000 }),
   };
   if (statusListen !== undefined && !(Number(/:(\d+)$/.exec(statusListen)?.[1]) <= 65_535))
     throw new RheaError(
@@ -98,17 +103,18 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
       lines.log(level, message, fields);
     },
   };
-  await withBackupOptions(context, flags, async (options) => {
+  let agent: BackupAgent | undefined;
+  const archive = async (options: BackupOptions & { readonly signal: AbortSignal }): Promise<void> => {
     // Only the first base has a bar, because nobody waits for later ones.
     const onProgress = (done: number, total: number): void => {
-      if (total > 0 && agent.status().latestRestorableTime === undefined) bar(done, total);
+      if (total > 0 && agent?.status().latestRestorableTime === undefined) bar(done, total);
     };
-    const agent = new BackupAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
+    agent = new BackupAgent({ ...options, ...settings, env: { ...RUNTIME, logger }, onProgress });
     const server = statusListen === undefined ? undefined : await serveStatus(context, statusListen, agent);
     logger.log("info", `archiving to ${options.repository.store.location}`, {
       interval,
       schedule,
-      retention,
+      retention: retention ?? "unlimited",
       status: server?.address,
     });
     const running = agent.run();
@@ -118,7 +124,8 @@ async function runAgent(context: CommandContext, flags: RunFlags): Promise<void>
       await server?.close();
     }
     await running;
-  });
+  };
+  await withBackupOptions(context, flags, archive, () => agent?.writeLastPoint());
   logger.log("info", "stopped");
 }
 

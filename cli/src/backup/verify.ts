@@ -20,6 +20,7 @@ export async function verifyBackup(context: CommandContext, flags: VerifyFlags):
   const progress = startProgress(context);
   const bar = progressBar(context, progress, "verifying", bytesText);
   const result = await verifyPoint(repository, { atMs, id: flags.id, clusterId }, bar).finally(() => progress.clear());
+  for (const warning of result.warnings) progress.warn(warning);
   const { id, time, objects, rows, bytes } = result;
   await printText(
     context,

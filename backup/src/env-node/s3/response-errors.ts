@@ -45,7 +45,8 @@ export function parseFailure({ status, headers, body }: HttpResponse): Failure {
 export function s3Error(response: HttpResponse, region: string, permission: string): RheaError {
   const { status, headers } = response;
   const failure = parseFailure(response);
-  const error = (code: ErrorCode, cause: string) => new RheaError(code, `${cause} (${failure.summary})`);
+  const error = (code: ErrorCode, cause: string) =>
+    new RheaError(code, `${cause} (${failure.summary})`, { details: { summary: `S3: ${cause}` } });
   if (failure.isThrottled) return error("SERVER_BUSY", "the server is throttling requests");
   if (failure.isTransient) return error("UNAVAILABLE", "the server failed");
   const isSkewed = Math.abs(Date.parse(headers.date ?? "") - Date.now()) > MAX_SKEW_MS;

@@ -1,4 +1,4 @@
-import type { Cut, KeyRange } from "../cut/cut.js";
+import type { Cut, KeyRange } from "./cut.js";
 
 const MAX_DESCRIBED_GAPS = 10;
 

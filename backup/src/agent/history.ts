@@ -1,0 +1,46 @@
+/** Relates a cut to what the repository already holds. It lists only heads, because the cut is pinned meanwhile. */
+import { RheaError } from "@rhea/common";
+import type { Cut } from "../cut/cut.js";
+import { listHeads } from "../repository/catalog.js";
+import { firstReadable, type Manifest, type Origin } from "../repository/manifest.js";
+import { headName, parseChain, parseManifestName, rfc3339 } from "../repository/names.js";
+import { mapConcurrently } from "../repository/read-ahead.js";
+import type { Repository } from "../repository/restore-point.js";
+
+export async function newestManifest(repository: Repository, clusterId: number): Promise<Manifest | undefined> {
+  const { store } = repository;
+  const heads = await mapConcurrently(await listHeads(store, `${clusterId}-`), (id) => store.get(headName(id)));
+  const entries = heads.flatMap((head) => parseManifestName(head?.toString() ?? "") ?? []);
+  return firstReadable(
+    repository,
+    entries.sort((a, b) => b.timeMs - a.timeMs),
+  );
+}
+
+/** Whether all stores have restarted since `archived`, and no region has reached its revision. */
+export function isBehind(cut: Cut, archived: Manifest): boolean {
+  return (
+    !archived.storeBoots.some((boot) => cut.storeBoots.includes(boot)) &&
+    cut.regions.every(({ revision }) => revision < archived.highestRevision)
+  );
+}
+
+export function behindError({ clusterId, timeMs }: Manifest): RheaError {
+  const summary =
+    `cluster ${clusterId} has older data than its backup of ${rfc3339(timeMs)}, and must not supersede it. ` +
+    "If its volumes were lost, run rheactl restore. To keep data from volume copies, run rheactl recover --from-copies. " +
+    "Or back up to a new location";
+  return new RheaError("OPERATION_REFUSED", summary, { details: { summary } });
+}
+
+/** Undefined unless the cluster was restored from another cluster's point in this repository. */
+export async function findOrigin(repository: Repository, cut: Cut): Promise<Origin | undefined> {
+  // A point's id ends as its segment's does.
+  const suffix = /Z-[0-9a-f]{8}/.exec(cut.restoredFrom ?? "")?.[0];
+  if (suffix === undefined) return undefined;
+  const head = (await listHeads(repository.store)).find(({ segment }) => segment.endsWith(suffix));
+  if (head === undefined) return undefined;
+  const sourceId = parseChain(head.chain).clusterId;
+  const clusterId = (await newestManifest(repository, sourceId))?.restoredFrom?.clusterId ?? sourceId;
+  return clusterId === cut.clusterId ? undefined : { clusterId, timeMs: cut.timeMs };
+}

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { archiveFixture } from "../testing/archive-fixture.js";
+import type { Manifest } from "./manifest.js";
+import { pointId } from "./names.js";
+import { resolvePoint } from "./resolve.js";
+import type { PointSelector } from "./restore-point.js";
+
+function sharedRepository() {
+  const fixture = archiveFixture();
+  const { cluster, point, newWriter, repository } = fixture;
+  return {
+    ...fixture,
+    archive: (clusterId: number, source?: Manifest) => {
+      Object.assign(cluster, { clusterId, restoredFrom: source === undefined ? "" : pointId(source.entry) });
+      return point(newWriter());
+    },
+    chosen: async (selector?: PointSelector) => (await resolvePoint(repository, selector)).clusterId,
+  };
+}
+
+describe("choosing among clusters", () => {
+  it("passes over a drill's copy, and follows successors", async () => {
+    const { archive, chosen } = sharedRepository();
+    await archive(8, await archive(7));
+    const last = await archive(7);
+    await archive(8);
+    assert.equal(await chosen(), 7);
+    assert.equal(await chosen({ preferredClusterId: 8 }), 8);
+    await archive(10, await archive(9, last));
+    await archive(8);
+    assert.equal(await chosen(), 10);
+    assert.equal(await chosen({ atMs: last.timeMs, preferredClusterId: 10 }), 7);
+  });
+
+  it("knows a copy after its first point and its source's have expired", async () => {
+    const { archive, chosen, names, store } = sharedRepository();
+    await archive(8, await archive(7));
+    const expired = await names();
+    await archive(7);
+    await archive(8);
+    for (const name of expired) await store.delete(name);
+    assert.equal(await chosen(), 7);
+  });
+
+  it("asks when a copy has outlived its source by a day", async () => {
+    const { archive, chosen, time } = sharedRepository();
+    await archive(8, await archive(7));
+    await archive(7);
+    await time.advance(86_400_000);
+    await archive(8);
+    await assert.rejects(chosen(), /--source-cluster/);
+  });
+
+  it("follows the successor of a cluster that still writes partial points", async () => {
+    const { archive, chosen, cluster } = sharedRepository();
+    await archive(8, await archive(7));
+    cluster.leaderless = "z";
+    await archive(7);
+    assert.equal(await chosen(), 8);
+  });
+
+  it("skips a successor without a usable point, and warns", async () => {
+    const { archive, chosen, cluster, repository } = sharedRepository();
+    const source = await archive(7);
+    cluster.leaderless = "z";
+    await archive(8, source);
+    assert.match((await resolvePoint(repository)).warnings.join(), /using cluster 7, but cluster 8/);
+    assert.equal(await chosen({ covering: [{ start: "a", end: "b" }] }), 8);
+  });
+});

@@ -1,0 +1,94 @@
+/** Chooses whose backups to use, where several clusters share a repository. */
+import { RheaError } from "@rhea/common";
+import { entriesOf, type Chain } from "./catalog.js";
+import { firstReadable, readManifest } from "./manifest.js";
+import { rfc3339, type ManifestEntry } from "./names.js";
+import { mapConcurrently } from "./read-ahead.js";
+import type { PointSelector, Repository } from "./restore-point.js";
+
+/** A running agent archives at least this often, even if the cluster is idle. */
+const MAX_POINT_GAP_MS = 120_000;
+/** A copy that outlives its source by this much may have replaced it, as in a migration. */
+const MAX_COPY_LEAD_MS = 24 * 3_600_000;
+
+export interface ClusterPoints {
+  readonly clusterId: number;
+  readonly entries: readonly ManifestEntry[];
+  readonly first: ManifestEntry;
+  readonly last: ManifestEntry;
+}
+
+/** The cluster with the newest point comes last. */
+export function groupByCluster(chains: readonly Chain[]): ClusterPoints[] {
+  return [...new Set(chains.map(({ clusterId }) => clusterId))]
+    .flatMap((clusterId) => {
+      const entries = entriesOf(chains.filter((chain) => chain.clusterId === clusterId));
+      const [first, last] = [entries[0], entries.at(-1)];
+      return first === undefined || last === undefined ? [] : [{ clusterId, entries, first, last }];
+    })
+    .sort((a, b) => a.last.timeMs - b.last.timeMs);
+}
+
+export function describeWindows(chains: readonly Chain[]): string {
+  const windows = groupByCluster(chains).map(({ clusterId, entries }) => {
+    const complete = entries.filter(({ isComplete }) => isComplete);
+    const [first, last] = [complete[0], complete.at(-1)];
+    if (first === undefined || last === undefined) return `cluster ${clusterId} has no complete point`;
+    return `cluster ${clusterId} is restorable from ${rfc3339(first.timeMs)} to ${rfc3339(last.timeMs)}`;
+  });
+  return windows.join("; ") || "there are no backups";
+}
+
+/** Partial points do not count: a cluster that is replaced for a lost quorum may go on writing them. */
+function endMs({ entries, last }: ClusterPoints): number {
+  return (entries.findLast(({ isComplete }) => isComplete) ?? last).timeMs;
+}
+
+/** Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived is a copy, and is left out. */
+async function successions(repository: Repository, clusters: readonly ClusterPoints[]): Promise<ClusterPoints[][]> {
+  if (clusters.length < 2) return [[...clusters]];
+  const members = await mapConcurrently(clusters, async (cluster) => {
+    const origin = (await firstReadable(repository, [cluster.last, cluster.first]))?.restoredFrom;
+    return { cluster, originalId: origin?.clusterId ?? cluster.clusterId, startMs: origin?.timeMs ?? 0 };
+  });
+  const byOriginal = new Map<number, ClusterPoints[]>();
+  for (const { cluster, originalId, startMs } of members.sort((a, b) => a.startMs - b.startMs)) {
+    const earlier = byOriginal.get(originalId) ?? [];
+    if (earlier.every((each) => endMs(each) < startMs)) byOriginal.set(originalId, [...earlier, cluster]);
+  }
+  return [...byOriginal.values()];
+}
+
+/** Chooses among `usable`, which are some of the clusters in `chains`. Throws INVALID_ARGUMENT if that would be a guess. */
+export async function selectCluster(
+  repository: Repository,
+  chains: readonly Chain[],
+  usable: readonly ClusterPoints[],
+  { atMs, preferredClusterId }: PointSelector,
+): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
+  const hasTime = ({ first, last }: ClusterPoints): boolean =>
+    atMs === undefined || (first.timeMs <= atMs && atMs <= last.timeMs + MAX_POINT_GAP_MS);
+  const inWindow = usable.filter(hasTime);
+  const newest = inWindow.at(-1);
+  const preferred = inWindow.find(({ clusterId }) => clusterId === preferredClusterId);
+  if (preferred !== undefined || newest === undefined) return { cluster: preferred, warnings: [] };
+
+  const [cluster, rival] = (await successions(repository, usable)).flatMap((each) => each.findLast(hasTime) ?? []);
+  if (
+    cluster === undefined ||
+    rival !== undefined ||
+    (atMs === undefined && endMs(newest) - endMs(cluster) > MAX_COPY_LEAD_MS)
+  ) {
+    await readManifest(repository, newest.last); // reports a wrong key, which hides how clusters are related
+    const problem = `${repository.store.location} has backups of several clusters: choose one with --source-cluster`;
+    throw new RheaError("INVALID_ARGUMENT", `${problem}; ${describeWindows(chains)}`);
+  }
+  const warnings = groupByCluster(chains)
+    .filter((other) => other.clusterId !== cluster.clusterId && hasTime(other))
+    .filter(({ last }) => last.timeMs > (atMs ?? cluster.last.timeMs) - MAX_POINT_GAP_MS)
+    .map(
+      ({ clusterId, last }) =>
+        `using cluster ${cluster.clusterId}, but cluster ${clusterId} also has points here, up to ${rfc3339(last.timeMs)}: see --source-cluster`,
+    );
+  return { cluster, warnings };
+}

@@ -1,5 +1,6 @@
 import { RheaError } from "@rhea/common";
-import { headName, parseHeadName, parseManifestName, type SegmentId } from "../repository/names.js";
+import { listHeads } from "../repository/catalog.js";
+import { headName, parseManifestName, type SegmentId } from "../repository/names.js";
 import { readObject } from "../repository/read-blocks.js";
 import type { Repository } from "../repository/restore-point.js";
 
@@ -7,10 +8,7 @@ import type { Repository } from "../repository/restore-point.js";
 export async function checkKey(repository: Repository): Promise<void> {
   const { store } = repository;
   let newest: SegmentId | undefined;
-  for await (const { name } of store.list("heads/")) {
-    const id = parseHeadName(name);
-    if (id !== undefined && id.segment > (newest?.segment ?? "")) newest = id;
-  }
+  for (const id of await listHeads(store)) if (id.segment > (newest?.segment ?? "")) newest = id;
   const head = newest && (await store.get(headName(newest)));
   const entry = parseManifestName(head?.toString() ?? "");
   if (entry === undefined) return;

@@ -29,6 +29,7 @@ describe("choosing among clusters", () => {
     await archive(10, await archive(9, last));
     await archive(8);
     assert.equal(await chosen(), 10);
+    assert.deepEqual([await chosen({ successorOf: 7 }), await chosen({ successorOf: 8 })], [10, 8]);
     assert.equal(await chosen({ atMs: last.timeMs, preferredClusterId: 10 }), 7);
   });
 

@@ -64,8 +64,13 @@ export async function selectCluster(
   repository: Repository,
   chains: readonly Chain[],
   usable: readonly ClusterPoints[],
-  { atMs, preferredClusterId }: PointSelector,
+  { atMs, preferredClusterId, successorOf }: PointSelector,
 ): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
+  const source = usable.find(({ clusterId }) => clusterId === successorOf);
+  if (source !== undefined) {
+    const succession = (await successions(repository, usable)).find((each) => each.includes(source));
+    return { cluster: succession?.at(-1) ?? source, warnings: [] };
+  }
   const hasTime = ({ first, last }: ClusterPoints): boolean =>
     atMs === undefined || (first.timeMs <= atMs && atMs <= last.timeMs + MAX_POINT_GAP_MS);
   const inWindow = usable.filter(hasTime);

@@ -30,6 +30,7 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const point = await resolvePoint(dependencies.repository, {
     ...asked.selector,
+    preferredClusterId: asked.scope.kind === "cluster" ? undefined : target.info.clusterId,
     covering: [sourceRange(asked.scope)],
   });
   if (target.conflict !== undefined && asked.onConflict === "refuse")

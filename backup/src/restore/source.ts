@@ -36,7 +36,7 @@ async function resolveNewest(
   range: KeyRange,
 ): Promise<RestorePoint> {
   try {
-    return await resolvePoint(repository, { covering: [range] });
+    return await resolvePoint(repository, { covering: [range], successorOf: clusterId });
   } catch (thrown) {
     const hasUnrelatedClusters = RheaError.from(thrown).code === "INVALID_ARGUMENT";
     if (hasUnrelatedClusters) return resolvePoint(repository, { covering: [range], clusterId });
@@ -57,7 +57,7 @@ export async function openSource(
     return { ...(await foldPoint(repository, each, { range, namespaces, scratch, onProgress })), point: each };
   };
   const chosen = await open(point, "checking the backup", NAMESPACES_OF[scope.kind]);
-  const warnings: string[] = [];
+  const warnings = [...point.warnings];
   const gapMs = (selector.atMs ?? 0) - point.timeMs;
   if (gapMs > MAX_USUAL_GAP_MS)
     warnings.push(

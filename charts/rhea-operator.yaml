@@ -248,6 +248,35 @@ spec:
                 description: BackupSpec turns on continuous backup. Changing it restarts
                   only the backup agent.
                 properties:
+                  allowedRestores:
+                    description: The RheaKeyspaces whose restoreFrom may read these
+                      backups. If unset, none may. Changes apply without a restart.
+                    items:
+                      description: AllowedRestore lets one RheaKeyspace read every
+                        archived state of one keyspace.
+                      properties:
+                        keyspace:
+                          description: The keyspace that it may name in restoreFrom.keyspace.
+                            If unset, its own.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        name:
+                          description: Name of the RheaKeyspace.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: Its namespace. If unset, the cluster's.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-type: atomic
                   destination:
                     description: BackupLocation is where backups are written.
                     properties:
@@ -440,9 +469,9 @@ spec:
                         type: object
                     type: object
                   retention:
-                    description: How far back a restore can go, such as 36h or 30d.
-                      Defaults to 7d.
-                    pattern: ^[1-9][0-9]{0,3}[mhd]$
+                    description: How far back a restore can go, in hours or days,
+                      such as 36h or 30d. Defaults to 7d.
+                    pattern: ^[1-9][0-9]{0,3}[hd]$
                     type: string
                   schedule:
                     description: When a new base backup starts, as a cron expression
@@ -1193,8 +1222,9 @@ spec:
                     in [''zone'', ''rack'', ''host''])'
               restoreFrom:
                 description: RestoreSpec fills a new cluster from a backup before
-                  it serves clients. It has no effect on a cluster that already exists,
-                  so it can stay in the manifest.
+                  it serves clients. It has no effect on a cluster that already exists.
+                  It can stay in the manifest without source, sourceClusterId, time
+                  and id.
                 properties:
                   id:
                     description: ID of the point to restore, from a RheaBackup's status
@@ -2606,8 +2636,9 @@ spec:
                   rule: quantity(self).compareTo(quantity('1Mi')) >= 0 && quantity(self).compareTo(quantity('16Gi'))
                     <= 0
               restoreFrom:
-                description: KeyspaceRestoreSpec fills a new keyspace from a backup
-                  before it serves clients. It has no effect if the keyspace already
+                description: KeyspaceRestoreSpec fills a new keyspace from the cluster's
+                  backups before it serves clients. The cluster's backup.allowedRestores
+                  must list this object. It has no effect if the keyspace already
                   exists.
                 properties:
                   id:
@@ -2629,83 +2660,6 @@ spec:
                     maximum: 1000000000000000
                     minimum: 0
                     type: integer
-                  source:
-                    description: BackupLocation is where the backup is read. Allowed
-                      only in the cluster's namespace. If unset, the cluster's backup.destination
-                      is used.
-                    properties:
-                      directory:
-                        description: DirectoryLocation is a directory on a volume,
-                          or on the machine of a local cluster.
-                        properties:
-                          claimName:
-                            description: An existing PersistentVolumeClaim, which
-                              the operator never deletes. Required on Kubernetes.
-                            maxLength: 253
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                            type: string
-                          path:
-                            description: On Kubernetes, a path within the claim. For
-                              a local cluster, an absolute path or one relative to
-                              the cluster file.
-                            maxLength: 512
-                            minLength: 1
-                            type: string
-                        required:
-                        - path
-                        type: object
-                      encryptionKeySecret:
-                        description: Secret whose entry named key holds encryption
-                          keys, one per line. The first encrypts, and all decrypt.
-                          If unset, backups are not encrypted.
-                        maxLength: 253
-                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                        type: string
-                      s3:
-                        description: S3Location is a bucket of Amazon S3 or a compatible
-                          server.
-                        properties:
-                          caSecret:
-                            description: Secret whose ca.crt verifies the endpoint,
-                              in addition to the public CAs.
-                            maxLength: 253
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                            type: string
-                          credentialsSecret:
-                            description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY
-                              and optionally AWS_SESSION_TOKEN.
-                            maxLength: 253
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                            type: string
-                          endpoint:
-                            description: URL of the server. If unset, Amazon S3 is
-                              used.
-                            maxLength: 512
-                            pattern: ^https?://[^@ ]+$
-                            type: string
-                          region:
-                            description: Region of the bucket.
-                            maxLength: 63
-                            pattern: ^[-A-Za-z0-9_]+$
-                            type: string
-                          serviceAccountName:
-                            description: ServiceAccount for workload identity, instead
-                              of credentialsSecret.
-                            maxLength: 253
-                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
-                            type: string
-                          url:
-                            description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
-                            maxLength: 512
-                            pattern: ^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$
-                            type: string
-                        required:
-                        - url
-                        type: object
-                    type: object
-                    x-kubernetes-validations:
-                    - message: a backup location needs exactly one of s3 and directory
-                      rule: has(self.s3) != has(self.directory)
                   time:
                     description: Restores the last point at or before this time (RFC
                       3339). Without time and id, the newest point is restored.
@@ -2747,6 +2701,7 @@ spec:
             properties:
               conditions:
                 description: Current conditions, Ready and Stalled. They follow kstatus.
+                  Restored reports the result of restoreFrom.
                 items:
                   description: KeyspaceCondition describes one aspect of the keyspace's
                     state and when it last changed.
@@ -3293,4 +3248,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: a282cc6e3c6464150e0cb032f47980308cc6239ec7d1d809b35c9366103c7372
+# checksum: 7fa3dde1590bb90dfee660685beb715acc4d6b7fb358f9ccbaa31ee603af05e3

@@ -901,9 +901,34 @@ spec:
                       maxLength: 100
                       pattern: "^(@[a-z]+|[^ ]+( +[^ ]+){4})$"
                     retention:
-                      description: How far back a restore can go, such as 36h or 30d. Defaults to 7d.
+                      description: How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d.
                       type: string
-                      pattern: "^[1-9][0-9]{0,3}[mhd]$"
+                      pattern: "^[1-9][0-9]{0,3}[hd]$"
+                    allowedRestores:
+                      description: The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 1000
+                      items:
+                        description: AllowedRestore lets one RheaKeyspace read every archived state of one keyspace.
+                        type: object
+                        required: [name]
+                        properties:
+                          name:
+                            description: Name of the RheaKeyspace.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                          namespace:
+                            description: Its namespace. If unset, the cluster's.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                          keyspace:
+                            description: The keyspace that it may name in restoreFrom.keyspace. If unset, its own.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
                     resources:
                       description: ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits.
                       type: object
@@ -914,7 +939,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                       properties: *pod-template-properties
                 restoreFrom:
-                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest.
+                  description: RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id.
                   type: object
                   x-kubernetes-validations:
                     - rule: "!(has(self.time) && has(self.id))"

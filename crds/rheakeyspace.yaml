@@ -120,74 +120,12 @@ spec:
                   type: string
                   enum: [Retain, Delete]
                 restoreFrom:
-                  description: KeyspaceRestoreSpec fills a new keyspace from a backup before it serves clients. It has no effect if the keyspace already exists.
+                  description: KeyspaceRestoreSpec fills a new keyspace from the cluster's backups before it serves clients. The cluster's backup.allowedRestores must list this object. It has no effect if the keyspace already exists.
                   type: object
                   x-kubernetes-validations:
                     - rule: "!(has(self.time) && has(self.id))"
                       message: "restoreFrom.time and restoreFrom.id are mutually exclusive"
                   properties:
-                    source:
-                      description: BackupLocation is where the backup is read. Allowed only in the cluster's namespace. If unset, the cluster's backup.destination is used.
-                      type: object
-                      x-kubernetes-validations:
-                        - rule: "has(self.s3) != has(self.directory)"
-                          message: "a backup location needs exactly one of s3 and directory"
-                      properties:
-                        s3:
-                          description: S3Location is a bucket of Amazon S3 or a compatible server.
-                          type: object
-                          required: [url]
-                          properties:
-                            url:
-                              description: Bucket and optional prefix, as s3://BUCKET/PREFIX.
-                              type: string
-                              maxLength: 512
-                              pattern: "^s3://[A-Za-z0-9][-A-Za-z0-9._]*(/.*)?$"
-                            endpoint:
-                              description: URL of the server. If unset, Amazon S3 is used.
-                              type: string
-                              maxLength: 512
-                              pattern: "^https?://[^@ ]+$"
-                            region:
-                              description: Region of the bucket.
-                              type: string
-                              maxLength: 63
-                              pattern: "^[-A-Za-z0-9_]+$"
-                            credentialsSecret:
-                              description: Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
-                              type: string
-                              maxLength: 253
-                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
-                            serviceAccountName:
-                              description: ServiceAccount for workload identity, instead of credentialsSecret.
-                              type: string
-                              maxLength: 253
-                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
-                            caSecret:
-                              description: Secret whose ca.crt verifies the endpoint, in addition to the public CAs.
-                              type: string
-                              maxLength: 253
-                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
-                        directory:
-                          description: DirectoryLocation is a directory on a volume, or on the machine of a local cluster.
-                          type: object
-                          required: [path]
-                          properties:
-                            path:
-                              description: On Kubernetes, a path within the claim. For a local cluster, an absolute path or one relative to the cluster file.
-                              type: string
-                              minLength: 1
-                              maxLength: 512
-                            claimName:
-                              description: An existing PersistentVolumeClaim, which the operator never deletes. Required on Kubernetes.
-                              type: string
-                              maxLength: 253
-                              pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
-                        encryptionKeySecret:
-                          description: Secret whose entry named key holds encryption keys, one per line. The first encrypts, and all decrypt. If unset, backups are not encrypted.
-                          type: string
-                          maxLength: 253
-                          pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"
                     keyspace:
                       description: Name of the keyspace in the backup. Allowed only in the cluster's namespace. If unset, this keyspace's own name.
                       type: string
@@ -218,7 +156,7 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Current conditions, Ready and Stalled. They follow kstatus.
+                  description: Current conditions, Ready and Stalled. They follow kstatus. Restored reports the result of restoreFrom.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]

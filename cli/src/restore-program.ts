@@ -39,9 +39,10 @@ export function addRestoreCommand(program: Command, run: Runner): void {
       ).conflicts(["prefix", "replace"]),
     )
     .addOption(
-      new Option("--result-file <path>", "for jobs: write the restored point's id and time there, as JSON").conflicts(
-        "dryRun",
-      ),
+      new Option(
+        "--result-file <path>",
+        "for jobs: write the restored point and any warnings there, as JSON",
+      ).conflicts("dryRun"),
     )
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")

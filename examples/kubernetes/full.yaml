@@ -166,6 +166,9 @@ spec:
       encryptionKeySecret: backup-key
     schedule: "0 2 * * *"
     retention: 30d
+    allowedRestores:
+      - { name: orders-before, keyspace: orders }
+      - { name: control-plane, namespace: tenant-a }
     resources:
       requests: { cpu: 100m, memory: 256Mi, ephemeral-storage: 1Gi }
       limits: { cpu: 2, memory: 1Gi, ephemeral-storage: 20Gi }

@@ -1,4 +1,5 @@
 # Brings back the cluster of backup.yaml after its namespace and volumes are lost. See docs/operating/restore.md.
+# It writes backups to the same destination. While the original still runs, use restore-drill.yaml instead.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -104,7 +104,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const record = { result: "restored", ...planRecord(plan), keys, seconds };
   const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
   await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
-  await writeResultFile(cli.cwd, flags.resultFile, record.point);
+  await writeResultFile(cli.cwd, flags.resultFile, record.point, [...plan.warnings, ...warnings]);
 }
 
 /** Names the point, because a running agent has archived the incomplete state as the newest. */

@@ -68,7 +68,7 @@ describe("backup and restore", () => {
         stores: { replicas: 3 },
         tls: { enabled: true },
         etcd: { enabled: true },
-        backup: { destination },
+        backup: { destination, allowedRestores: [{ name: "copy", keyspace: "kube" }] },
         ...more,
       }),
       resource("RheaKeyspace", "kube", { clusterName: "demo" }),

@@ -70,10 +70,7 @@ export function parseManifests(file: string, content: string | Uint8Array, previ
     return isKeyspace(value) ? keyspaceIssues(value, cluster, keyspaces) : [];
   });
   const backups = values.filter(isBackup);
-  const locations = [
-    cluster.spec.backup?.destination,
-    ...[cluster, ...keyspaces].map(({ spec }) => spec.restoreFrom?.source),
-  ];
+  const locations = [cluster.spec.backup?.destination, cluster.spec.restoreFrom?.source];
   const named = locations.flatMap((location) => secretsOf(location)).map(({ name }) => `Secret/${name}`);
   const secrets = values.filter((value) => named.includes(labelOf(value)));
   const used = new Set<unknown>([cluster, ...keyspaces, ...backups, ...secrets]);

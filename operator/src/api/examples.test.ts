@@ -53,6 +53,12 @@ describe("examples", () => {
     );
   });
 
+  it("the restore drill reads the backups and writes none", () => {
+    const specOf = (file: string) => parseManifests(file, read(`kubernetes/${file}`)).cluster.spec;
+    const { backup, restoreFrom } = specOf("restore-drill.yaml");
+    assert.deepEqual([backup, restoreFrom?.source], [undefined, specOf("backup.yaml").backup?.destination]);
+  });
+
   it("the first of them fits on one node with 2 CPUs", () => {
     const { spec } = parseClusterFile("rheacluster.yaml", read("rheacluster.yaml"));
     assert.equal(spec.pd?.replicas, 1);

@@ -36,6 +36,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "networkPolicy",
   "backup.destination.directory.claimName",
   "backup.destination.s3.serviceAccountName",
+  "backup.allowedRestores",
   "backup.resources",
   "backup.podTemplate",
   "restoreFrom.source.directory.claimName",

@@ -71,6 +71,7 @@ const SPECS: Rows = [
     { backup: { destination: { ...BUCKET, directory: { path: "a" } } } },
     "exactly one of",
   ],
+  ["a retention in minutes or months", undefined, { backup: { destination: BUCKET, retention: "3m" } }, "schema"],
   ["a retention without a unit", undefined, { backup: { destination: BUCKET, retention: "7" } }, "schema"],
   ["an empty source", undefined, { restoreFrom: { source: {} } }, "exactly one of"],
   ["a restore from nowhere", undefined, { restoreFrom: {} }, "restoreFrom needs a source"],
@@ -362,8 +363,8 @@ const SPECS: Rows = [
 ];
 
 const KEYSPACES: readonly (readonly [name: string, old: object | undefined, now: object, outcome: string])[] = [
-  ["restored from a bucket", {}, { restoreFrom: { source: BUCKET, keyspace: "old" } }, ACCEPTED],
-  ["restored from an empty source", undefined, { restoreFrom: { source: {} } }, "exactly one of"],
+  ["restored from another keyspace", {}, { restoreFrom: { keyspace: "old" } }, ACCEPTED],
+  ["restored from a source of its own", undefined, { restoreFrom: { source: BUCKET } }, "schema"],
   ["restored from two points", undefined, { restoreFrom: TWO_POINTS }, "mutually exclusive"],
   ["with nothing but its cluster", undefined, {}, ACCEPTED],
   ["in another namespace", { clusterNamespace: "db" }, { clusterNamespace: "db", quota: "1Gi" }, ACCEPTED],

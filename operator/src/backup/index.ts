@@ -3,7 +3,14 @@
  * `rheactl` commands and conditions come out. The platforms run the commands; the operator itself never opens a backup.
  */
 export { backupHealth, parseAgentReport, type AgentReport } from "./health.js";
-export { describeFailure, onDemandStatus, parseResult, problemOf, type JobState } from "./job-state.js";
+export {
+  describeFailure,
+  describeRestore,
+  onDemandStatus,
+  parseResult,
+  problemOf,
+  type JobState,
+} from "./job-state.js";
 export {
   agentJob,
   argumentsOf,

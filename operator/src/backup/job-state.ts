@@ -5,6 +5,7 @@ import type { RheaBackupStatus } from "../api/index.js";
 interface JobResult {
   readonly id: string;
   readonly time: string;
+  readonly warnings?: readonly string[];
 }
 
 export type JobState =
@@ -21,11 +22,21 @@ const MAX_MESSAGE_LENGTH = 600;
 /** Reads what `rheactl --result-file` wrote; undefined for anything else. */
 export function parseResult(text: string): JobResult | undefined {
   try {
-    const { id, time } = JSON.parse(text) as Record<string, unknown>;
-    return typeof id === "string" && typeof time === "string" ? { id, time: new Date(time).toISOString() } : undefined;
+    const { id, time, warnings } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof id !== "string" || typeof time !== "string") return undefined;
+    return {
+      id,
+      time: new Date(time).toISOString(),
+      ...(Array.isArray(warnings) ? { warnings: warnings.map(String) } : {}),
+    };
   } catch {
     return undefined;
   }
+}
+
+/** The message of a Restored condition. */
+export function describeRestore({ id, time, warnings = [] }: JobResult): string {
+  return [`restored point ${id} of ${time}`, ...warnings].join("; warning: ");
 }
 
 /** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
@@ -58,6 +69,6 @@ export function onDemandStatus(state: JobState): RheaBackupStatus {
     case "succeeded":
       return state.result === undefined
         ? { phase: "Failed", error: "rheactl ended without reporting a backup" }
-        : { phase: "Completed", ...state.result };
+        : { phase: "Completed", id: state.result.id, time: state.result.time };
   }
 }

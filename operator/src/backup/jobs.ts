@@ -11,13 +11,14 @@ import {
 } from "../api/index.js";
 import { defined } from "../defined.js";
 
-/** One run of `rheactl`. It holds only what the user specified, so it does not change with the operator's version. */
+/** One run of `rheactl`. It follows from the spec alone, so it does not change with the operator's version. */
 export interface Job extends Pick<BackupSpec, "resources" | "podTemplate"> {
   readonly kind: "agent" | "once" | "restore";
   readonly location: BackupLocation;
   readonly flags: Readonly<Record<string, string | number | undefined>>;
 }
 
+const DEFAULT_RETENTION = "7d";
 const COMMANDS = {
   agent: ["backup", "run"],
   once: ["backup", "run", "--once"],
@@ -29,7 +30,7 @@ export function agentJob({ destination, schedule, retention, resources, podTempl
   return {
     kind: "agent",
     location: destination,
-    flags: { schedule, retention },
+    flags: { schedule, retention: retention ?? DEFAULT_RETENTION },
     ...defined({ resources, podTemplate }),
   };
 }
@@ -64,14 +65,13 @@ export function keyspaceRestoreJob(
   { backup }: Pick<RheaClusterSpec, "backup">,
   owner: string,
 ): Job | string {
-  const { source, keyspace, time, id, revisionMargin } = object.spec.restoreFrom ?? {};
-  if (isCrossNamespace(object) && (source !== undefined || keyspace !== undefined))
-    return "restoreFrom.source and restoreFrom.keyspace are allowed only in the cluster's namespace: remove them to restore this keyspace from the cluster's backups";
+  const { keyspace, time, id, revisionMargin } = object.spec.restoreFrom ?? {};
+  if (isCrossNamespace(object) && keyspace !== undefined)
+    return "restoreFrom.keyspace is allowed only in the cluster's namespace: remove it to restore this keyspace from the cluster's backups";
   const reserved = reservedNameProblem({ metadata: { name: keyspace }, spec: object.spec });
   if (reserved !== undefined) return `restoreFrom.keyspace: ${reserved}`;
-  const location = source ?? backup?.destination;
-  if (location === undefined)
-    return `restoreFrom has no source, and RheaCluster ${object.spec.clusterName} has no spec.backup`;
+  const location = backup?.destination;
+  if (location === undefined) return `RheaCluster ${object.spec.clusterName} has no spec.backup`;
   const name = keyspaceNameOf(object);
   const flags = { keyspace: keyspace ?? name, as: name, owner, at: time, id, "revision-margin": revisionMargin };
   return {

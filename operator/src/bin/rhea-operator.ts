@@ -56,7 +56,6 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     namespaces: options.watchNamespaces,
     workers: options.workers,
     hasKeyspaces: true,
-    hasBackups: true,
     identity: `${hostname()}_${nodeRng.bytes(4).toString("hex")}`,
     leaderElection: { namespace: options.leaderElectionNamespace ?? endpoint.namespace, name: "rhea-operator" },
     metrics: { runtime, platform },

@@ -202,6 +202,8 @@ export interface PdView {
   readonly isBootstrapped: boolean;
   /** The cluster refuses clients until a restore has finished: `closed` since its creation, or by a `manual` restore. */
   readonly restoreGate?: "closed" | "manual";
+  /** The point of the last restore, if that finished. */
+  readonly restoredFrom?: string;
   /** PD has lost its records, and what showed it: it says who its members are and nothing else. */
   readonly recordsLost?: string;
   /** PD's records were rebuilt, and not every key range has been reported by a leader yet: there may be regions that are not in the list. */

@@ -34,7 +34,6 @@ describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
       settings: { defaultImage: "rhea:1" },
       leaderElection: { namespace: "ns", name: "operator" },
       hasKeyspaces: true,
-      hasBackups: true,
     });
     const key = { namespace: "ns", name: "demo" };
     server.create(

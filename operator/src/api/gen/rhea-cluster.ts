@@ -393,21 +393,33 @@ export interface BackupLocation {
   readonly encryptionKeySecret?: string;
 }
 
+/** AllowedRestore lets one RheaKeyspace read every archived state of one keyspace. */
+export interface AllowedRestore {
+  /** Name of the RheaKeyspace. */
+  readonly name: string;
+  /** Its namespace. If unset, the cluster's. */
+  readonly namespace?: string;
+  /** The keyspace that it may name in restoreFrom.keyspace. If unset, its own. */
+  readonly keyspace?: string;
+}
+
 /** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
 export interface BackupSpec {
   /** BackupLocation is where backups are written. */
   readonly destination: BackupLocation;
   /** When a new base backup starts, as a cron expression with five fields, in UTC. If unset, once a day. */
   readonly schedule?: string;
-  /** How far back a restore can go, such as 36h or 30d. Defaults to 7d. */
+  /** How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d. */
   readonly retention?: string;
+  /** The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart. */
+  readonly allowedRestores?: readonly AllowedRestore[];
   /** ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits. */
   readonly resources?: ResourcesSpec;
   /** PodTemplate is merged over the backup pods, whose container is named backup. */
   readonly podTemplate?: PodTemplate;
 }
 
-/** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest. */
+/** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id. */
 export interface RestoreSpec {
   /** BackupLocation is where the backup is read. If unset, backup.destination is used. */
   readonly source?: BackupLocation;
@@ -471,7 +483,7 @@ export interface RheaClusterSpec {
   readonly networkPolicy?: NetworkPolicySpec;
   /** BackupSpec turns on continuous backup. Changing it restarts only the backup agent. */
   readonly backup?: BackupSpec;
-  /** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest. */
+  /** RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id. */
   readonly restoreFrom?: RestoreSpec;
 }
 
@@ -2621,9 +2633,42 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "pattern": "^(@[a-z]+|[^ ]+( +[^ ]+){4})$"
             },
             "retention": {
-              "description": "How far back a restore can go, such as 36h or 30d. Defaults to 7d.",
+              "description": "How far back a restore can go, in hours or days, such as 36h or 30d. Defaults to 7d.",
               "type": "string",
-              "pattern": "^[1-9][0-9]{0,3}[mhd]$"
+              "pattern": "^[1-9][0-9]{0,3}[hd]$"
+            },
+            "allowedRestores": {
+              "description": "The RheaKeyspaces whose restoreFrom may read these backups. If unset, none may. Changes apply without a restart.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 1000,
+              "items": {
+                "description": "AllowedRestore lets one RheaKeyspace read every archived state of one keyspace.",
+                "type": "object",
+                "required": [
+                  "name"
+                ],
+                "properties": {
+                  "name": {
+                    "description": "Name of the RheaKeyspace.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  },
+                  "namespace": {
+                    "description": "Its namespace. If unset, the cluster's.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  },
+                  "keyspace": {
+                    "description": "The keyspace that it may name in restoreFrom.keyspace. If unset, its own.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  }
+                }
+              }
             },
             "resources": {
               "description": "ResourcesSpec sets the compute resources of the backup pods. Defaults to requests of 100m CPU and 256Mi memory, with no limits.",
@@ -2779,7 +2824,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
           }
         },
         "restoreFrom": {
-          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists, so it can stay in the manifest.",
+          "description": "RestoreSpec fills a new cluster from a backup before it serves clients. It has no effect on a cluster that already exists. It can stay in the manifest without source, sourceClusterId, time and id.",
           "type": "object",
           "x-kubernetes-validations": [
             {

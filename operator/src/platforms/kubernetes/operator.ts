@@ -17,10 +17,8 @@ export interface OperatorOptions extends Omit<
   readonly namespaces?: readonly string[];
   /** Never the same for two processes. */
   readonly identity: string;
-  /** Whether it looks after RheaKeyspaces too. Default false. */
+  /** Whether it looks after RheaKeyspaces and RheaBackups too. Default false. */
   readonly hasKeyspaces?: boolean;
-  /** Whether it looks after RheaBackups too. Default false. */
-  readonly hasBackups?: boolean;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
 }
@@ -53,10 +51,10 @@ export function startOperator(options: OperatorOptions): Operator {
     const shared = createSharedCaches({ client, clock, scheduler, rng, logger });
     sharedCaches = shared;
     const watched: WatchedNamespaces = new Map();
-    const create: typeof withKeyspaces = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) => {
       const own = { ...options, kube: client, events, namespace, shared, isLeader: (): boolean => election.isLeader() };
-      return options.hasBackups === true ? withBackups(own, create(own, watched)) : create(own, watched);
+      if (options.hasKeyspaces !== true) return createClusterController(own);
+      return withBackups(own, withKeyspaces(own, watched));
     });
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {

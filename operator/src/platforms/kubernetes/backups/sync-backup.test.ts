@@ -27,7 +27,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
   api.put(RESOURCES.pods, { metadata: metadataOf("demo-store-0"), status });
   const data = secretData({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
   api.put(RESOURCES.secrets, { metadata: { name: "bucket", namespace: "ns" }, data });
-  const world = { restoreGate, hasView: true, nowMs: 0, report: {} };
+  const world = { restoreGate, restoredFrom: undefined as string | undefined, hasView: true, nowMs: 0, report: {} };
   const [memory, registry] = [new ClusterMemory("cluster-1"), new Registry()];
   const deps = {
     ...api,
@@ -42,7 +42,11 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
       mode: objects.desired.mode,
       status: { conditions: [...status.conditions, { type: "Stalled", status: "False" }] },
     };
-    const observed = { view: world.hasView ? { isBootstrapped: true, restoreGate: world.restoreGate } : undefined };
+    const observed = {
+      view: world.hasView
+        ? { isBootstrapped: true, restoreGate: world.restoreGate, restoredFrom: world.restoredFrom }
+        : undefined,
+    };
     const times = { nowMs: world.nowMs, wallMs: Date.parse(TIME) + world.nowMs };
     const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as Pass;
     const outcome = await syncBackup(input);
@@ -58,6 +62,7 @@ describe("spec.backup", () => {
     const { api, pass } = setUp({ backup });
     await pass();
     assert.deepEqual(api.writes, ["apply networkpolicies demo.backup", "create pods demo-backup"]);
+    assert.ok(api.get(RESOURCES.pods, "demo-backup")?.spec?.containers[0]?.args?.includes("--retention=7d"));
     const labels = api.get(RESOURCES.pods, "demo-backup")?.metadata?.labels;
     for (const component of ["pd", "store"] as const)
       assert.ok(!isSubset(selectorOf({ name: "demo" }, component), labels));
@@ -124,12 +129,41 @@ describe("spec.restoreFrom", () => {
     await pass();
     await pass();
     assert.ok(api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.includes("--id=p1"));
-    api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(0, JSON.stringify({ id: "p1", time: TIME })));
+    api.edit(
+      RESOURCES.pods,
+      "demo-restore",
+      jobPodStatus(0, JSON.stringify({ id: "p1", time: TIME, warnings: ["a is skipped"] })),
+    );
     world.restoreGate = undefined;
+    world.restoredFrom = "p1";
     await pass();
     assert.deepEqual(api.writes, ["delete pods demo-restore", "create pods demo-backup"]);
     assert.match(await pass(), /Ready=True[^]*Restored=True Restored: restored point p1/);
+    assert.match(await pass(), /warning: a is skipped; [^;]* remove restoreFrom.id$/m);
+    api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { id: null } } });
+    assert.match(await pass(), /warning: a is skipped$/m);
   });
+
+  it("names every field that would select old data for a later restore", async () => {
+    const { pass } = setUp({ backup, restoreFrom: { source: backup.destination, sourceClusterId: 7, time: TIME } });
+    assert.match(await pass(), /remove restoreFrom.source, restoreFrom.sourceClusterId, restoreFrom.time$/m);
+  });
+
+  for (const remedy of ["restored", "accepted"])
+    it(`does not archive a cluster that opened halfway until it is ${remedy}`, async () => {
+      const { api, world, pass } = setUp({ backup, restoreFrom: {} }, "closed");
+      await pass();
+      world.restoreGate = undefined;
+      for (const hasView of [true, false, true]) {
+        world.hasView = hasView;
+        assert.match(await pass(), /Ready=False[^]*Stalled=True[^]*Restored=False RestoreIncomplete/);
+        assert.deepEqual([...api.caches.pods.store.keys()], ["ns/demo-store-0"]);
+      }
+      if (remedy === "restored") world.restoredFrom = "p1";
+      else api.edit(CLUSTERS, "demo", { spec: { restoreFrom: null } });
+      assert.match(await pass(), /Ready=True/);
+      assert.deepEqual(api.writes, ["create pods demo-backup"]);
+    });
 
   it("does nothing to an existing cluster without a status, or during a user's restore", async () => {
     const { api, world, pass } = setUp({ restoreFrom: { source: backup.destination } });

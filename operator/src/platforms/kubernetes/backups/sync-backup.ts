@@ -69,7 +69,7 @@ async function syncRestore(pass: Pass, gate: Gate): Promise<JobState> {
   const pod = findJobPod(pass, name);
   const state = jobStateOf(pod);
   if (pass.plan.mode !== "Reconcile" || gate === "unknown") return state;
-  const job = gate === "manual" ? undefined : clusterRestoreJob(object.spec);
+  const job = gate === "manual" || gate === "incomplete" ? undefined : clusterRestoreJob(object.spec);
   // A restore opens the gate shortly before it reports its result.
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running")) await removePod(pass, pod);
   else if (gate === "closed" && (pod !== undefined || isReady(pass.plan.status))) return keepJobPod(pass, name, job);
@@ -81,9 +81,9 @@ async function syncAgent(pass: Pass, name: string, gate: Gate): Promise<JobState
   const { backup } = object.spec;
   const pod = findJobPod(pass, name);
   if (pass.plan.mode !== "Reconcile") return jobStateOf(pod);
-  // A lost node never confirms the deletion. Two agents at once are safe: each writes its own chain.
+  // A lost node never confirms the deletion. Two agents at once are safe.
   if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < pass.times.wallMs) await removePod(pass, pod, 0);
-  else if (backup === undefined || desired.suspend || gate === "closed" || gate === "manual")
+  else if (backup === undefined || desired.suspend || (gate !== "open" && gate !== "unknown"))
     await removePod(pass, pod);
   else if (gate === "open" && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
     return keepJobPod(pass, name, agentJob(backup));
@@ -112,10 +112,10 @@ async function pollAgent(
       return undefined;
     });
   // A first time, and an error that begins or ends, are shown at once.
-  const isNews =
+  const hasChanged =
     report !== undefined &&
     (last?.shown === undefined || Object.keys(report).join() !== Object.keys(last.shown).join());
-  const isDue = last === undefined || isNews || nowMs - last.shownAtMs >= STATUS_EVERY_MS;
+  const isDue = last === undefined || hasChanged || nowMs - last.shownAtMs >= STATUS_EVERY_MS;
   memory.agent = { ...(isDue ? { shown: report, shownAtMs: nowMs } : last), podUid, report, atMs: nowMs };
   return memory.agent;
 }

@@ -89,12 +89,20 @@ describe("a RheaKeyspace outside its cluster's namespace", () => {
     const before = first.info();
     world.api.edit(RESOURCES.secrets, "c-etcd-issuer", { data: secretData(first.secret("-issuer")) }, "a-b");
     assert.equal(await second.pass(), "IssuerDamaged");
-    second.edit({
+    const own = second.info();
+    assert.ok(own);
+    const copied = {
       metadata: { annotations: { "rheakv.io/keyspace-id": String(before?.id) } },
       status: world.object("c", "a")?.status,
-    });
+    };
+    second.edit(copied);
+    await second.pass();
+    assert.equal(world.object("c", "a-b")?.status?.id, own.id, "it returns to the keyspace that it owns");
+    second.edit(copied);
+    world.infos.set(own.name, { ...own, owner: "" });
     assert.equal(await second.pass(), "KeyspaceReplaced");
     assert.match(world.object("c", "a-b")?.status?.conditions?.[0]?.message ?? "", /-n a-b rheakeyspace c /);
+    world.infos.set(own.name, own);
     assert.equal(await second.remove(), "released");
     assert.deepEqual([...world.infos.values()], [before]);
   });

@@ -94,6 +94,7 @@ export const REASONS = {
   SecretConflict: "stalled",
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
+  RestoreNotAllowed: "stalled",
   RestoreFailed: "stalled",
 } as const;
 
@@ -102,6 +103,8 @@ export interface Verdict {
   readonly kind: "verdict";
   readonly reason: keyof typeof REASONS;
   readonly message: string;
+  /** The message of the Restored condition, when a restore has just reported its result. */
+  readonly restored?: string;
 }
 
 export function verdict(reason: Verdict["reason"], message: string): Verdict {

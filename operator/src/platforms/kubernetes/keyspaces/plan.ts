@@ -95,7 +95,7 @@ function restoring({ spec }: RheaKeyspaceObject): Verdict | undefined {
 function isRestoredCopy(object: RheaKeyspaceObject, cluster: ClusterFacts, { owner, state }: KeyspaceInfo): boolean {
   if (state !== KeyspaceState.KEYSPACE_SERVING) return false;
   const withoutUid = ownerText({ ...object, metadata: { ...object.metadata, uid: "" } });
-  return cluster.hasRestoreFrom && owner.startsWith(withoutUid);
+  return owner === ownerText(object) || (cluster.hasRestoreFrom && owner.startsWith(withoutUid));
 }
 
 function isHeld({ metadata }: RheaKeyspaceObject): boolean {

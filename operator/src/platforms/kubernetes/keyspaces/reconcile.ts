@@ -20,7 +20,7 @@ import {
   type Verdict,
 } from "./observed.js";
 import { planKeyspace } from "./plan.js";
-import { stopRestore, syncRestore } from "./restore.js";
+import { hasRestorePod, stopRestore, syncRestore } from "./restore.js";
 
 /** Time to the next look: a keyspace tells nobody when it changes. */
 const WAITING_MS = 3_000;
@@ -203,9 +203,13 @@ async function conclude(
   seen: ObservedKeyspace,
   planned: Verdict,
 ): Promise<{ readonly requeueAfterMs: number }> {
-  const standing = means.jobs === undefined ? planned : await syncRestore(means.jobs, seen, planned);
+  const standing = means.jobs === undefined ? planned : await syncRestore(means.jobs, seen, planned, means.logger);
   await writeStatus(means, seen, standing);
-  if (standing.reason === "RestoreFailed") return { requeueAfterMs: UNKNOWN_MS }; // the kubelet retries
+  // The kubelet retries a failed restore, and no watch reports a restore pod's result.
+  if (standing.reason === "RestoreFailed" || standing.reason === "RestoreNotAllowed")
+    return { requeueAfterMs: UNKNOWN_MS };
+  if (standing.reason === "Ready" && means.jobs !== undefined && hasRestorePod(means.jobs, seen.object))
+    return { requeueAfterMs: WAITING_MS };
   const kind = REASONS[standing.reason];
   // A new cluster or mode is told by its watch.
   if (standing.reason === "ClusterNotFound" || standing.reason === "ClusterPaused")

@@ -13,9 +13,15 @@ const POD = jobPodName("demo", "restore", "a-1");
 const OWNER = "RheaKeyspace ns/a a-1";
 const RESTORED = { spec: { restoreFrom: {} }, status: { conditions: [{ type: "Restored", status: "True" }] } };
 
+const succeeded = (...warnings: string[]) =>
+  jobPodStatus(0, JSON.stringify({ id: "p1", time: "2026-05-01T12:00:00Z", warnings }));
+
 async function setUp(spec: Partial<RheaKeyspaceSpec> = {}) {
   const f = await new KeyspaceFixture().start(spec);
-  f.api.edit(CLUSTERS, "demo", { spec: { backup: { destination }, etcd: { allowedNamespaces: ["tenant"] } } });
+  const allowedRestores = [{ name: "a" }, { name: "a", keyspace: "old" }, { name: "t", namespace: "tenant" }];
+  f.api.edit(CLUSTERS, "demo", {
+    spec: { backup: { destination, allowedRestores }, etcd: { allowedNamespaces: ["tenant"] } },
+  });
   return f;
 }
 
@@ -38,6 +44,15 @@ describe("a RheaKeyspace of a restored cluster", () => {
       f.info.settings?.clientCas?.certificates.map((der) => issuer?.includes(Buffer.from(der).toString("base64"))),
       [true],
     );
+  });
+
+  it("follows its keyspace after a manual restore, but not that of an earlier object", async () => {
+    const f = await setUp();
+    await f.pass();
+    f.info = infoOf({ id: 7, owner: "RheaKeyspace ns/a earlier" });
+    assert.equal(await f.pass(), "KeyspaceReplaced");
+    f.info = infoOf({ id: 7, owner: OWNER });
+    assert.equal(await f.pass(), "Ready");
   });
 
   it("follows its own keyspace to a new ID, and no other", async () => {
@@ -68,6 +83,35 @@ describe("restoreFrom of a RheaKeyspace", () => {
     assert.equal(f.api.get(RESOURCES.pods, POD), undefined);
   });
 
+  for (const [what, restoreFrom, allowedRestores] of [
+    ["no list", {}, null],
+    ["another object's entry", {}, [{ name: "b", keyspace: "a" }]],
+    ["another namespace's entry", {}, [{ name: "a", namespace: "tenant" }]],
+    ["an entry for another keyspace", { keyspace: "old" }, [{ name: "a" }]],
+  ] as const)
+    it(`stops its pod and starts no other with ${what}`, async () => {
+      const f = await setUp({ restoreFrom });
+      assert.equal(await f.pass(), "Restoring");
+      f.api.edit(CLUSTERS, "demo", { spec: { backup: { allowedRestores } } });
+      await f.pass();
+      assert.equal(await f.pass(), "RestoreNotAllowed");
+      assert.deepEqual([f.api.get(RESOURCES.pods, POD), f.infos.size, f.secret()], [undefined, 0, {}]);
+    });
+
+  it("waits for the warnings, and keeps them after the pod and the permission are gone", async () => {
+    const f = await setUp({ restoreFrom: {} });
+    await f.pass();
+    f.api.edit(RESOURCES.pods, POD, jobPodStatus());
+    f.info = infoOf({ id: 7, owner: OWNER });
+    assert.equal(await f.pass(), "Ready");
+    f.api.edit(RESOURCES.pods, POD, succeeded("the point is old"));
+    await f.pass();
+    f.api.edit(CLUSTERS, "demo", { spec: { backup: { allowedRestores: null } } });
+    assert.equal(await f.pass(), "Ready");
+    assert.deepEqual(f.writes, [`delete pods ${POD}`]);
+    assert.match(f.object()?.status?.conditions?.at(-1)?.message ?? "", /point p1 .*warning: the point is old/);
+  });
+
   it("leaves neither its pod nor a half-loaded keyspace when the object is deleted", async () => {
     const f = await setUp({ restoreFrom: {} });
     await f.pass();
@@ -85,11 +129,9 @@ describe("restoreFrom of a RheaKeyspace", () => {
       metadata: { name: "t", namespace: "tenant", uid: "a-1" },
       spec: { clusterName: "demo", clusterNamespace: "ns", restoreFrom },
     });
-    for (const refused of [{ keyspace: "a" }, { source: destination }]) {
-      f.api.put(KEYSPACES, tenant(refused));
-      assert.equal(await f.pass("t", "tenant"), "RestoreFailed");
-      assert.equal(f.api.get(RESOURCES.pods, POD), undefined);
-    }
+    f.api.put(KEYSPACES, tenant({ keyspace: "a" }));
+    assert.equal(await f.pass("t", "tenant"), "RestoreFailed");
+    assert.equal(f.api.get(RESOURCES.pods, POD), undefined);
     f.api.put(KEYSPACES, tenant({ id: "$(HOME)" }));
     assert.equal(await f.pass("t", "tenant"), "Restoring");
     const args = f.api.get(RESOURCES.pods, POD, "ns")?.spec?.containers[0]?.args ?? [];
@@ -99,6 +141,12 @@ describe("restoreFrom of a RheaKeyspace", () => {
     );
     f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, "error NOT_FOUND: s3://private has only a"));
     assert.equal(await f.pass("t", "tenant"), "RestoreFailed");
+    assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
+    const name = keyspaceNameOf(tenant({}));
+    f.infos.set(name, infoOf({ name, id: 7, owner: "RheaKeyspace tenant/t a-1" }));
+    f.api.edit(RESOURCES.pods, POD, succeeded(`keyspace ${name} was replaced`, "s3://private is damaged"));
+    assert.equal(await f.pass("t", "tenant"), "Ready");
+    assert.match(JSON.stringify(f.object("t", "tenant")), /was replaced; warning: the cluster's administrator/);
     assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
   });
 });

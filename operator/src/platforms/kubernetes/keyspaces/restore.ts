@@ -1,8 +1,9 @@
 /** Runs the pod that restores a keyspace. It lives in the cluster's namespace, so a tenant never holds the cluster's credentials. */
-import { isCrossNamespace } from "../../../api/index.js";
-import { keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
+import type { Logger } from "@rhea/common";
+import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterSpec } from "../../../api/index.js";
+import { describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
-import { findJobPod, jobPodName, keepJobPod, type JobContext } from "../backups/job-pod.js";
+import { findJobPod, jobPodName, jobStateOf, keepJobPod, type JobContext } from "../backups/job-pod.js";
 import { ownerText, verdict, type ObservedKeyspace, type RheaKeyspaceObject, type Verdict } from "./observed.js";
 
 /** Keeps the pod while the verdict is Restoring, and returns the verdict with the pod's failure, if any. */
@@ -10,6 +11,7 @@ export async function syncRestore(
   context: JobContext,
   { object, cluster }: ObservedKeyspace,
   standing: Verdict,
+  logger: Logger,
 ): Promise<Verdict> {
   if (cluster?.isPaused === true)
     return standing.reason === "Restoring"
@@ -18,6 +20,8 @@ export async function syncRestore(
           `the restore waits until the mode of RheaCluster ${object.spec.clusterName} is Reconcile`,
         )
       : standing;
+  if (["Ready", "NoEndpoints", "OutOfSpace"].includes(standing.reason))
+    return { ...standing, ...(await collectResult(context, object, logger)) };
   if (standing.reason !== "Restoring") {
     if (standing.reason !== "NoAnswer" && standing.reason !== "Preparing") await stopRestore(context, object);
     return standing;
@@ -26,6 +30,11 @@ export async function syncRestore(
   if (typeof job === "string") {
     await stopRestore(context, object);
     return verdict("RestoreFailed", job);
+  }
+  const refusal = permissionProblem(object, context.objects.object.spec);
+  if (refusal !== undefined) {
+    await stopRestore(context, object);
+    return verdict("RestoreNotAllowed", refusal);
   }
   const state = await keepJobPod(context, podName(object), job);
   const why = problemOf(state);
@@ -39,6 +48,49 @@ export async function syncRestore(
     "RestoreFailed",
     `${cause}: the cluster's administrator finds details in its BackupHealthy condition or the log of pod ${podName(object)}`,
   );
+}
+
+/** Backups hold the data of other and former tenants, and each restore runs a pod, so the cluster's owner allows each one. */
+function permissionProblem(object: RheaKeyspaceObject, { backup }: RheaClusterSpec): string | undefined {
+  const { name, namespace } = object.metadata ?? {};
+  const keyspace = object.spec.restoreFrom?.keyspace;
+  const isAllowed = backup?.allowedRestores?.some(
+    (entry) =>
+      entry.name === name &&
+      (entry.namespace ?? clusterNamespaceOf(object)) === namespace &&
+      (entry.keyspace ?? name) === (keyspace ?? name),
+  );
+  if (isAllowed === true) return undefined;
+  return `RheaCluster ${object.spec.clusterName} does not allow this restore: add ${JSON.stringify({ name, namespace, keyspace })} to its spec.backup.allowedRestores`;
+}
+
+/** A keyspace serves shortly before its restore reports, so the pod stays until the status has the result. */
+async function collectResult(
+  context: JobContext,
+  object: RheaKeyspaceObject,
+  logger: Logger,
+): Promise<Pick<Verdict, "restored">> {
+  const state = jobStateOf(findJobPod(context, podName(object)));
+  if (state.kind === "running") return {};
+  const isRecorded = object.status?.conditions?.some(({ type }) => type === "Restored") === true;
+  if (state.kind !== "succeeded" || state.result === undefined || isRecorded) {
+    await stopRestore(context, object);
+    return {};
+  }
+  const keyspace = keyspaceNameOf(object);
+  logger.log("info", "restored a keyspace", { keyspace, result: describeRestore(state.result) });
+  // Warnings about the backup as a whole can name the bucket and other tenants' keyspaces.
+  const warnings = (state.result.warnings ?? []).map((warning) =>
+    !isCrossNamespace(object) || warning.startsWith(`keyspace ${keyspace} `)
+      ? warning
+      : "the cluster's administrator finds details in the operator's log",
+  );
+  return { restored: describeRestore({ ...state.result, warnings: [...new Set(warnings)] }) };
+}
+
+/** Looks in the cache. */
+export function hasRestorePod(context: JobContext, object: RheaKeyspaceObject): boolean {
+  return findJobPod(context, podName(object)) !== undefined;
 }
 
 /** Deletes the object's restore pod, and returns whether it had one. */

@@ -52,7 +52,7 @@ export function keyspaceStatus(
   return { ...state, ...figures, measuredAt: formatTime(wallMs) };
 }
 
-function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh }: Verdict) {
+function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh, restored }: Verdict) {
   const before = object.status?.conditions ?? [];
   const told = before.find(({ type }) => type === "Ready")?.message ?? "";
   const kind = REASONS[reason];
@@ -61,6 +61,7 @@ function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: f
   const message = isError && withoutNumbers(told) === withoutNumbers(fresh) ? told : fresh;
   const common = { reason, observedGeneration: object.metadata?.generation ?? 0 };
   const isStalled = kind === "stalled";
+  const result = restored ?? before.find(({ type }) => type === "Restored")?.message;
   return withTimes(
     [
       {
@@ -70,6 +71,9 @@ function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: f
         message,
       },
       { ...common, type: "Stalled", status: isStalled ? "True" : "False", message: isStalled ? message : "" },
+      ...(result === undefined
+        ? []
+        : [{ ...common, type: "Restored", status: "True" as const, reason: "Restored", message: result }]),
     ],
     before,
     formatTime(wallMs),

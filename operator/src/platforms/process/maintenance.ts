@@ -8,7 +8,7 @@ import type { CommandNames } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
-import { BUILT_PROGRAMS } from "./platform-options.js";
+import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { Platform } from "./platform.js";
 import { isRunning } from "./process-identity.js";
 import { readState, type OperatorState } from "./state-file.js";
@@ -35,7 +35,7 @@ export interface Inspection {
 export async function inspectLocalCluster(
   dataDir: string,
   commands?: CommandNames,
-  programs = BUILT_PROGRAMS,
+  programs: Programs = BUILT_PROGRAMS,
 ): Promise<Inspection | undefined> {
   const layout = layoutOf(dataDir, commands);
   const state = readState(layout);

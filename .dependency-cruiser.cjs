@@ -15,7 +15,7 @@ const ARROWS = {
   backup: ["client", "etcd", "common", "proto"],
   embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
-  operator: ["backup", "client", "common", "proto"],
+  operator: ["client", "common", "proto"],
   cli: ["backup", "client", "operator", "history", "etcd", "common", "proto"],
   sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
 };

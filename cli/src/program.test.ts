@@ -458,7 +458,7 @@ describe("rheactl", () => {
       version: "0.1.0",
       loss: null,
       hostClusterId: 0,
-      restore: { backup: "b1", since: 5 },
+      restore: { backup: "b1", since: 5, atBootstrap: false },
       restoredFrom: "",
       config: { regionMaxKeys: 100, repair: "operator", replicas: null } as never,
     });

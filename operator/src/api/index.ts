@@ -25,7 +25,6 @@ export type {
   BackupLocation,
   BackupSpec,
   ClusterBackupStatus,
-  RestoreSpec,
   BlockedStatus,
   Condition,
   MetadataSpec,
@@ -50,5 +49,5 @@ export {
   reservedNameProblem,
 } from "./keyspace-name.js";
 export { BACKUP_KIND } from "./gen/rhea-backup.js";
-export type { RheaBackup, RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
+export type { RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
 export { secretsOf, type SecretTexts } from "./backup-secrets.js";

@@ -1,34 +1,73 @@
-/** Finds the newest version of each key among rows in revision order, with about 100 bytes of memory per key. */
-import { createHash } from "node:crypto";
-import { toLatin1 } from "@rhea/common";
+/**
+ * Finds the newest version of each key among rows in revision order, with 20 bytes of memory per key. It is a chained hash table in typed
+ * arrays, which never copies them. A key is identified by 116 bits of its SHA-256, so collisions are negligible.
+ */
+import { hash } from "node:crypto";
 
-const DIGEST_BYTES = 32;
+const BUCKET_COUNT = 2 ** 20;
+const CHUNK_ENTRIES = 2 ** 13;
+/** The words of an entry. The first three are from the digest. */
+const [ROW, NEXT, ENTRY_WORDS] = [3, 4, 5];
+const NONE = 0;
+const DELETED = 2 ** 32 - 1;
 
 export class LiveRows {
-  /** For each key that is not deleted, the index of the row with its value. */
-  readonly #newest = new Map<string, number>();
+  /** The first entry of each chain. Entries are numbered from 1, and a deleted key keeps its entry. */
+  #buckets = new Uint32Array(BUCKET_COUNT);
+  #chunks: Uint32Array[] = [];
+  readonly #digest = Buffer.alloc(16);
+  #entryCount = 0;
   #rowCount = 0;
+  #keyCount = 0;
 
   get rowCount(): number {
     return this.#rowCount;
   }
 
   get keyCount(): number {
-    return this.#newest.size;
+    return this.#keyCount;
   }
 
   add(key: Uint8Array, isDeletion: boolean): void {
-    // A digest is longer than any key that stands for itself.
-    const name = toLatin1(key.length < DIGEST_BYTES ? key : createHash("sha256").update(key).digest());
-    if (isDeletion) this.#newest.delete(name);
-    else this.#newest.set(name, this.#rowCount);
+    const entry = this.#findOrInsert(key);
+    this.#keyCount += Number(!isDeletion) - Number(this.#get(entry, ROW) !== DELETED);
+    this.#set(entry, ROW, isDeletion ? DELETED : this.#rowCount);
     this.#rowCount++;
   }
 
-  /** Returns the indexes of the live rows in ascending order, and frees the keys. */
-  finish(): Float64Array {
-    const indexes = Float64Array.from(this.#newest.values()).sort();
-    this.#newest.clear();
-    return indexes;
+  /** Returns the indexes of the live rows in ascending order, and frees the keys. Call it once. */
+  finish(): Uint32Array {
+    const indexes = new Uint32Array(this.#keyCount);
+    for (let entry = 1, count = 0; entry <= this.#entryCount; entry++)
+      if (this.#get(entry, ROW) !== DELETED) indexes[count++] = this.#get(entry, ROW);
+    [this.#buckets, this.#chunks] = [new Uint32Array(0), []];
+    return indexes.sort();
+  }
+
+  #findOrInsert(key: Uint8Array): number {
+    const digest = this.#digest;
+    // A string is much cheaper to allocate than a Buffer.
+    digest.write(hash("sha256", key, "binary"), "binary");
+    const [a, b, c] = [digest.readUInt32LE(0), digest.readUInt32LE(4), digest.readUInt32LE(8)];
+    const bucket = digest.readUInt32LE(12) % BUCKET_COUNT;
+    const first = this.#buckets[bucket] ?? NONE;
+    for (let entry = first; entry !== NONE; entry = this.#get(entry, NEXT))
+      if (this.#get(entry, 0) === a && this.#get(entry, 1) === b && this.#get(entry, 2) === c) return entry;
+    const added = ++this.#entryCount;
+    [a, b, c, DELETED, first].forEach((value, word) => this.#set(added, word, value));
+    this.#buckets[bucket] = added;
+    return added;
+  }
+
+  #chunkOf(entry: number): Uint32Array {
+    return (this.#chunks[Math.floor(entry / CHUNK_ENTRIES)] ??= new Uint32Array(CHUNK_ENTRIES * ENTRY_WORDS));
+  }
+
+  #get(entry: number, word: number): number {
+    return this.#chunkOf(entry)[(entry % CHUNK_ENTRIES) * ENTRY_WORDS + word] ?? 0;
+  }
+
+  #set(entry: number, word: number, value: number): void {
+    this.#chunkOf(entry)[(entry % CHUNK_ENTRIES) * ENTRY_WORDS + word] = value;
   }
 }

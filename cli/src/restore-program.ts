@@ -30,6 +30,11 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .addOption(
       new Option("--if-absent", "add only the keys that --prefix lacks; later writes stay").conflicts("replace"),
     )
+    .addOption(
+      new Option("--allow-auth-off", "restore a keyspace even if that turns its authentication off").conflicts(
+        "prefix",
+      ),
+    )
     .option("--dry-run", "show what would be added, changed and deleted")
     .option("--yes", "do not ask for confirmation")
     .addOption(

@@ -62,8 +62,13 @@ async function planLoad(
     warnings.push(
       `keyspace ${from} was deleted or replaced after this point: rights revoked since the point come back`,
     );
-  if ((live?.isAuthEnabled === true || later?.auth.isEnabled === true) && !auth.isEnabled)
-    warnings.push(`keyspace ${name} will have authentication OFF, as in the backup, although it was turned on later`);
+  if (!auth.isEnabled && (live?.isAuthEnabled === true || later?.auth.isEnabled === true)) {
+    const where = live?.isAuthEnabled === true ? "now" : "at the newest point";
+    const problem = `keyspace ${name} has authentication on ${where}, and this restore turns it OFF`;
+    const advice = "choose a point that has it on, or pass --allow-auth-off and then add the users and enable it again";
+    if (request.allowAuthOff !== true) throw new RheaError("OPERATION_REFUSED", `${problem}: ${advice}`);
+    warnings.push(`${problem}: every client that can connect will have full access`);
+  }
   const above = (revision: number, timeMs: number): number =>
     revision + Math.max(1, marginsAfter(request, nowMs - timeMs).revisions);
   const revision = Math.max(
@@ -86,7 +91,7 @@ async function planLoad(
   return { name, action: live === undefined ? "create" : "replace", live, load };
 }
 
-/** Changes nothing, but adds to `planning.warnings`. Throws NOT_FOUND for a keyspace that the point lacks. */
+/** Changes nothing, but adds to `planning.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and OPERATION_REFUSED for one that would lose its authentication. */
 export async function planKeyspaces(planning: Planning): Promise<KeyspaceStep[]> {
   const { request, source, target, warnings } = planning;
   const { scope } = request;

@@ -19,6 +19,8 @@ export interface RestoreRequest {
   readonly selector: PointSelector;
   readonly scope: RestoreScope;
   readonly onConflict: ConflictPolicy;
+  /** Lets a keyspace whose authentication was turned on after the backup be restored with it off. */
+  readonly allowAuthOff?: boolean | undefined;
   /** Default: see `defaultMargins`. */
   readonly revisionMargin?: number | undefined;
   readonly sequenceMargin?: number | undefined;

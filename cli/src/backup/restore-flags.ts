@@ -17,6 +17,7 @@ export interface RestoreFlags extends RepositoryFlags {
   readonly owner?: string;
   readonly replace?: boolean;
   readonly ifAbsent?: boolean;
+  readonly allowAuthOff?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   readonly skipIfRestored?: boolean;
@@ -55,6 +56,7 @@ export function requestOf(flags: RestoreFlags): RestoreRequest {
     selector: { id: flags.id, clusterId: optionalNumber(flags.sourceCluster, "--source-cluster") },
     scope: scopeOf(flags),
     onConflict: flags.replace === true ? "replace" : flags.ifAbsent === true ? "if-absent" : "refuse",
+    allowAuthOff: flags.allowAuthOff,
     revisionMargin: margin(flags.revisionMargin, "--revision-margin"),
     sequenceMargin: margin(flags.sequenceMargin, "--sequence-margin"),
   };

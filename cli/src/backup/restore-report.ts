@@ -1,13 +1,7 @@
 /** The plan and the result of `restore`, as text and as records. */
-import type { KeyCounts, KeyspaceStep, RestorePlan, RestoreScope } from "@rhea/backup";
+import type { KeyChanges, KeyCounts, KeyspaceStep, RestorePlan, RestorePreview, RestoreScope } from "@rhea/backup";
 import { fromLatin1 } from "@rhea/common";
 import { bytesText, durationText, keyText } from "../output.js";
-
-/** What a restore would do to the keys, with the first few of each kind. */
-export interface Preview {
-  readonly keys: KeyCounts;
-  readonly examples: Readonly<Record<"added" | "changed" | "deleted", readonly string[]>>;
-}
 
 const timeText = (ms: number): string => new Date(ms).toISOString();
 const count = (value: number): string => value.toLocaleString("en-US");
@@ -23,19 +17,29 @@ export function countsText({ added, changed, deleted, unchanged, kept }: KeyCoun
   return kept === 0 ? text : `${text}, ${count(kept)} later writes kept`;
 }
 
-function keyLines({ source }: RestorePlan, preview: Preview | undefined): string[] {
-  if (preview === undefined) return [`up to ${bytesText(source.chosen.valueBytes)}`];
-  const examples = (outcome: keyof Preview["examples"], sign: string): string[] => {
-    const keys = preview.examples[outcome];
-    const more = preview.keys[outcome] - keys.length;
-    return [...keys.map((key) => `${sign} ${key}`), ...(more > 0 ? [`  and ${count(more)} more`] : [])];
+const keyTexts = (keys: readonly string[]): string[] => keys.map((key) => keyText(fromLatin1(key)));
+
+function changeLines({ keys, examples }: KeyChanges): string[] {
+  const lines = (outcome: keyof KeyChanges["examples"], sign: string): string[] => {
+    const shown = keyTexts(examples[outcome]).map((key) => `${sign} ${key}`);
+    const more = keys[outcome] - shown.length;
+    return more > 0 ? [...shown, `  and ${count(more)} more`] : shown;
   };
-  return [
-    countsText(preview.keys),
-    ...examples("added", "+"),
-    ...examples("changed", "~"),
-    ...examples("deleted", "-"),
-  ];
+  return [countsText(keys), ...lines("added", "+"), ...lines("changed", "~"), ...lines("deleted", "-")];
+}
+
+function changesRecord(changes: KeyChanges | undefined): KeyChanges | undefined {
+  if (changes === undefined) return undefined;
+  const { added, changed, deleted } = changes.examples;
+  return { ...changes, examples: { added: keyTexts(added), changed: keyTexts(changed), deleted: keyTexts(deleted) } };
+}
+
+function keyLines({ source }: RestorePlan, preview: RestorePreview | undefined): string[] {
+  return preview === undefined ? [`up to ${bytesText(source.chosen.valueBytes)}`] : changeLines(preview.native);
+}
+
+function keyspaceLines(step: KeyspaceStep, changes: KeyChanges | undefined): string[] {
+  return [keyspaceLine(step), ...(changes === undefined ? [] : changeLines(changes).map((line) => `  ${line}`))];
 }
 
 function keyspaceLine({ name, action, live, load }: KeyspaceStep): string {
@@ -67,7 +71,7 @@ function effectLines({ request, target }: RestorePlan): string[] {
   ];
 }
 
-export function planText(plan: RestorePlan, preview: Preview | undefined, nowMs: number): string {
+export function planText(plan: RestorePlan, preview: RestorePreview | undefined, nowMs: number): string {
   const { request, source, target, keyspaces } = plan;
   const { id, timeMs, clusterId } = source.chosen.point;
   const { settings, users } = settingsOf(plan);
@@ -78,7 +82,7 @@ export function planText(plan: RestorePlan, preview: Preview | undefined, nowMs:
     Point: [`${timeText(timeMs)} (${durationText(Math.max(0, nowMs - timeMs))} ago) of cluster ${clusterId}`, id],
     Keys: hasKeys ? keyLines(plan, preview) : [],
     Sequences: hasKeys ? [count(plan.sequenceCount)] : [],
-    Keyspaces: keyspaces.map(keyspaceLine),
+    Keyspaces: keyspaces.flatMap((step) => keyspaceLines(step, preview?.keyspaces.get(step.name))),
     Settings: Object.entries(settings).map(([name, value]) => `${name}=${String(value)}`),
     Users: users.length > 0 ? [users.join(", ")] : [],
     Rights: hasRights ? [`as of ${timeText(source.newest.point.timeMs)}: repeat any later revocation`] : [],
@@ -90,7 +94,9 @@ export function planText(plan: RestorePlan, preview: Preview | undefined, nowMs:
     .join("");
 }
 
-export function planRecord(plan: RestorePlan) {
+/** With a preview, `keys` and `examples` are those of the chosen keyspace, or else of the keys outside keyspaces. */
+export function planRecord(plan: RestorePlan, preview?: RestorePreview) {
+  const { scope } = plan.request;
   const { id, timeMs, clusterId } = plan.source.chosen.point;
   return {
     point: { id, time: timeText(timeMs), clusterId },
@@ -101,7 +107,9 @@ export function planRecord(plan: RestorePlan) {
       action,
       keys: load?.contents.keyCount ?? live?.keys,
       revision: load?.revision ?? live?.revision,
+      changes: changesRecord(preview?.keyspaces.get(name)),
     })),
+    ...changesRecord(scope.kind === "keyspace" ? preview?.keyspaces.get(scope.to) : preview?.native),
     ...settingsOf(plan),
     margins: plan.hasLiveCounters ? { ...plan.margins, revisions: 0 } : plan.margins,
   };

@@ -1,19 +1,20 @@
 /** `restore`: plans, shows the plan, asks, and applies it. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { applyRestore, compareKeys, inspectTarget, isInUse, parseAt, planRestore } from "@rhea/backup";
-import type { RestoreDependencies, RestorePlan, RestoreScope, RestoreTarget } from "@rhea/backup";
+import { applyRestore, cutSource, inspectTarget, isInUse, parseAt, planRestore, previewRestore } from "@rhea/backup";
+import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError } from "@rhea/common";
+import { grpcNet } from "@rhea/common/env-node";
 import { ask, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, type Progress } from "../notes.js";
-import { bytesText, keyText } from "../output.js";
+import { bytesText } from "../output.js";
 import { openRepositoryStorage } from "./repository-flags.js";
 import { requestOf, type RestoreFlags } from "./restore-flags.js";
-import { countsText, planRecord, planText, scopeText, type Preview } from "./restore-report.js";
+import { countsText, planRecord, planText, scopeText } from "./restore-report.js";
 import { writeResultFile } from "./result-file.js";
+import { RUNTIME } from "./run-source.js";
 
-const MAX_EXAMPLES = 20;
 /** A long load should outlast an election or a write stall. */
 const MIN_TIMEOUT_MS = 60_000;
 
@@ -62,16 +63,14 @@ function isRestored(scope: RestoreScope, { info, keyspaces }: RestoreTarget): bo
   return keyspaces.some((keyspace) => isInUse(keyspace) && keyspace.owner === scope.owner);
 }
 
-async function previewOf(dependencies: RestoreDependencies, { request, source }: RestorePlan): Promise<Preview> {
-  const examples: Record<keyof Preview["examples"], string[]> = { added: [], changed: [], deleted: [] };
-  const keys = await compareKeys(dependencies, request, source.chosen, {
-    label: "comparing keys",
-    onBatch(batch) {
-      for (const { outcome, row } of batch)
-        if (examples[outcome].length < MAX_EXAMPLES) examples[outcome].push(keyText(fromLatin1(row.key)));
-    },
-  });
-  return { keys, examples };
+async function previewOf(
+  context: CommandContext,
+  dependencies: RestoreDependencies,
+  plan: RestorePlan,
+): Promise<RestorePreview> {
+  const { tls, dial } = await context.target();
+  const cuts = cutSource({ admin: dependencies.client.admin, env: { ...RUNTIME, net: grpcNet({ tls, dial }) } });
+  return previewRestore(dependencies, plan, cuts).finally(() => cuts.close());
 }
 
 async function showAndApply({ context, flags, progress, dependencies }: RestoreRun, plan: RestorePlan): Promise<void> {
@@ -80,15 +79,15 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const { scope } = plan.request;
   // Comparing reads everything once more, so it is done only for somebody who decides by it.
   const needsPreview = dryRun || (!yes && cli.isTerminal && plan.target.conflict !== undefined);
-  const preview = needsPreview ? await previewOf(dependencies, plan) : undefined;
+  const preview = needsPreview ? await previewOf(context, dependencies, plan) : undefined;
   const text = planText(plan, preview, Date.now());
   progress.clear();
   if (!dryRun && (context.output === "table" || (!yes && cli.isTerminal))) cli.stderr.write(text);
-  for (const warning of plan.warnings) progress.warn(warning);
+  for (const warning of [...plan.warnings, ...(preview?.warnings ?? [])]) progress.warn(warning);
   if (dryRun)
     return printText(
       context,
-      { result: "dry-run", ...planRecord(plan), ...preview },
+      { result: "dry-run", ...planRecord(plan, preview) },
       `${text}dry run: nothing was changed\n`,
     );
   if (!yes && !(cli.isTerminal && (await ask(cli, "Type yes to restore: ")) === "yes"))

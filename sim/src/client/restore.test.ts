@@ -9,12 +9,13 @@ import {
   memoryScratch,
   objectCodec,
   planRestore,
+  previewRestore,
 } from "@rhea/backup";
-import type { Repository, RestoreRequest } from "@rhea/backup";
+import type { CutSource, Repository, RestoreRequest } from "@rhea/backup";
 import { KeyspaceState, createClient, type RheaClient } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
-import { KeyValue } from "@rhea/proto/etcd";
+import { KeyValue, LeaseGrantRequest, StoredUser } from "@rhea/proto/etcd";
 import { createProcessTime } from "@rhea/testkit";
 import { regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
 import { startSmallSite } from "../world/small-site.js";
@@ -22,6 +23,7 @@ import { createStage } from "../world/stage.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 const WHOLE: RestoreRequest = { selector: {}, scope: { kind: "cluster" }, onConflict: "refuse" };
+const REPLACE_A = { scope: { kind: "keyspace", from: "a", to: "a" }, onConflict: "replace" } as const;
 const newRepository = (): Repository => ({ store: memoryObjectStore(), codec: objectCodec() });
 
 /** `lateMs` is added to the time at which restores believe to run. */
@@ -48,7 +50,7 @@ async function start(repository: Repository, lateMs = 0) {
       timestamp: String(await kv.getTimestamp()),
     };
   };
-  const restore = async (overrides: Partial<RestoreRequest> = {}, client = restorer) => {
+  const prepare = async (overrides: Partial<RestoreRequest>, client = restorer) => {
     const request = { ...WHOLE, ...overrides };
     const dependencies = {
       repository,
@@ -59,17 +61,45 @@ async function start(repository: Repository, lateMs = 0) {
       startPhase: () => () => undefined,
     };
     const plan = await planRestore(dependencies, request, await inspectTarget(client, request.scope));
+    return { dependencies, plan };
+  };
+  const preview = async (overrides: Partial<RestoreRequest>, cuts: CutSource = cutSource({ admin: kv.admin, env })) => {
+    const { dependencies, plan } = await prepare(overrides);
+    return previewRestore(dependencies, plan, cuts);
+  };
+  const restore = async (overrides: Partial<RestoreRequest> = {}, client = restorer) => {
+    const { dependencies, plan } = await prepare(overrides, client);
     return { plan, ...(await applyRestore(dependencies, plan)) };
   };
   const backup = () => backupOnce({ repository, cuts: cutSource({ admin: kv.admin, env }), env, readMetadata });
-  return { site, kv, restorer, run, backup, restore };
+  const wait = (ms: number) => sleep(env.scheduler, ms);
+  const deleteKeyspace = async (name: string) => {
+    const old = await kv.admin.keyspaces.describe(name);
+    await kv.admin.keyspaces.delete(old!);
+    while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await wait(100);
+  };
+  return { site, kv, restorer, run, backup, restore, preview, deleteKeyspace, wait };
 }
 
-async function createKeyspace({ admin: { keyspaces } }: RheaClient, name: string, revision = 10): Promise<void> {
+/** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
+async function createKeyspace(kv: RheaClient, name: string, { content = "k", hasAuth = false } = {}): Promise<void> {
+  const { keyspaces } = kv.admin;
   const made = await keyspaces.create(name, { forLoading: true, owner: "me", settings: { quotaBytes: 1 << 20 } });
-  const row = { key: Buffer.from("k"), createRevision: 2, modRevision: 2, version: 1 };
-  await keyspaces.load(made, { keys: [toBytes(KeyValue, row)] });
-  await keyspaces.open(made, revision);
+  const keys = content.split(" ").map((word, index) => {
+    const [key = "", value = "", lease = "0"] = word.split("=");
+    const revisions = { createRevision: 2, modRevision: 2 + index, version: 1 };
+    return toBytes(KeyValue, {
+      key: Buffer.from(key, "latin1"),
+      value: Buffer.from(value),
+      lease: BigInt(lease),
+      ...revisions,
+    });
+  });
+  const users = [toBytes(StoredUser, { name: "root", roles: ["root"] })];
+  if (hasAuth) await keyspaces.loadAuth(made, { isEnabled: true, revision: 1, users });
+  await keyspaces.load(made, { leases: [toBytes(LeaseGrantRequest, { id: 1n, ttl: 3_600 })] });
+  await keyspaces.load(made, { keys });
+  await keyspaces.open(made, 10 + keys.length);
 }
 
 const contentOf = async (kv: RheaClient): Promise<string> =>
@@ -183,6 +213,83 @@ describe("a restore", function () {
       assert.equal(await kv.getLatestSequence("ids"), 1e12 + 1);
       assert.ok((await kv.admin.keyspaces.describe("a"))!.revision > 1e13);
       assert.notEqual((await kv.admin.keyspaces.describe("later"))?.state, KeyspaceState.KEYSPACE_SERVING);
+    });
+  });
+
+  it("previews the keys that each keyspace would gain, change and lose", async () => {
+    const { kv, run, backup, preview, deleteKeyspace } = await start(newRepository());
+    const many = Array.from({ length: 1_024 }, (_, index) => String(1_000 + index));
+    const long = "x".repeat(70_000);
+    await run(async () => {
+      await createKeyspace(kv, "a", { content: `\xff=1 value=1 same=1 lease=1 gone=1 ${long}` });
+      await backup();
+      await deleteKeyspace("a");
+      await createKeyspace(kv, "a", { content: `${long} new=1 same=1 value=2 lease=1=1` });
+      await createKeyspace(kv, "a-b", { content: many.toReversed().join(" ") });
+      const expected = {
+        keys: { added: 2, changed: 2, deleted: 1, unchanged: 2, kept: 0 },
+        examples: { added: ["gone", "\xff"], changed: ["lease", "value"], deleted: ["new"] },
+      };
+      assert.deepEqual([...(await preview(REPLACE_A)).keyspaces], [["a", expected]]);
+      const { keyspaces } = await preview({ onConflict: "replace" });
+      assert.deepEqual(keyspaces.get("a"), expected);
+      assert.equal(keyspaces.get("a-b")?.keys.deleted, many.length);
+      assert.deepEqual(keyspaces.get("a-b")?.examples.deleted, many.slice(0, 20));
+
+      const noCuts = { take: () => Promise.reject(new RheaError("UNAVAILABLE", "no store")) };
+      const copy = await preview({ scope: { ...REPLACE_A.scope, to: "copy" } }, noCuts);
+      assert.equal(copy.keyspaces.get("copy")?.keys.added, 6);
+      const failed = await preview(REPLACE_A, noCuts);
+      assert.deepEqual(
+        [failed.keyspaces.size, ...failed.warnings],
+        [0, "the keys of keyspace a were not compared: no store"],
+      );
+    });
+  });
+
+  it("turns a keyspace's authentication off only if told to", async () => {
+    const { kv, run, backup, restore, deleteKeyspace } = await start(newRepository());
+    const hasAuth = async () => (await kv.admin.keyspaces.describe("a"))?.isAuthEnabled;
+    await run(async () => {
+      await createKeyspace(kv, "a");
+      const selector = { id: (await backup()).id };
+      await deleteKeyspace("a");
+      await createKeyspace(kv, "a", { hasAuth: true });
+      const refusal = { code: "OPERATION_REFUSED", message: /on now.*--allow-auth-off/ };
+      await assert.rejects(restore(REPLACE_A), refusal);
+      await assert.rejects(restore({ onConflict: "replace" }), refusal);
+      assert.equal(await hasAuth(), true);
+      await backup();
+      await deleteKeyspace("a");
+      await assert.rejects(restore({ ...REPLACE_A, selector }), /on at the newest point/);
+      const { plan } = await restore({ ...REPLACE_A, selector, allowAuthOff: true });
+      assert.match(plan.warnings.join(), /turns it OFF/);
+      assert.equal(await hasAuth(), false);
+    });
+  });
+
+  it("warns of rights that may be outdated, and of what it leaves out", async () => {
+    const repository = newRepository();
+    const { kv, run, backup, restore, deleteKeyspace, wait } = await start(repository);
+    await run(async () => {
+      await createKeyspace(kv, "a", { hasAuth: true });
+      await kv.admin.keyspaces.create("half", { forLoading: true });
+      await kv.getSequence("p/ids");
+      const selector = { id: (await backup()).id };
+      const warningsOf = async (request: Partial<RestoreRequest>) =>
+        (await restore({ selector, onConflict: "replace", ...request })).plan.warnings.join("\n");
+      assert.equal(await warningsOf(REPLACE_A), "");
+      await deleteKeyspace("a");
+      await kv.admin.setClusterConfig({ learners: 1 });
+      await backup();
+      assert.match(await warningsOf({}), /a was deleted or replaced.*\n.*half is skipped.*\nlearners stays 1/);
+      assert.match(await warningsOf({ scope: { kind: "prefix", from: "p/", to: "p/" } }), /no keys with prefix "p\/"/);
+      await wait(200_000);
+      const newest = await backup();
+      assert.match(await warningsOf({ selector: { atMs: Date.parse(newest.time) - 10_000 } }), /3 min before --at/);
+      for await (const { name } of repository.store.list("manifests/"))
+        if (name.includes(newest.id)) await repository.store.put(name, Buffer.from("damaged"));
+      assert.match(await warningsOf(REPLACE_A), /rights revoked .* the newest point is unreadable/);
     });
   });
 

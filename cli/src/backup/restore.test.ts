@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { fileURLToPath } from "node:url";
+import type { RheaClient } from "@rhea/client";
+import { FEATURE_LEVEL } from "@rhea/proto";
+import { rheactl } from "../testing/command-run.js";
+import { fakeClient } from "../testing/fake-client.js";
+
+const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
+
+/** Restores the prefix "a" into a cluster whose only key was written after the backup. */
+async function restore(flags: string, input: string, isTerminal: boolean) {
+  const values = new Map([["a-later", Buffer.from("1")]]);
+  const client = {
+    ...fakeClient(values),
+    scan: async () => [...values].map(([key, value]) => ({ key: Buffer.from(key), value })),
+    deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
+    admin: { clusterInfo: async () => ({ clusterId: 7, featureLevel: FEATURE_LEVEL, restore: null }) },
+  } as unknown as RheaClient;
+  const environment = { isTerminal, stdin: Readable.from([input]), connect: async () => client };
+  const result = await rheactl(`restore --from ${FIXTURE} --at 2023-11-14T22:13:21Z --prefix a ${flags}`, environment);
+  return { ...result, keys: [...values.keys()] };
+}
+
+describe("rheactl restore", () => {
+  it("shows the changes before it asks, and restores after yes", async () => {
+    const { code, err, keys } = await restore("--replace", "yes\n", true);
+    assert.match(err, /1 added, 0 changed, 1 deleted.*\+ a\n +- a-later\n.* is LOST\nType yes to restore: /s);
+    assert.deepEqual([code, keys], [0, ["a"]]);
+  });
+
+  it("changes nothing after any other answer", async () => {
+    for (const answer of ["no\n", "y\n", "\n", ""]) {
+      const { code, err, keys } = await restore("--replace", answer, true);
+      assert.match(err, /Type yes.*nothing was changed/s);
+      assert.notEqual(code, 0);
+      assert.deepEqual(keys, ["a-later"]);
+    }
+  });
+
+  it("does not ask without a terminal, and needs --yes there", async () => {
+    const [refused, confirmed] = [
+      await restore("--replace", "yes\n", false),
+      await restore("--replace --yes", "", false),
+    ];
+    assert.match(refused.err, /nothing was changed.*--yes/);
+    assert.doesNotMatch(refused.err + confirmed.err, /Type yes/);
+    assert.notEqual(refused.code, 0);
+    assert.deepEqual([refused.keys, confirmed.code, confirmed.keys], [["a-later"], 0, ["a"]]);
+  });
+
+  it("changes nothing in a dry run, even with --yes, and warns that it assumes --replace", async () => {
+    const { code, out, err, keys } = await restore("--dry-run --yes -o json", "", false);
+    assert.match(err, /^\{"warning":.*showing what --replace would do/);
+    const { examples } = JSON.parse(out) as { examples: unknown };
+    assert.deepEqual([code, keys, examples], [0, ["a-later"], { added: ["a"], changed: [], deleted: ["a-later"] }]);
+  });
+});

@@ -17,11 +17,11 @@ export const isScryptHash = (hash: Uint8Array): boolean => hash.length === SCRYP
 export const fitsBcrypt = (password: string): boolean => Buffer.byteLength(password) <= BCRYPT.maxPasswordBytes;
 
 /** Why a store does not accept this as a bcrypt hash, as the predicate of a sentence; undefined if it does. */
-export function flawOfBcryptHash(hash: Uint8Array): string | undefined {
+export function flawOfBcryptHash(hash: Uint8Array, maxCost: number = BCRYPT.maxCost): string | undefined {
   const cost = Number(BCRYPT_FORMAT.exec(toLatin1(hash))?.[1]);
   if (Number.isNaN(cost)) return "is not a bcrypt hash";
-  if (cost >= BCRYPT.minCost && cost <= BCRYPT.maxCost) return undefined;
-  return `has bcrypt cost ${cost} (allowed: ${BCRYPT.minCost} to ${BCRYPT.maxCost})`;
+  if (cost >= BCRYPT.minCost && cost <= maxCost) return undefined;
+  return `has bcrypt cost ${cost} (allowed: ${BCRYPT.minCost} to ${maxCost})`;
 }
 
 /** Blocks the calling thread, so it is for command-line tools and simulations. */

@@ -13,7 +13,7 @@ import {
   PermissionType,
   StoredUser,
 } from "@rhea/proto/etcd";
-import { fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-hash.js";
+import { BCRYPT, fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-hash.js";
 import type { Reply } from "../replies/reply.js";
 import { MAX_PERMISSIONS, ROOT } from "../state/accounts.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
@@ -86,7 +86,8 @@ function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: 
   if (!hasBcrypt) throw invalid(`needs feature level ${KEYSPACE_AUTH_LEVEL}: finish the upgrade, or send the password`);
   if (password !== "") throw invalid("came with a password: send only one of them");
   const hash = Buffer.from(hashedPassword, "base64");
-  const flaw = flawOfBcryptHash(hash);
+  // All keyspaces share a store's hashing queue, so only the cluster's administrators may set slower hashes.
+  const flaw = flawOfBcryptHash(hash, BCRYPT.cost);
   if (flaw !== undefined) throw invalid(`${flaw} once decoded from base64`);
   return hash;
 }

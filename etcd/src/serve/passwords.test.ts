@@ -42,7 +42,7 @@ describe("password hashes", function () {
     const add = async (text: string, password = "") =>
       (await rig.at(1).ask("UserAdd", { name: "ada", password, hashedPassword: base64(text) })).error ?? "";
     assert.match(await add(hash.slice(0, 48)), /not a bcrypt hash/);
-    assert.match(await add(hash.replace("04", "15")), /cost 15 \(allowed: 4 to 14\)/);
+    assert.match(await add(hash.replace("04", "11")), /cost 11 \(allowed: 4 to 10\)/);
     assert.match(await add(hash, "pw"), /only one of them/);
     setLevel(rig, 7);
     assert.match(await add(hash), /feature level 8/);

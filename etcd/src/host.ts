@@ -99,6 +99,8 @@ export interface Host extends Omit<Environment, "disk"> {
   hasNoRegion(keyspace: string): Promise<boolean>;
   /** Asks PD to make the keyspace's region; true when it is there. */
   place(keyspace: string): Promise<boolean>;
+  /** Whether a restore has closed the cluster. Only management calls are served then. */
+  isRestoring?(): boolean;
   /** For metrics: a call that arrived at this store has ended with a gRPC status code. */
   onCallEnded?(path: string, code: number, durationMs: number): void;
 }

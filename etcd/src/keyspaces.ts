@@ -169,11 +169,14 @@ export class Keyspaces implements Door, Front {
   }
 
   serveHere(call: Handed): CallListener {
-    return serveHere(this.#replicas.get(call.keyspace), call);
+    // The call may have entered before the restore began, or at a store that has not heard of it.
+    if (call.caller === null || !this.#isRestoring) return serveHere(this.#replicas.get(call.keyspace), call);
+    call.end(outcomeOf(ERRORS.restoring));
+    return DEAF;
   }
 
   createDefault(): Promise<void> {
-    return this.#management.createDefault();
+    return this.#isRestoring ? Promise.reject(ERRORS.restoring) : this.#management.createDefault();
   }
 
   track(call: Routed): void {
@@ -184,6 +187,10 @@ export class Keyspaces implements Door, Front {
 
   forget(call: Routed): void {
     this.#calls.delete(call);
+  }
+
+  get #isRestoring(): boolean {
+    return this.host.isRestoring?.() === true;
   }
 
   /** What each keyspace has to lose, in bytes: its calls, and once those are shed, its connections. */
@@ -241,6 +248,7 @@ export class Keyspaces implements Door, Front {
 
   #refusal(share: KeyspaceShare, isWatch: boolean): Status | undefined {
     if (isWatch && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
+    if (this.#isRestoring) return ERRORS.restoring;
     return share.isShed ? ERRORS.shed : undefined;
   }
 
@@ -288,6 +296,7 @@ export class Keyspaces implements Door, Front {
     this.#timer ??= this.host.scheduler.setTimer(TICK_MS, () => {
       const nowMs = this.host.clock.monotonicMs();
       this.#timer = undefined;
+      if (this.#isRestoring) for (const stream of this.#streams.keys()) stream.end(ERRORS.restoring);
       for (const call of this.#calls) call.tick(nowMs);
       for (const replica of this.#replicas.values()) replica.tick(nowMs);
       this.#heap.tick(nowMs, this.#replicas.values());

@@ -105,6 +105,7 @@ export const ERRORS = {
   /** Never shown: the store that has the connection tries another replica. Nothing was done. */
   misdirected: new EtcdError(CODE.unavailable, "rhea: this replica cannot serve the call"),
   absent: new EtcdError(CODE.notFound, "rhea: this keyspace does not exist: see rheactl keyspace list"),
+  restoring: new EtcdError(CODE.unavailable, "rhea: the cluster is being restored; retry"),
   loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
 } as const;
 

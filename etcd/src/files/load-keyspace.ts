@@ -36,6 +36,8 @@ export interface LoadOptions {
   readonly owner?: string | undefined;
   /** The keyspace begins this far above the source's revision; at least 1. */
   readonly bumpRevision: number;
+  /** The caller opens the keyspace later. */
+  readonly staysClosed?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Gets the totals that the keyspace has acknowledged. */
   readonly onProgress?: ((loaded: { readonly keys: number; readonly bytes: number }) => void) | undefined;
@@ -75,7 +77,8 @@ export async function loadKeyspace(
       throw new RheaError("INVALID_ARGUMENT", `it would begin at revision ${revision}, over ${MAX_REVISION}`);
     stopIfInterrupted(signal);
     isOpening = true;
-    return { info: await keyspaces.open(made, revision), sourceRevision, ...counts, ...accounts };
+    const info = options.staysClosed === true ? made : await keyspaces.open(made, revision);
+    return { info, sourceRevision, ...counts, ...accounts };
   } catch (cause) {
     const { code, message } = RheaError.from(cause);
     // An opening whose answer was lost may have happened, and clients may have written since.

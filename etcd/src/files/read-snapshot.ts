@@ -12,7 +12,6 @@ export interface Snapshot {
   readonly revision: number;
   /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
   readonly hasHash: boolean;
-  readonly isAuthEnabled: boolean;
   /** Undefined: the file does not say whether its source had auth on. */
   readonly auth: ImageAuth | undefined;
   /** With the time that they were granted, which each renewal gives again. */
@@ -47,7 +46,6 @@ export function readSnapshot(file: FileBytes): Snapshot {
   return {
     revision,
     hasHash,
-    isAuthEnabled: auth?.isEnabled === true,
     auth,
     leases: readLeases(file, bolt),
     keyCount: present.length,

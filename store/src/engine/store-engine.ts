@@ -133,7 +133,7 @@ export class StoreEngineCore implements StoreEngine {
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
-    this.keyspaces = new HostedKeyspaces(options, this.#ranges);
+    this.keyspaces = new HostedKeyspaces(options, this.#ranges, () => this.restoreGate.isClosed);
     this.#context = this.#createContext();
     this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({

@@ -65,6 +65,15 @@ async function withValue(value: string, historyMs = 0): Promise<Subject> {
 }
 
 describe("a region that holds a keyspace", () => {
+  it("serves only management calls while the restore gate is closed", async () => {
+    const subject = await withValue("v");
+    subject.engine.restoreGate.set(true);
+    await assert.rejects(put(subject, "lost"), /being restored/);
+    await manage(subject, { action: KeyspaceAction.KEYSPACE_DESCRIBE });
+    subject.engine.restoreGate.set(false);
+    assert.match(await get(subject), /^v@/);
+  });
+
   it("has its values and their history after a restart", async () => {
     const before = await withValue("one");
     await put(before, "two");

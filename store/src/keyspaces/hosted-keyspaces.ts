@@ -21,8 +21,12 @@ export class HostedKeyspaces implements RegionKeyspaces {
   readonly #hosted = new Map<Region, Hosted>();
   #isClosed = false;
 
-  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
-    this.all = new Keyspaces({ ...hostOf(options, ranges), onCallEnded: this.calls.count.bind(this.calls) });
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, isRestoring: () => boolean) {
+    this.all = new Keyspaces({
+      ...hostOf(options, ranges),
+      isRestoring,
+      onCallEnded: this.calls.count.bind(this.calls),
+    });
   }
 
   /** Call it when a region has begun, ended or changed. */

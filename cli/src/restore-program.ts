@@ -17,7 +17,7 @@ export function addRestoreCommand(program: Command, run: Runner): void {
   const command = program
     .command("restore")
     .description("restore the cluster, a prefix or a keyspace from a backup")
-    .requiredOption("--from <dir>", "a directory or s3://BUCKET/PREFIX")
+    .option("--from <dir>", "a directory or s3://BUCKET/PREFIX; required except with --abort")
     .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
     .addOption(new Option("--id <id>", "the point with this id, from backup list").conflicts("at"))
     .option("--source-cluster <id>", "whose backup to use, if several clusters share the location")
@@ -52,7 +52,10 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")
     .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");
-  withRepositoryFlags(command)
+  const others = withRepositoryFlags(command).options.map((option) => option.attributeName());
+  const abort = new Option("--abort", "give up an unfinished cluster restore, and open the cluster as it is");
+  command
+    .addOption(abort.conflicts(others.filter((name) => name !== "yes")))
     .addHelpText("after", HELP)
     .action(run(lazy(async () => (await import("./backup/restore.js")).restore)));
 }

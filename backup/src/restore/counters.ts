@@ -19,7 +19,7 @@ export interface Margins {
 
 /** The margins for counters that were read `elapsedMs` ago. */
 export function marginsAfter({ revisionMargin, sequenceMargin }: RestoreRequest, elapsedMs: number): Margins {
-  const { revision, sequence } = defaultMargins(Math.max(0, elapsedMs));
+  const { revision, sequence } = defaultMargins(elapsedMs);
   return { revisions: revisionMargin ?? revision, sequences: sequenceMargin ?? sequence };
 }
 

@@ -1,21 +1,17 @@
-/** Restores etcd keyspaces: keys and leases from the chosen point, with the users, roles and client CAs of the newest. */
+/** Plans the restore of etcd keyspaces: keys and leases from the chosen point, with the users, roles and client CAs of the newest. */
 import { RheaError } from "@rhea/common";
-import { loadKeyspace, readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
-import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
+import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
+import { KEYSPACE_LOAD_LIMITS, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
 import { marginsAfter } from "./counters.js";
 import { NAMESPACE } from "./fold.js";
-import type { RestoreDependencies, RestoreRequest } from "./request.js";
+import type { RestoreRequest } from "./request.js";
 import type { OpenPoint, RestoreSource } from "./source.js";
 import { isInUse, type RestoreTarget } from "./target.js";
 
-const POLL_MS = 100;
-const DELETION_TIMEOUT_MS = 30 * 60_000;
-
 export interface KeyspaceStep {
   readonly name: string;
-  /** `keep`: an interrupted run has restored it, and clients may have written to it since. */
-  readonly action: "create" | "replace" | "delete" | "keep";
+  readonly action: "create" | "replace" | "delete";
   readonly live: KeyspaceInfo | undefined;
   readonly load?: {
     readonly contents: KeyspaceContents;
@@ -52,7 +48,6 @@ async function planLoad(
   const { chosen, newest } = source;
   const live = target.keyspaces.find((each) => each.name === name);
   const isUsed = live !== undefined && isInUse(live);
-  if (isUsed && target.unfinished === chosen.point.id) return { name, action: "keep", live };
   const found = newest === chosen ? archived : await readContents(newest, from);
   const later = found?.state === KeyspaceState.KEYSPACE_SERVING ? found : undefined;
   // A keyspace that was deleted and created again is another one, and may not have authentication on.
@@ -112,49 +107,7 @@ export async function planKeyspaces(planning: Planning): Promise<KeyspaceStep[]>
     } else if (archived?.state === KeyspaceState.KEYSPACE_LOADING)
       warnings.push(`keyspace ${from} is skipped, because it was still loading at this point`);
   }
-  if (request.onConflict !== "replace" || target.unfinished === source.chosen.point.id) return steps;
+  if (request.onConflict !== "replace") return steps;
   const surplus = target.keyspaces.filter((live) => !steps.some(({ name }) => name === live.name));
   return [...surplus.map((live): KeyspaceStep => ({ name: live.name, action: "delete", live })), ...steps];
-}
-
-async function deleteAndWait(dependencies: RestoreDependencies, live: KeyspaceInfo): Promise<void> {
-  const { keyspaces } = dependencies.client.admin;
-  const report = dependencies.startPhase(`deleting keyspace ${live.name}`, "bytes");
-  let current = await keyspaces.describe(live.name);
-  if (current !== undefined && isInUse(current) && !isInUse(live))
-    throw new RheaError("ALREADY_EXISTS", `keyspace ${live.name} has been written to meanwhile: stop its clients`);
-  await keyspaces.delete(live);
-  for (let waitedMs = 0; (current = await keyspaces.describe(live.name))?.id === live.id; waitedMs += POLL_MS) {
-    if (waitedMs > DELETION_TIMEOUT_MS)
-      throw new RheaError("DEADLINE_EXCEEDED", `keyspace ${live.name} is still being deleted`);
-    report(Math.max(0, live.bytes - (current?.bytes ?? 0)), live.bytes);
-    await dependencies.sleep(POLL_MS);
-  }
-}
-
-export async function applyKeyspaceStep(dependencies: RestoreDependencies, step: KeyspaceStep): Promise<void> {
-  const { name, action, live, load } = step;
-  if (action !== "keep" && live !== undefined) await deleteAndWait(dependencies, live);
-  if (load === undefined) return;
-  const { keyspaces } = dependencies.client.admin;
-  const { contents, settings, owner, revision } = load;
-  const report = dependencies.startPhase(`restoring keyspace ${name}`, "count");
-  // A keyspace may have been over its quota, so the quota applies only once it is loaded.
-  const finish = async (): Promise<number> => {
-    const loading = await keyspaces.describe(name);
-    const quotaBytes = settings.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default;
-    if (loading !== undefined) await keyspaces.configure(loading, { quotaBytes });
-    return contents.revision;
-  };
-  await loadKeyspace(
-    keyspaces,
-    name,
-    { ...contents, finish },
-    {
-      settings: { ...settings, quotaBytes: KEYSPACE_SETTINGS.quotaBytes.max },
-      owner,
-      bumpRevision: revision - contents.revision,
-      onProgress: ({ keys }) => report(keys, contents.keyCount),
-    },
-  );
 }

@@ -25,7 +25,7 @@ export interface KeyChanges {
 export interface RestorePreview {
   /** The keys outside keyspaces. */
   readonly native: KeyChanges;
-  /** By name. Lacks those that are kept, and those that a warning names. */
+  /** By name. Lacks those that a warning names. */
   readonly keyspaces: ReadonlyMap<string, KeyChanges>;
   readonly warnings: readonly string[];
 }
@@ -50,8 +50,7 @@ export async function previewRestore(
     label: "comparing keys",
     onBatch: (batch) => batch.forEach(({ outcome, row }) => addExample(examples[outcome], row.key)),
   });
-  const steps = plan.keyspaces.filter(({ action }) => action !== "keep");
-  return { native: { keys, examples }, ...(await compareKeyspaces(dependencies, steps, cuts)) };
+  return { native: { keys, examples }, ...(await compareKeyspaces(dependencies, plan.keyspaces, cuts)) };
 }
 
 /** A keyspace's rows are in revision order, so both sides are first sorted by key in scratch space. */

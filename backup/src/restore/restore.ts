@@ -5,12 +5,13 @@ import { resolvePoint } from "../repository/resolve.js";
 import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
 import { NAMESPACE } from "./fold.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
-import { applyKeyspaceStep, planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
+import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
+import { restoreKeyspaces } from "./load-keyspaces.js";
 import { preSplit } from "./pre-split.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 import { planSettings } from "./settings.js";
 import { openSource, type RestoreSource } from "./source.js";
-import { isInUse, type RestoreTarget } from "./target.js";
+import { inspectTarget, type RestoreTarget } from "./target.js";
 
 /** Close its `source` when done. */
 export interface RestorePlan extends CounterPlan {
@@ -35,6 +36,12 @@ export async function planRestore(
   });
   if (target.conflict !== undefined && asked.onConflict === "refuse")
     throw new RheaError("ALREADY_EXISTS", target.conflict);
+  const { unfinished = point.id, info } = target;
+  // A cluster that began closed has nothing to lose, and its job must follow a corrected spec.
+  if (unfinished !== point.id && asked.onConflict !== "replace" && info.restore?.atBootstrap !== true) {
+    const advice = `continue it with --id ${unfinished}, or use --replace to restore ${point.id} instead`;
+    throw new RheaError("OPERATION_REFUSED", `a restore of another point is unfinished: ${advice}`);
+  }
   // Behind a closed gate there is only what the interrupted run has written, or was told to replace.
   const request: RestoreRequest = target.unfinished === undefined ? asked : { ...asked, onConflict: "replace" };
   const source = await openSource(dependencies, request, point);
@@ -60,6 +67,9 @@ async function planFrom(
   let sequenceCount = 0;
   for await (const batch of archivedSequences(counters)) sequenceCount += batch.length;
   const warnings = [...source.warnings];
+  const { unfinished = point.id } = target;
+  if (unfinished !== point.id)
+    warnings.push(`the unfinished restore was of another point: to continue that one, use --id ${unfinished}`);
   if (scope.kind === "prefix" && !(await checkPrefixKeys(request, source))) {
     const problem = `restore point ${point.id} has no keys with prefix ${JSON.stringify(fromLatin1(scope.from).toString())}`;
     const message = `${problem}: if they were deleted, choose an earlier point with --at`;
@@ -87,10 +97,11 @@ async function checkPrefixKeys({ scope }: RestoreRequest, { chosen }: RestoreSou
   return hasKeys;
 }
 
-/** A rerun keeps the keyspaces that serve only under the plain id, which says that all of them came from that point. */
-function gateMarker({ source, keyspaces }: RestorePlan): string {
-  const isReplacing = keyspaces.some(({ action, live }) => action !== "keep" && live !== undefined && isInUse(live));
-  return source.chosen.point.id + (isReplacing ? " (replacing keyspaces)" : "");
+/** Planning and the confirmation take time, so call this just before `applyRestore`. Throws ALREADY_EXISTS if an empty target has got data. */
+export async function recheckTarget({ client }: RestoreDependencies, { request }: RestorePlan): Promise<void> {
+  if (request.onConflict !== "refuse") return;
+  const { conflict } = await inspectTarget(client, request.scope);
+  if (conflict !== undefined) throw new RheaError("ALREADY_EXISTS", conflict);
 }
 
 export async function applyRestore(
@@ -100,16 +111,17 @@ export async function applyRestore(
   const { client } = dependencies;
   const { request, source, target } = plan;
   const { kind } = request.scope;
+  const { id } = source.chosen.point;
   const warnings: string[] = [];
   if (kind === "cluster") {
-    await client.admin.beginRestore(gateMarker(plan), { force: target.unfinished !== undefined });
+    await client.admin.beginRestore(id, { force: (target.unfinished ?? id) !== id });
     if (Object.keys(plan.config).length > 0) await client.admin.setClusterConfig(plan.config);
     if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
   }
   // Counters come first: a prefix has no gate, so clients can see its keys at once.
   if (kind !== "keyspace") await restoreCounters(client, plan, dependencies.nowMs());
   const keys = await restoreKeys(dependencies, request, source.chosen);
-  for (const step of plan.keyspaces) await applyKeyspaceStep(dependencies, step);
-  if (kind === "cluster") await client.admin.endRestore(gateMarker(plan));
+  await restoreKeyspaces(dependencies, plan.keyspaces);
+  if (kind === "cluster") await client.admin.endRestore(id);
   return { keys, warnings };
 }

@@ -38,15 +38,29 @@ async function resolveNewest(
   try {
     return await resolvePoint(repository, { covering: [range], successorOf: clusterId });
   } catch (thrown) {
-    const hasUnrelatedClusters = RheaError.from(thrown).code === "INVALID_ARGUMENT";
-    if (hasUnrelatedClusters) return resolvePoint(repository, { covering: [range], clusterId });
+    // Other clusters in the location are unrelated, or use another key.
+    const { code } = RheaError.from(thrown);
+    if (code === "INVALID_ARGUMENT" || code === "INVALID_CONFIG")
+      return resolvePoint(repository, { covering: [range], clusterId });
     throw thrown;
+  }
+}
+
+/** Undefined if one of them needs another encryption key. */
+async function readHeads(repository: Repository, warnings: string[]): Promise<PointSummary[] | undefined> {
+  try {
+    return await newestPoints(repository);
+  } catch (thrown) {
+    const { code, message } = RheaError.from(thrown);
+    if (code !== "INVALID_CONFIG") throw thrown;
+    warnings.push(`the counters and revocations of other clusters in this location may be missed: ${message}`);
+    return undefined;
   }
 }
 
 /** Reads and checks all objects that the restore needs. */
 export async function openSource(
-  dependencies: RestoreDependencies,
+  dependencies: Pick<RestoreDependencies, "repository" | "scratch" | "startPhase">,
   { scope, selector }: RestoreRequest,
   point: RestorePoint,
 ): Promise<RestoreSource> {
@@ -64,10 +78,10 @@ export async function openSource(
       `this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`,
     );
   let newest = chosen;
-  let heads: readonly PointSummary[] = [];
+  let heads: readonly PointSummary[] | undefined;
   try {
-    heads = await newestPoints(repository);
-    if (heads.some(({ timeMs }) => timeMs > point.timeMs)) {
+    heads = await readHeads(repository, warnings);
+    if (heads?.some(({ timeMs }) => timeMs > point.timeMs) ?? true) {
       const later = await resolveNewest(repository, point, range);
       const namespaces = NAMESPACES_OF[scope.kind].filter((each) => each !== NAMESPACE.values);
       if (later.timeMs > point.timeMs) newest = await open(later, "reading the newest counters and rights", namespaces);
@@ -85,5 +99,5 @@ export async function openSource(
     await chosen.close();
     await newest.close();
   };
-  return { chosen, newest, heads, warnings, close };
+  return { chosen, newest, heads: heads ?? [], warnings, close };
 }

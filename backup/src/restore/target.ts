@@ -8,7 +8,7 @@ export interface RestoreTarget {
   readonly info: ClusterInfoResponse;
   /** Those within the scope, in any state. */
   readonly keyspaces: readonly KeyspaceInfo[];
-  /** The gate's marker, if a cluster restore has begun and not finished. */
+  /** The point's id, if a cluster restore has begun and not finished. */
   readonly unfinished: string | undefined;
   /** Says which data is in the way and what to do. Undefined if there is none. */
   readonly conflict: string | undefined;
@@ -19,11 +19,20 @@ export function isInUse({ state, revision, keys, leases, isAuthEnabled }: Keyspa
   return state === KeyspaceState.KEYSPACE_SERVING && (revision > 1 || keys + leases > 0 || isAuthEnabled);
 }
 
+/** Also true during an import or a restore. */
+export function hasData(keyspace: KeyspaceInfo): boolean {
+  return isInUse(keyspace) || keyspace.state === KeyspaceState.KEYSPACE_LOADING;
+}
+
 const quote = (key: Buffer): string => JSON.stringify(key.subarray(0, 80).toString());
 
 async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: readonly KeyspaceInfo[]) {
-  const used = keyspaces.find(isInUse);
+  // A job may repeat its own interrupted load.
+  const isOwn = ({ owner }: KeyspaceInfo) => scope.kind === "keyspace" && owner !== "" && owner === scope.owner;
+  const used = keyspaces.find((each) => (isOwn(each) ? isInUse(each) : hasData(each)));
   const replace = "--replace to make it equal to the backup";
+  if (used !== undefined && !isInUse(used))
+    return `keyspace ${used.name} is being imported or restored: if that was interrupted, use ${replace}`;
   if (scope.kind === "keyspace")
     return used && `keyspace ${used.name} exists, with ${used.keys} keys: use --as for another name, or ${replace}`;
   const prefix = fromLatin1(targetPrefix(scope));
@@ -32,11 +41,11 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
     const advice = `use --if-absent to add only missing keys, --to-prefix for another place, or ${replace}`;
     return first && `prefix ${quote(prefix)} has data, such as key ${quote(first.key)}: ${advice}`;
   }
-  const hasData = (what: string): string =>
+  const occupiedBy = (what: string): string =>
     `the cluster has data, such as ${what}: restore into an empty one, choose a --prefix or --keyspace, or use ${replace}`;
-  if (first !== undefined) return hasData(`key ${quote(first.key)}`);
-  for await (const { key } of client.sequences()) return hasData(`sequence ${quote(key)}`);
-  return used && hasData(`keyspace ${used.name}`);
+  if (first !== undefined) return occupiedBy(`key ${quote(first.key)}`);
+  for await (const { key } of client.sequences()) return occupiedBy(`sequence ${quote(key)}`);
+  return used && occupiedBy(`keyspace ${used.name}`);
 }
 
 /** Throws if the cluster cannot take this restore, whatever its data. */
@@ -50,7 +59,7 @@ export async function inspectTarget(client: RheaClient, scope: RestoreScope): Pr
   if (info.restore !== null && scope.kind !== "cluster")
     throw new RheaError(
       "OPERATION_REFUSED",
-      "the cluster is closed for a restore of the whole cluster: finish that first",
+      "the cluster is closed for a restore of the whole cluster: finish that first, or use --abort",
     );
   const names = scope.kind === "cluster" ? await admin.keyspaces.names() : scope.kind === "keyspace" ? [scope.to] : [];
   const keyspaces: KeyspaceInfo[] = [];

@@ -6,7 +6,8 @@ import { numberWithin, optionalNumber } from "../commands/context.js";
 import type { RepositoryFlags } from "./repository-flags.js";
 
 export interface RestoreFlags extends RepositoryFlags {
-  readonly from: string;
+  readonly from?: string;
+  readonly abort?: boolean;
   readonly at?: string;
   readonly id?: string;
   readonly sourceCluster?: string;

@@ -63,9 +63,9 @@ function settingsOf({ config }: RestorePlan) {
 }
 
 function effectLines({ request, target }: RestorePlan): string[] {
-  const isLosingWrites = target.conflict !== undefined && request.onConflict === "replace";
+  const isLosingWrites = (target.conflict ?? target.unfinished) !== undefined && request.onConflict === "replace";
   return [
-    ...(target.unfinished === undefined ? [] : [`continues the unfinished restore of ${target.unfinished}`]),
+    ...(target.unfinished === undefined ? [] : [`a restore of ${target.unfinished} is unfinished`]),
     ...(isLosingWrites ? ["the target has data: everything written to it after this point is LOST"] : []),
     ...(request.scope.kind === "cluster" ? ["the cluster refuses clients until the restore has finished"] : []),
   ];
@@ -76,7 +76,7 @@ export function planText(plan: RestorePlan, preview: RestorePreview | undefined,
   const { id, timeMs, clusterId } = source.chosen.point;
   const { settings, users } = settingsOf(plan);
   const hasKeys = request.scope.kind !== "keyspace";
-  const hasRights = users.length > 0 || keyspaces.some(({ load }) => load !== undefined);
+  const hasAuth = users.length > 0 || keyspaces.some(({ load }) => load !== undefined);
   const sections: Record<string, readonly string[]> = {
     Restore: [`${scopeText(request.scope)}, into cluster ${target.info.clusterId}`],
     Point: [`${timeText(timeMs)} (${durationText(Math.max(0, nowMs - timeMs))} ago) of cluster ${clusterId}`, id],
@@ -85,7 +85,7 @@ export function planText(plan: RestorePlan, preview: RestorePreview | undefined,
     Keyspaces: keyspaces.flatMap((step) => keyspaceLines(step, preview?.keyspaces.get(step.name))),
     Settings: Object.entries(settings).map(([name, value]) => `${name}=${String(value)}`),
     Users: users.length > 0 ? [users.join(", ")] : [],
-    Rights: hasRights ? [`as of ${timeText(source.newest.point.timeMs)}: repeat any later revocation`] : [],
+    Auth: hasAuth ? [`as of ${timeText(source.newest.point.timeMs)}: repeat any later revocation`] : [],
     Margins: [marginsLine(plan)],
     Note: effectLines(plan),
   };
@@ -100,7 +100,7 @@ export function planRecord(plan: RestorePlan, preview?: RestorePreview) {
   const { id, timeMs, clusterId } = plan.source.chosen.point;
   return {
     point: { id, time: timeText(timeMs), clusterId },
-    rightsTime: timeText(plan.source.newest.point.timeMs),
+    authTime: timeText(plan.source.newest.point.timeMs),
     sequences: plan.sequenceCount,
     keyspaces: plan.keyspaces.map(({ name, action, live, load }) => ({
       name,

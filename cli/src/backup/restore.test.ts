@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import type { RheaClient } from "@rhea/client";
+import type { Admin, RheaClient } from "@rhea/client";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
 const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
 
-/** Restores the prefix "a" into a cluster whose only key was written after the backup. */
-async function restore(flags: string, input: string, isTerminal: boolean) {
+/** Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans` scans. */
+async function restore(flags: string, input: string, isTerminal: boolean, emptyScans = 0) {
   const values = new Map([["a-later", Buffer.from("1")]]);
   const client = {
     ...fakeClient(values),
-    scan: async () => [...values].map(([key, value]) => ({ key: Buffer.from(key), value })),
+    scan: async () => (emptyScans-- > 0 ? [] : [...values]).map(([key, value]) => ({ key: Buffer.from(key), value })),
     deleteAll: async (keys: Buffer[]) => keys.forEach((key) => values.delete(String(key))),
     admin: { clusterInfo: async () => ({ clusterId: 7, featureLevel: FEATURE_LEVEL, restore: null }) },
   } as unknown as RheaClient;
@@ -47,6 +47,28 @@ describe("rheactl restore", () => {
     assert.doesNotMatch(refused.err + confirmed.err, /Type yes/);
     assert.notEqual(refused.code, 0);
     assert.deepEqual([refused.keys, confirmed.code, confirmed.keys], [["a-later"], 0, ["a"]]);
+  });
+
+  it("refuses a target that has got data since it was inspected", async () => {
+    const { err, keys } = await restore("--yes", "", false, 1);
+    assert.match(err, /Point:.*ALREADY_EXISTS: prefix "a" has data/s);
+    assert.deepEqual(keys, ["a-later"]);
+  });
+
+  it("aborts a restore only when confirmed, and with no other flag", async () => {
+    const ended: unknown[] = [];
+    const admin = {
+      clusterInfo: async () => ({ restore: ended.length === 0 ? { backup: "one" } : null }),
+      endRestore: async (...given: unknown[]) => void ended.push(given),
+      close: () => undefined,
+    } as unknown as Admin;
+    const run = (flags: string) => rheactl(`restore ${flags}`, { connectAdmin: async () => admin });
+    assert.match((await run("--yes")).err, /--from is required/);
+    assert.match((await run("--abort")).err, /undoes nothing.*not confirmed/s);
+    assert.match((await run("--abort --yes --dry-run")).err, /--abort.*--dry-run/);
+    assert.match((await run("--abort --yes")).out, /aborted/);
+    assert.match((await run("--abort --yes")).out, /no restore is pending/);
+    assert.deepEqual(ended, [["", { force: true }]]);
   });
 
   it("changes nothing in a dry run, even with --yes, and warns that it assumes --replace", async () => {

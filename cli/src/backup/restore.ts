@@ -1,13 +1,22 @@
 /** `restore`: plans, shows the plan, asks, and applies it. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { applyRestore, cutSource, inspectTarget, isInUse, parseAt, planRestore, previewRestore } from "@rhea/backup";
+import {
+  applyRestore,
+  cutSource,
+  inspectTarget,
+  isInUse,
+  parseAt,
+  planRestore,
+  previewRestore,
+  recheckTarget,
+} from "@rhea/backup";
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError } from "@rhea/common";
 import { grpcNet } from "@rhea/common/env-node";
 import { ask, printText, type CommandContext } from "../commands/context.js";
-import { progressBar, startProgress, type Progress } from "../notes.js";
+import { progressBar, startProgress, warn, type Progress } from "../notes.js";
 import { bytesText } from "../output.js";
 import { openRepositoryStorage } from "./repository-flags.js";
 import { requestOf, type RestoreFlags } from "./restore-flags.js";
@@ -27,6 +36,9 @@ interface RestoreRun {
 
 export async function restore(context: CommandContext, flags: RestoreFlags): Promise<void> {
   const { cli } = context;
+  if (flags.abort === true) return abort(context, flags);
+  if (flags.from === undefined)
+    throw new RheaError("INVALID_ARGUMENT", "--from is required: give a directory or s3://BUCKET/PREFIX");
   const request = requestOf(flags);
   const { scope } = request;
   const repository = await openRepositoryStorage(cli, flags.from, flags);
@@ -56,6 +68,25 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   } finally {
     progress.clear();
   }
+}
+
+async function confirm({ cli }: CommandContext, action: string): Promise<void> {
+  if (cli.isTerminal && (await ask(cli, `Type yes to ${action}: `)) === "yes") return;
+  throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+}
+
+async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {
+  const admin = await context.admin();
+  if ((await admin.clusterInfo()).restore === null)
+    return printText(context, { result: "not-restoring" }, "no restore is pending: nothing was changed\n");
+  warn(
+    context,
+    "this undoes nothing: clients may see partly restored keys and missing keyspaces; stop the restore first",
+  );
+  if (!yes) await confirm(context, "open the cluster as it is");
+  // The empty name keeps PD from recording the point as restored.
+  await admin.endRestore("", { force: true });
+  await printText(context, { result: "aborted" }, "the restore is aborted, and the cluster serves clients\n");
 }
 
 function isRestored(scope: RestoreScope, { info, keyspaces }: RestoreTarget): boolean {
@@ -90,8 +121,8 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
       { result: "dry-run", ...planRecord(plan, preview) },
       `${text}dry run: nothing was changed\n`,
     );
-  if (!yes && !(cli.isTerminal && (await ask(cli, "Type yes to restore: ")) === "yes"))
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (!yes) await confirm(context, "restore");
+  await recheckTarget(dependencies, plan);
   const startMs = cli.now();
   const { keys, warnings } = await applyRestore(dependencies, plan).catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);

@@ -149,14 +149,14 @@ describe("a restore", function () {
         await assert.rejects(restore({ sequenceMargin: 5 }, dyingAt(restorer, call)), /killed/, call);
         if (call !== "setClusterConfig") await assert.rejects(kv.get("a", { timeoutMs: 500 }), /being restored/, call);
       }
-      const served = await kv.admin.keyspaces.describe("a");
+      const earlier = await kv.admin.keyspaces.describe("a");
       await restore({ sequenceMargin: 5 });
       assert.equal(await contentOf(kv), "a=1 z=1");
       assert.equal(await kv.getLatestSequence("ids"), 12);
       const { id, state, keys, owner, settings } = (await kv.admin.keyspaces.describe("a")) ?? {};
       assert.deepEqual(
-        [id, state, keys, owner, settings?.quotaBytes],
-        [served?.id, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20],
+        [id === earlier?.id, state, keys, owner, settings?.quotaBytes],
+        [false, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20],
       );
       const { config } = await kv.admin.clusterInfo();
       assert.deepEqual([config?.mergeLimit, config?.learners], [3, 0]);
@@ -290,6 +290,36 @@ describe("a restore", function () {
       for await (const { name } of repository.store.list("manifests/"))
         if (name.includes(newest.id)) await repository.store.put(name, Buffer.from("damaged"));
       assert.match(await warningsOf(REPLACE_A), /rights revoked .* the newest point is unreadable/);
+    });
+  });
+
+  it("opens no keyspace before all are loaded, and changes the point of an unfinished restore only with --replace", async () => {
+    const { kv, restorer, run, backup, restore } = await start(newRepository());
+    const states = () => Promise.all(["a", "b"].map(async (name) => (await kv.admin.keyspaces.describe(name))?.state));
+    await run(async () => {
+      for (const name of ["a", "b"]) await createKeyspace(kv, name);
+      const { id } = await backup();
+      await kv.put("later", "1");
+      await backup();
+      await assert.rejects(restore({ selector: { id }, onConflict: "replace" }, dyingAt(restorer, "open")), /killed/);
+      assert.deepEqual(await states(), [KeyspaceState.KEYSPACE_LOADING, KeyspaceState.KEYSPACE_LOADING]);
+      await assert.rejects(restore(), new RegExp(`continue it with --id ${id}`));
+      assert.match((await restore({ onConflict: "replace" })).plan.warnings.join(), /of another point/);
+      assert.equal(await contentOf(kv), "later=1");
+      assert.deepEqual(await states(), [KeyspaceState.KEYSPACE_SERVING, KeyspaceState.KEYSPACE_SERVING]);
+    });
+  });
+
+  it("replaces a loading keyspace only for its owner", async () => {
+    const { kv, run, backup, restore } = await start(newRepository());
+    await run(async () => {
+      await createKeyspace(kv, "a");
+      await backup();
+      await kv.admin.keyspaces.create("b", { forLoading: true, owner: "job" });
+      const scope = { ...REPLACE_A.scope, to: "b" };
+      await assert.rejects(restore({ scope }), /b is being imported or restored/);
+      await restore({ scope: { ...scope, owner: "job" } });
+      assert.equal((await kv.admin.keyspaces.describe("b"))?.keys, 1);
     });
   });
 

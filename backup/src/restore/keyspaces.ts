@@ -17,6 +17,8 @@ export interface KeyspaceStep {
     readonly contents: KeyspaceContents;
     readonly settings: KeyspaceSettingsInit;
     readonly owner: string;
+    /** The time of the point that its users and roles come from. */
+    readonly authTimeMs: number;
     /** The first revision that it serves. */
     readonly revision: number;
   };
@@ -82,7 +84,8 @@ async function planLoad(
   const settings = { ...archived.settings, clientCas: keepsCas ? liveCas : rightsSettings?.clientCas };
   const { scope } = request;
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
-  const load = { contents: { ...archived, auth }, settings, owner, revision };
+  const authTimeMs = (rights === undefined ? chosen : newest).point.timeMs;
+  const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision };
   return { name, action: live === undefined ? "create" : "replace", live, load };
 }
 

@@ -62,6 +62,11 @@ function settingsOf({ config }: RestorePlan) {
   return { settings, users: (users?.list ?? []).map(({ name }) => name ?? "") };
 }
 
+/** The oldest point that any users or roles come from. */
+function authTime({ source, keyspaces }: RestorePlan): string {
+  return timeText(Math.min(source.newest.point.timeMs, ...keyspaces.map(({ load }) => load?.authTimeMs ?? Infinity)));
+}
+
 function effectLines({ request, target }: RestorePlan): string[] {
   const isLosingWrites = (target.conflict ?? target.unfinished) !== undefined && request.onConflict === "replace";
   return [
@@ -85,7 +90,7 @@ export function planText(plan: RestorePlan, preview: RestorePreview | undefined,
     Keyspaces: keyspaces.flatMap((step) => keyspaceLines(step, preview?.keyspaces.get(step.name))),
     Settings: Object.entries(settings).map(([name, value]) => `${name}=${String(value)}`),
     Users: users.length > 0 ? [users.join(", ")] : [],
-    Auth: hasAuth ? [`as of ${timeText(source.newest.point.timeMs)}: repeat any later revocation`] : [],
+    Auth: hasAuth ? [`as of ${authTime(plan)}: repeat any later revocation`] : [],
     Margins: [marginsLine(plan)],
     Note: effectLines(plan),
   };
@@ -100,7 +105,7 @@ export function planRecord(plan: RestorePlan, preview?: RestorePreview) {
   const { id, timeMs, clusterId } = plan.source.chosen.point;
   return {
     point: { id, time: timeText(timeMs), clusterId },
-    authTime: timeText(plan.source.newest.point.timeMs),
+    authTime: authTime(plan),
     sequences: plan.sequenceCount,
     keyspaces: plan.keyspaces.map(({ name, action, live, load }) => ({
       name,

@@ -6,6 +6,9 @@ import { FEATURE_LEVEL } from "@rhea/proto";
 import { rheactl } from "../testing/command-run.js";
 import { fakeClient } from "../testing/fake-client.js";
 
+// Compiling the command on demand would count against the first test's timeout.
+await import("./restore.js");
+
 const FIXTURE = fileURLToPath(new URL("../../../backup/src/repository/fixtures/format-1", import.meta.url));
 
 /** Restores the prefix "a" into a cluster whose only key was written after the backup, and after its first `emptyScans` scans. */

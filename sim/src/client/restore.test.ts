@@ -264,6 +264,7 @@ describe("a restore", function () {
       await assert.rejects(restore({ ...REPLACE_A, selector }), /on at the newest point/);
       const { plan } = await restore({ ...REPLACE_A, selector, allowAuthOff: true });
       assert.match(plan.warnings.join(), /turns it OFF/);
+      assert.equal(plan.keyspaces[0]?.load?.authTimeMs, plan.source.chosen.point.timeMs);
       assert.equal(await hasAuth(), false);
     });
   });

@@ -1,11 +1,11 @@
 /**
- * Finds the newest version of each key among rows in revision order, with 20 bytes of memory per key. It is a chained hash table in typed
- * arrays, which never copies them. A key is identified by 116 bits of its SHA-256, so collisions are negligible.
+ * Finds the newest version of each key among rows in revision order, with under 25 bytes of memory per key. It is a chained hash table in typed
+ * arrays, which never copies its entries. A key is identified by 96 bits of its SHA-256, so collisions are negligible.
  */
 import { hash } from "node:crypto";
 
-const BUCKET_COUNT = 2 ** 20;
-const CHUNK_ENTRIES = 2 ** 13;
+const MIN_BUCKETS = 16;
+const CHUNK_ENTRIES = 2 ** 10;
 /** The words of an entry. The first three are from the digest. */
 const [ROW, NEXT, ENTRY_WORDS] = [3, 4, 5];
 const NONE = 0;
@@ -13,9 +13,9 @@ const DELETED = 2 ** 32 - 1;
 
 export class LiveRows {
   /** The first entry of each chain. Entries are numbered from 1, and a deleted key keeps its entry. */
-  #buckets = new Uint32Array(BUCKET_COUNT);
+  #buckets = new Uint32Array(MIN_BUCKETS);
   #chunks: Uint32Array[] = [];
-  readonly #digest = Buffer.alloc(16);
+  readonly #digest = Buffer.alloc(12);
   #entryCount = 0;
   #rowCount = 0;
   #keyCount = 0;
@@ -49,14 +49,23 @@ export class LiveRows {
     // A string is much cheaper to allocate than a Buffer.
     digest.write(hash("sha256", key, "binary"), "binary");
     const [a, b, c] = [digest.readUInt32LE(0), digest.readUInt32LE(4), digest.readUInt32LE(8)];
-    const bucket = digest.readUInt32LE(12) % BUCKET_COUNT;
-    const first = this.#buckets[bucket] ?? NONE;
+    const first = this.#buckets[a % this.#buckets.length] ?? NONE;
     for (let entry = first; entry !== NONE; entry = this.#get(entry, NEXT))
       if (this.#get(entry, 0) === a && this.#get(entry, 1) === b && this.#get(entry, 2) === c) return entry;
     const added = ++this.#entryCount;
-    [a, b, c, DELETED, first].forEach((value, word) => this.#set(added, word, value));
-    this.#buckets[bucket] = added;
+    [a, b, c, DELETED].forEach((value, word) => this.#set(added, word, value));
+    this.#link(added);
+    if (added > 2 * this.#buckets.length) {
+      this.#buckets = new Uint32Array(added);
+      for (let entry = 1; entry <= added; entry++) this.#link(entry);
+    }
     return added;
+  }
+
+  #link(entry: number): void {
+    const bucket = this.#get(entry, 0) % this.#buckets.length;
+    this.#set(entry, NEXT, this.#buckets[bucket] ?? NONE);
+    this.#buckets[bucket] = entry;
   }
 
   #chunkOf(entry: number): Uint32Array {

@@ -71,14 +71,17 @@ async function start(repository: Repository, lateMs = 0) {
     const { dependencies, plan } = await prepare(overrides, client);
     return { plan, ...(await applyRestore(dependencies, plan)) };
   };
-  const backup = () => backupOnce({ repository, cuts: cutSource({ admin: kv.admin, env }), env, readMetadata });
-  const wait = (ms: number) => sleep(env.scheduler, ms);
+  const backup = (aheadMs = 0) => {
+    const clock = { monotonicMs: () => env.clock.monotonicMs(), wallMs: () => env.clock.wallMs() + aheadMs };
+    const shifted = { ...env, clock };
+    return backupOnce({ repository, cuts: cutSource({ admin: kv.admin, env: shifted }), env: shifted, readMetadata });
+  };
   const deleteKeyspace = async (name: string) => {
     const old = await kv.admin.keyspaces.describe(name);
     await kv.admin.keyspaces.delete(old!);
-    while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await wait(100);
+    while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await sleep(env.scheduler, 100);
   };
-  return { site, kv, restorer, run, backup, restore, preview, deleteKeyspace, wait };
+  return { site, kv, restorer, run, backup, restore, preview, deleteKeyspace };
 }
 
 /** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
@@ -271,7 +274,7 @@ describe("a restore", function () {
 
   it("warns of rights that may be outdated, and of what it leaves out", async () => {
     const repository = newRepository();
-    const { kv, run, backup, restore, deleteKeyspace, wait } = await start(repository);
+    const { kv, run, backup, restore, deleteKeyspace } = await start(repository);
     await run(async () => {
       await createKeyspace(kv, "a", { hasAuth: true });
       await kv.admin.keyspaces.create("half", { forLoading: true });
@@ -285,8 +288,7 @@ describe("a restore", function () {
       await backup();
       assert.match(await warningsOf({}), /a was deleted or replaced.*\n.*half is skipped.*\nlearners stays 1/);
       assert.match(await warningsOf({ scope: { kind: "prefix", from: "p/", to: "p/" } }), /no keys with prefix "p\/"/);
-      await wait(200_000);
-      const newest = await backup();
+      const newest = await backup(200_000);
       assert.match(await warningsOf({ selector: { atMs: Date.parse(newest.time) - 10_000 } }), /3 min before --at/);
       for await (const { name } of repository.store.list("manifests/"))
         if (name.includes(newest.id)) await repository.store.put(name, Buffer.from("damaged"));

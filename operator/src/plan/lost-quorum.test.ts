@@ -14,6 +14,7 @@ import {
 } from "./testing/plan-fixture.js";
 
 const COMMAND = /kubectl rhea recover demo \(without Kubernetes: rheactl recover\)/;
+const BANNED = { state: "tombstone", drainOrigin: "recovery" } as const;
 
 function twoDown(
   store: Partial<StoreRecord>,
@@ -59,10 +60,19 @@ describe("plan: a lost quorum", () => {
   });
 
   it("replaces the stores that a recovery has declared lost, while regions have one voter", () => {
-    const seen = twoDown({ process: DISK_LOST }, { state: "tombstone" }, [
+    const seen = twoDown({ process: DISK_LOST, directory: "missing" }, BANNED, [
       region(5, [0], { isFullyReplicated: false }),
     ]);
     assert.match(actionsOf(seen).join(), /delete.*demo-store-1.*delete.*demo-store-2.*add.*demo-store-3/);
     assert.doesNotMatch(blockedOf(seen), COMMAND);
+  });
+
+  it("keeps their volumes, but not their pods, until all regions are fully replicated", () => {
+    const actions = (pd: Partial<PdStore>, isFullyReplicated: boolean) =>
+      actionsOf(twoDown({ process: DISK_LOST }, pd, [region(5, [0]), region(6, [0], { isFullyReplicated })])).join();
+    assert.doesNotMatch(actions(BANNED, false), /delete/);
+    assert.match(actions(BANNED, false), /stop.*demo-store-1.*stop.*demo-store-2.*add.*demo-store-3/);
+    assert.match(actions(BANNED, true), /delete.*demo-store-1.*delete.*demo-store-2/);
+    assert.match(actions({ state: "tombstone" }, false), /delete.*demo-store-1/);
   });
 });

@@ -1,7 +1,7 @@
-import { NOTHING, blocked, type PlanPart } from "./action.js";
-import { isInTransit, type Context } from "./judge.js";
+import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { isInTransit, type Context, type JudgedStore } from "./judge.js";
 import { hostLossOf } from "./member-facts.js";
-import type { PdRegion } from "./observed.js";
+import type { PdRegion, PdView } from "./observed.js";
 
 /** The command for a forced recovery. The operator never runs one itself, because it can lose acknowledged writes. */
 export function recoverCommand({ desired }: Context): string {
@@ -32,5 +32,23 @@ function watchPdHosts({ pds, desired }: Context): PlanPart {
   return blocked(
     "nodes",
     `PD has no quorum: bring back the nodes of ${lost.join(", ")}; if they are permanently lost, run kubectl rhea recover ${desired.name} --reset-pd`,
+  );
+}
+
+/** Keeps the volume of a store that a recovery has banned, since it may be a region's only other copy. Undefined if it may be deleted. */
+export function retainVolume({ record, pd }: JudgedStore, { regions }: PdView): PlanPart | undefined {
+  const { name, directory, process } = record;
+  if (pd?.drainOrigin !== "recovery" || directory === "missing" || directory === "terminating") return undefined;
+  if (regions.length > 0 && regions.every(({ isFullyReplicated }) => isFullyReplicated)) return undefined;
+  const reason = "a recovery declared it lost";
+  const advice =
+    "its volume is kept until all regions are fully replicated; delete it yourself if a new store needs the space";
+  // A crashing or pending pod holds resources that its replacement may need.
+  const hasIdlePod = process.kind === "exited" || process.kind === "pending";
+  return joinParts(
+    hasIdlePod
+      ? act({ kind: "stopProcess", name, reason, proof: "it is a tombstone in PD", undo: "none needed" })
+      : NOTHING,
+    blocked(name, `${reason}: ${advice}`, { isWaiting: true }),
   );
 }

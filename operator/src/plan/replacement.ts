@@ -1,6 +1,7 @@
 import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
+import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-facts.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
@@ -29,7 +30,7 @@ export function planReplacement(context: Context): PlanPart {
     ),
     ...context.stores
       .filter(({ verdict }) => verdict.kind === "removed")
-      .map((store) => deleteRemoved(store, view, context.now)),
+      .map((store) => retainVolume(store, view) ?? deleteRemoved(store, view, context.now)),
   );
 }
 

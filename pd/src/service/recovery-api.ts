@@ -58,7 +58,8 @@ export async function commitRecovery(
   logger.log("warn", "forced recovery", { lost: lost.map(({ storeId }) => storeId).join() });
   for (const store of lost) {
     if (stores.get(store.storeId) === undefined) stores.putIdentity(store, coordinator.nowMs());
-    await coordinator.changeStore(store.storeId, () => ({ lifecycle: "tombstone" }));
+    // The origin tells the operator that this tombstone may still hold data.
+    await coordinator.changeStore(store.storeId, () => ({ lifecycle: "tombstone", drainOrigin: "recovery" }));
     coordinator.setPins([{ storeId: store.storeId, ranges: [] }]);
   }
   for (const store of survivors) {

@@ -73,7 +73,7 @@ describe("rheactl recover", function () {
     const preview = await recover(["--lost", "b,c", "--dry-run", "-o", "json"]);
     const { recovered, rebuildsPd } = JSON.parse(preview.out) as Record<string, unknown>;
     assert.deepEqual({ recovered, rebuildsPd }, { recovered: false, rebuildsPd: true });
-    const second = await recover(["--yes", "--sequence-margin", "1000"]);
+    const second = await recover(["--yes", "--lost", "b,c", "--sequence-margin", "1000"]);
     assert.match(second.out + second.err, /1 of 3 +a [^]*never return: (b, c|c, b)[^]*add 2 empty stores/);
     const before = lastNumber;
     await checkData();

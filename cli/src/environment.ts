@@ -47,6 +47,10 @@ export interface CliEnvironment {
   readonly target?: Target | undefined;
   /** Waits until the operator of that cluster has nothing left to repair, and returns its state in words. */
   untilReady?(timeoutMs: number): Promise<string>;
+  /** Whether the volume claim of that cluster's store is gone. */
+  isVolumeGone?(store: string): Promise<boolean>;
+  /** The `kubectl rhea` command that the user ran, for advice that repeats it. */
+  readonly commandLine?: readonly string[];
   connect(target: Target): Promise<RheaClient>;
   /** Makes a client with connections of its own, where `connect` lends the same one to all. */
   connectAnother?(target: Target): Promise<RheaClient>;

@@ -291,7 +291,10 @@ function addRepairCommands(program: Command, run: Runner): void {
   program
     .command("recover")
     .description("force a new quorum after stores are lost, or start from volume copies; previews and asks first")
-    .option("--lost <stores>", "permanently lost stores by name or id, with commas; default: those that are down")
+    .option(
+      "--lost <stores>",
+      "permanently lost stores by name or id, with commas; default: those that are down, but with --yes only lost disks",
+    )
     .option("--from-copies", "the volumes are copies of a running cluster: recover all regions, even if they serve")
     .option("--dry-run", "show the plan and change nothing")
     .option("--yes", "do not ask for confirmation")
@@ -304,6 +307,7 @@ function addRepairCommands(program: Command, run: Runner): void {
       "raise sequences by this; default: 10,000 per second since the last write, plus an hour",
     )
     .option("--wait <time>", "how long to wait for full replication afterwards", "30m")
+    .option("--abort", "leave recovery mode after an interruption, unless the recovery has begun to make changes")
     .action(run(lazy(async () => (await import("./commands/recover.js")).recover)));
   program
     .command("end-wait <store>")

@@ -2877,10 +2877,12 @@ export declare const ReplicaReport: MessageCodec<ReplicaReport, ReplicaReportIni
 export interface RecoveryMarker {
   survivors: number[];
   resetsAll: boolean;
+  isCommitted: boolean;
 }
 export interface RecoveryMarkerInit {
   readonly survivors?: readonly number[] | undefined;
   readonly resetsAll?: boolean | undefined;
+  readonly isCommitted?: boolean | undefined;
 }
 export declare const RecoveryMarker: MessageCodec<RecoveryMarker, RecoveryMarkerInit>;
 export interface StoreReportRequest {

@@ -5483,20 +5483,23 @@ export const ReplicaReport = { encode: writeReplicaReport, decode: (bytes) => re
 function readRecoveryMarker(r) {
   let $survivors = [];
   let $resetsAll = false;
+  let $isCommitted = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $survivors.push(r.uint64()); break;
       case 10: { const end = r.enter(); while (r.pos < r.len) $survivors.push(r.uint64()); r.leave(end); break; }
       case 16: $resetsAll = r.bool(); break;
+      case 24: $isCommitted = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { survivors: $survivors, resetsAll: $resetsAll };
+  return { survivors: $survivors, resetsAll: $resetsAll, isCommitted: $isCommitted };
 }
-function writeRecoveryMarker({ survivors: $survivors, resetsAll: $resetsAll }, w = new Writer()) {
+function writeRecoveryMarker({ survivors: $survivors, resetsAll: $resetsAll, isCommitted: $isCommitted }, w = new Writer()) {
   if ($survivors != null && $survivors.length > 0) { w.uint32(10).fork(); for (const v of $survivors) w.uint64(v); w.ldelim(); }
   if ($resetsAll != null && $resetsAll !== false) w.uint32(16).bool($resetsAll);
+  if ($isCommitted != null && $isCommitted !== false) w.uint32(24).bool($isCommitted);
   return w;
 }
 export const RecoveryMarker = { encode: writeRecoveryMarker, decode: (bytes) => readRecoveryMarker(readerOf(bytes)) };

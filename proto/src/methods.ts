@@ -183,6 +183,8 @@ export const RecoveryMethods = {
   Report: method("/rhea.Recovery/Report", "unary", pb.StoreReportRequest, pb.StoreReport, ADMINS),
   Enter: method("/rhea.Recovery/Enter", "unary", pb.EnterRecoveryRequest, pb.RecoveryAck, ADMINS),
   Repair: method("/rhea.Recovery/Repair", "unary", pb.RepairReplicasRequest, pb.RecoveryAck, ADMINS),
+  Abort: method("/rhea.Recovery/Abort", "unary", pb.StoreReportRequest, pb.RecoveryAck, ADMINS),
+  Commit: method("/rhea.Recovery/Commit", "unary", pb.StoreReportRequest, pb.RecoveryAck, ADMINS),
   Leave: method("/rhea.Recovery/Leave", "unary", pb.LeaveRecoveryRequest, pb.RecoveryAck, ADMINS),
 };
 

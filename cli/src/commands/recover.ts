@@ -1,8 +1,10 @@
 /** `recover`: shows the plan of a forced recovery, asks, runs it, and waits for PD to add replicas. */
+import type { Command } from "commander";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type RecoveryPlan } from "@rhea/client";
 import { startProgress } from "../notes.js";
 import { jsonBytes, keyText, renderTable, write } from "../output.js";
+import { givenFlags, shellLine } from "./command-line.js";
 import { ask, mayPass, printText, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
@@ -13,6 +15,7 @@ export interface RecoverOptions {
   readonly lost?: string;
   readonly fromCopies?: boolean;
   readonly dryRun?: boolean;
+  readonly abort?: boolean;
   readonly yes?: boolean;
   readonly revisionMargin?: string;
   readonly sequenceMargin?: string;
@@ -20,7 +23,8 @@ export interface RecoverOptions {
 }
 
 /** Throws CANCELLED without confirmation, and DEADLINE_EXCEEDED if replication takes longer than `--wait`. */
-export async function recover(context: CommandContext, flags: RecoverOptions): Promise<void> {
+export async function recover(context: CommandContext, flags: RecoverOptions, command: Command): Promise<void> {
+  if (flags.abort === true) return abort(context, command);
   const { cli, output } = context;
   const waitMs = durationMs(flags.wait, "--wait", { minMs: 0 });
   const options = parseOptions(flags);
@@ -30,15 +34,44 @@ export async function recover(context: CommandContext, flags: RecoverOptions): P
     return printText(context, { ...toJson(plan), recovered: false }, describe(plan));
   if (output === "table") await write(cli.stdout, describe(plan));
   else if (flags.yes !== true) await write(cli.stderr, describe(plan));
+  if (flags.yes === true && flags.lost === undefined) await requireDisksGone(context, plan, command);
   if (flags.yes !== true && (await ask(cli, 'Type "recover" to continue: ')) !== "recover")
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
   const lost = plan.stores.filter(({ state }) => state === "lost").map(({ storeId }) => storeId);
   const progress = startProgress(context);
   progress.show("recovering; if this is interrupted, run it again");
-  const done = await admin.recover({ ...options, lost, fromCopies: plan.resetsAll }).finally(() => progress.clear());
+  const done = await admin
+    .recover({ ...options, lost, fromCopies: plan.resetsAll, confirmed: plan })
+    .finally(() => progress.clear());
   if (!done.isNeeded) return printText(context, { ...toJson(done), recovered: false }, describe(done));
   const health = waitMs === 0 ? "PD is adding replicas" : await untilReplicated(context, waitMs);
   await printText(context, { ...toJson(done), recovered: true, health }, `Recovered: ${health}.\n`);
+}
+
+/** A store is also silent while it replays its log, so silence alone must not ban it. */
+async function requireDisksGone({ cli }: CommandContext, plan: RecoveryPlan, command: Command): Promise<void> {
+  const lost = plan.stores.filter(({ state }) => state === "lost");
+  const unproven = [];
+  for (const { name, isDiskLost } of lost)
+    if (!isDiskLost && (await cli.isVolumeGone?.(name)) !== true) unproven.push(name);
+  if (unproven.length === 0) return;
+  const given = cli.commandLine ?? ["rheactl", ...givenFlags(command.parent), "recover", ...givenFlags(command)];
+  throw new RheaError(
+    "OPERATION_REFUSED",
+    `cannot recover: these stores do not answer, but may still have their data: ${unproven.join(", ")}; wait for them to start, ` +
+      `or if they are permanently lost, run: ${shellLine([...given, `--lost=${lost.map(({ name }) => name).join()}`])}`,
+  );
+}
+
+async function abort(context: CommandContext, command: Command): Promise<void> {
+  const other = givenFlags(command).find((flag) => flag !== "--abort" && flag !== "--yes");
+  if (other !== undefined) throw new RheaError("INVALID_ARGUMENT", `--abort cannot be combined with ${other}`);
+  const result = await (await context.admin()).abortRecovery();
+  const [aborted, unreachable] = [result.aborted.join(", "), result.unreachable.join(", ")];
+  const outcome =
+    aborted === "" ? "No store that answers is in recovery mode.\n" : `Aborted. Leaving recovery mode: ${aborted}.\n`;
+  const advice = unreachable && `No answer from ${unreachable}. If one returns in recovery mode, run this again.\n`;
+  await printText(context, result, outcome + advice);
 }
 
 /** Throws INVALID_ARGUMENT. */
@@ -71,6 +104,9 @@ function toJson(plan: RecoveryPlan) {
 function describe(plan: RecoveryPlan): string {
   const { stores, regions } = plan;
   const lost = stores.flatMap(({ name, state }) => (state === "lost" ? name : [])).join(", ");
+  const unverified = stores
+    .flatMap(({ name, state }) => (state === "stale" || state === "waiting" ? name : []))
+    .join(", ");
   const lines = plan.isNeeded
     ? [
         renderTable(
@@ -79,13 +115,14 @@ function describe(plan: RecoveryPlan): string {
         ),
         ...(regions.length > 0 ? describeResets(plan) : ["Every region has a quorum, so none is reset."]),
         lost &&
-          `Lost stores can never return: ${lost}. Stop them permanently first. An operator deletes their volumes.`,
+          `Lost stores can never return: ${lost}. Stop them permanently first. The operator deletes their volumes once all regions are fully replicated.`,
         plan.rebuildsPd && "PD's records are rebuilt. Reapply users, settings and labels that were set by hand.",
         "All stores stop serving until the recovery has finished.",
       ]
     : [
         "Every region has a quorum: there is nothing to recover.",
         lost && `Down: ${lost}. To replace a store without losing writes, use rheactl drain.`,
+        unverified && `Stale or not yet verified, but not needed for a quorum: ${unverified}.`,
         "If the volumes are copies of a running cluster, add --from-copies to raise the counters.",
       ];
   return `${lines.filter(Boolean).join("\n")}\n`;
@@ -106,10 +143,12 @@ function describeResets({ regions, stores, regionCount, resetsAll, ...margins }:
     resetsAll
       ? "Disks may be stale, so every region is reset to its newest replica:"
       : `Regions without a quorum (${regions.length} of ${regionCount}):`,
-    renderTable(["REGION", "KEYS", "VOTERS LEFT", "KEPT ON", "LAST INDEX", "LAST WRITE"], rows),
+    renderTable(["REGION", "KEYS", "VOTERS LEFT", "KEPT ON", "LAST INDEX", "KEPT UNTIL AT LEAST"], rows),
     ...(regions.length > rows.length ? [`${regions.length - rows.length} more are listed by --dry-run -o json.`] : []),
-    "Writes after LAST WRITE may be lost, even if they were acknowledged.",
+    "Later writes may be lost, even if they were acknowledged. The times are early by each region's past downtime.",
+    "Locks may be granted twice, and revoked access may return: repeat recent revocations and password changes.",
     `Revisions rise by at least ${margins.revisionMargin} and sequences by ${margins.sequenceMargin}. Watches must start again.`,
+    "Take a new backup afterwards. To restore an older one, add these margins to the restore's, or numbers may repeat.",
   ];
 }
 

@@ -109,6 +109,7 @@ describe("kubectl rhea", () => {
   let cwd: string;
   let deleted: string[];
   let planned: RecoveryOptions[];
+  let silent: object[];
 
   beforeEach(() => {
     objects = world();
@@ -116,6 +117,7 @@ describe("kubectl rhea", () => {
     targets = [];
     deleted = [];
     planned = [];
+    silent = [];
     values = new Map();
     cwd = mkdtempSync(join(tmpdir(), "rhea-plugin-test-"));
   });
@@ -170,7 +172,7 @@ describe("kubectl rhea", () => {
           note(target);
           const planRecovery = async (options: RecoveryOptions) => {
             planned.push(options);
-            return { isNeeded: false, stores: [], regions: [] };
+            return { isNeeded: silent.length > 0, stores: silent, regions: [] };
           };
           return { planRecovery, close: () => undefined } as unknown as Admin;
         },
@@ -366,9 +368,11 @@ describe("kubectl rhea", () => {
   });
 
   it("does not let --yes declare a store lost that may only be starting", async () => {
-    const { err } = await plugin(["recover", "demo", "--yes"]);
-    assert.match(err, /may still have their data: demo-store-0; .*--lost/);
-    assert.deepEqual(planned, []);
+    silent = [0, 1].map((storeId) => ({ storeId, name: `demo-store-${storeId}`, state: "lost", isDiskLost: false }));
+    objects["persistentvolumeclaims"] = [{ metadata: { name: "data-demo-store-0" } }];
+    const { err } = await plugin(["-n", "ns", "recover", "demo", "--yes"]);
+    assert.match(err, /may still have their data: demo-store-0; /);
+    assert.match(err, /run: kubectl rhea recover demo --namespace=ns --yes --lost=demo-store-0,demo-store-1\n/);
   });
 
   it("resets a PD whose majority lost its disks, only once that is confirmed", async () => {
@@ -376,6 +380,7 @@ describe("kubectl rhea", () => {
     assert.match((await plugin(["recover", "demo", "--dry-run", "--yes"])).err, /data-demo-pd-0/);
     assert.match((await plugin(["recover", "demo"], "no\n", true)).err, /nothing was changed/);
     assert.match((await plugin(["recover", "demo", "--yes", "--wait", "soon"])).err, /INVALID_ARGUMENT/);
+    await plugin(["recover", "demo", "--yes", "--abort"]);
     assert.equal(deleted.length, 0);
     for (let run = 0; run < 2; run++) await plugin(["recover", "demo", "--yes"]);
     assert.deepEqual([deleted, planned.length], [["data-demo-pd-0", "demo-pd-0"], 2]);

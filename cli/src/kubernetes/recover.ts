@@ -1,12 +1,13 @@
 /** `recover NAME`: runs `rheactl recover` through the tunnel, and waits for the operator to replace the lost stores. */
 import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
-import { rheaContainerStatus } from "@rhea/operator/kube";
+import { RESOURCES } from "@rhea/operator/kube";
+import { givenFlags } from "../commands/command-line.js";
 import { mayPass } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { parseOptions, type RecoverOptions } from "../commands/recover.js";
 import { startProgress } from "../notes.js";
-import { findRheaCluster, listPods, type FoundCluster } from "./cluster-objects.js";
+import { findRheaCluster, type FoundCluster } from "./cluster-objects.js";
 import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
 import { reportQuorum } from "./quorum-report.js";
@@ -22,53 +23,44 @@ export async function recoverCluster(
   command: Command,
 ): Promise<number> {
   const { kube, cli, output } = context;
-  const flags = givenFlags(command);
+  const flags = givenFlags(command).filter((flag) => !flag.startsWith("--output="));
   if (flags.length === 0 && !(cli.isTerminal && output === "table")) {
     await reportQuorum(context, name);
     return 0;
   }
   // A mistyped flag must fail before PD is reset.
+  if (options.abort === true && options.resetPd === true)
+    throw new RheaError("INVALID_ARGUMENT", "--abort cannot be combined with --reset-pd");
   parseOptions(options);
   durationMs(options.wait, "--wait", { minMs: 0 });
   const cluster = await findRheaCluster(kube, name);
   if (cluster.object.spec.suspend === true)
     throw new RheaError("OPERATION_REFUSED", `cluster ${name} is suspended: set spec.suspend to false first`);
-  if (options.yes === true && options.dryRun !== true && options.lost === undefined)
-    await requireSurvivorsRunning(context, cluster);
-  await resetPdIfLost(context, cluster, options);
+  if (options.abort !== true) await resetPdIfLost(context, cluster, options);
   const untilReady = (timeoutMs: number) => waitForOperator(context, name, timeoutMs);
+  const isVolumeGone = (store: string) => isClaimMissing(context, cluster, store);
+  const commandLine = ["kubectl", "rhea", "recover", name, ...givenFlags(command.parent), ...givenFlags(command)];
   // Lost and restarting stores refuse connections all the time, and the plan names those that stay silent.
-  const connection = await connectCluster({ ...context, cli: { ...cli, untilReady } }, name, {
-    expectsStoresDown: true,
-  });
+  const connection = await connectCluster(
+    { ...context, cli: { ...cli, untilReady, isVolumeGone, commandLine } },
+    name,
+    {
+      expectsStoresDown: true,
+    },
+  );
   return connection
     .run(["recover", ...flags.filter((flag) => flag !== "--reset-pd")])
     .finally(() => connection.close());
 }
 
-function givenFlags(command: Command): string[] {
-  return command.options.flatMap((option) => {
-    const key = option.attributeName();
-    if (key === "output" || command.getOptionValueSource(key) !== "cli") return [];
-    return option.isBoolean() ? `--${option.name()}` : `--${option.name()}=${String(command.getOptionValue(key))}`;
-  });
-}
-
-/** The operator deletes the volume of a store that is declared lost, which must not happen unasked to one that is only starting. */
-async function requireSurvivorsRunning({ kube }: PluginContext, cluster: FoundCluster): Promise<void> {
-  const running = (await listPods(kube, cluster))
-    .filter((pod) => rheaContainerStatus(pod)?.state?.running !== undefined)
-    .map(({ metadata }) => metadata?.name);
-  const { stores = [], pd } = cluster.status;
-  const stopped = stores
-    .filter(({ name, state }) => state !== "Dead" && state !== "Removed" && !running.includes(name))
-    .filter(({ id }) => id !== undefined || pd?.ready !== true) // a replacement that has not registered holds no data
-    .map(({ name }) => name);
-  if (stopped.length === 0) return;
-  throw new RheaError(
-    "OPERATION_REFUSED",
-    `cannot recover: these stores are not running, but may still have their data: ${stopped.join(", ")}; wait for them, or name all lost stores with --lost`,
-  );
+/** A store that the operator did not create never had a claim. */
+async function isClaimMissing(
+  { kube }: PluginContext,
+  { name, namespace }: FoundCluster,
+  store: string,
+): Promise<boolean> {
+  if (!store.startsWith(`${name}-store-`)) return false;
+  return (await kube.client.find(RESOURCES.persistentVolumeClaims, { namespace, name: `data-${store}` })) === undefined;
 }
 
 /** Returns the final state in words. */

@@ -84,9 +84,10 @@ const OPERATIONS = shape({
   ...CALL_FIELDS,
 });
 
-const RECOVERY = shape({ lost: arrayOf(unchecked), fromCopies: flag, revisionMargin: number, sequenceMargin: number }, [
-  DRY_RUN,
-]);
+const RECOVERY = shape(
+  { lost: arrayOf(unchecked), fromCopies: flag, confirmed: unchecked, revisionMargin: number, sequenceMargin: number },
+  [DRY_RUN],
+);
 
 const query = asyncCall({ options: CALL });
 const storeChange = asyncCall({ storeId: unsigned, options: CHANGE });
@@ -128,6 +129,7 @@ export const ADMIN_CALLS = {
   endRestore: restoreChange,
   raiseTimestamps: asyncCall({ physicalMs: quantity, options: REQUEST }),
   planRecovery: asyncCall({ options: RECOVERY }),
+  abortRecovery: asyncCall({}),
   recover: asyncCall({ options: RECOVERY }),
   guests: query,
   addGuest: asyncCall({ guest: GUEST, options: REQUEST }),

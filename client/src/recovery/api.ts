@@ -10,6 +10,8 @@ export interface RecoveryOptions {
   readonly revisionMargin?: number | undefined;
   /** Added to sequences. Default: 10,000 per second since the last surviving write, plus an hour. */
   readonly sequenceMargin?: number | undefined;
+  /** A plan that was approved. If more would be reset or rebuilt by now, the call rejects with OPERATION_REFUSED. */
+  readonly confirmed?: RecoveryPlan | undefined;
 }
 
 /** A store as a recovery finds it. */
@@ -18,6 +20,8 @@ export interface RecoveryStore {
   readonly name: string;
   /** `waiting`: its disk is not verified yet. `stale`: its disk was rejected, and will be accepted. `recovering`: it is in recovery mode. */
   readonly state: "up" | "waiting" | "stale" | "recovering" | "lost";
+  /** Whether it is lost and PD has recorded the loss of its disk. Any other lost store may only be starting. */
+  readonly isDiskLost: boolean;
 }
 
 /** A region that is reset to one replica. Writes that this replica lacks are lost. */
@@ -65,4 +69,9 @@ export interface RecoveryAdmin {
    * serves meanwhile, so call it again after a failure, and never twice at once. Resolves when the stores have restarted; PD then adds replicas.
    */
   recover(options?: RecoveryOptions): Promise<RecoveryPlan>;
+  /**
+   * Takes the stores of an interrupted recovery out of recovery mode. Returns their names, and those of the stores that did not answer.
+   * Rejects with OPERATION_REFUSED once the recovery may have changed PD or a replica.
+   */
+  abortRecovery(): Promise<{ readonly aborted: readonly string[]; readonly unreachable: readonly string[] }>;
 }

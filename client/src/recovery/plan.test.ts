@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PeerRole } from "@rhea/proto";
-import { END, nextResets, planResets, type Replica, type Situation } from "./plan.js";
+import { END, nextResets, planResets, type Replica, type PlanInput } from "./plan.js";
 
 function replica(regionId: number, storeId: number, fields: Partial<Replica> = {}, stores = [1, 2, 3]): Replica {
   const peers = stores.map((id) => ({ peerId: 10 * regionId + id, storeId: id, role: PeerRole.VOTER }));
@@ -12,9 +12,9 @@ function replica(regionId: number, storeId: number, fields: Partial<Replica> = {
   };
 }
 
-function plan(replicas: Replica[], situation: Partial<Situation> = {}) {
+function plan(replicas: Replica[], input: Partial<PlanInput> = {}) {
   const survivors = new Set(replicas.map(({ storeId }) => storeId));
-  const made = planResets({ replicas, survivors, resetsAll: false, isUnderWay: false, ...situation });
+  const made = planResets({ replicas, survivors, resetsAll: false, isUnderWay: false, ...input });
   const name = ({ regionId, storeId }: Replica): string => `${regionId}@${storeId}`;
   return {
     kept: made.resets.map(({ kept, start, end }) => `${name(kept)} ${start}..${end === END ? "" : end}`),

@@ -34,7 +34,7 @@ export interface Plan {
   readonly gaps: readonly Range[];
 }
 
-export interface Situation {
+export interface PlanInput {
   readonly replicas: readonly Replica[];
   readonly survivors: ReadonlySet<number>;
   readonly resetsAll: boolean;
@@ -56,11 +56,11 @@ export const isOnlyMember = ({ peers, peerId }: Replica): boolean => peers.lengt
 
 const overlaps = (a: Range, b: Range): boolean => a.start < b.end && b.start < a.end;
 
-export function planResets(situation: Situation): Plan {
+export function planResets(input: PlanInput): Plan {
   const byRegion = new Map<number, Replica[]>();
-  for (const one of situation.replicas) byRegion.set(one.regionId, [...(byRegion.get(one.regionId) ?? []), one]);
+  for (const one of input.replicas) byRegion.set(one.regionId, [...(byRegion.get(one.regionId) ?? []), one]);
   const { owners, gaps } = assignRanges([...byRegion.values()].flatMap((replicas) => choose(replicas) ?? []));
-  const ids = new Set(owners.filter((owner) => needsReset(owner, situation)).map(({ kept }) => kept.regionId));
+  const ids = new Set(owners.filter((owner) => needsReset(owner, input)).map(({ kept }) => kept.regionId));
   // A reset cancels a merge, which must happen on both sides.
   for (const { kept } of owners) if (ids.has(kept.regionId) && kept.mergingWith !== 0) ids.add(kept.mergingWith);
   const resets = owners
@@ -68,7 +68,7 @@ export function planResets(situation: Situation): Plan {
     .map(({ kept, start, end }) => ({ kept, start, end }));
   const ownerIds = new Set(owners.map(({ kept }) => kept.regionId));
   const keptOf = new Map(resets.map(({ kept }) => [kept.regionId, kept]));
-  const discards = situation.replicas.flatMap((replica) => {
+  const discards = input.replicas.flatMap((replica) => {
     const successor = ownerIds.has(replica.regionId)
       ? keptOf.get(replica.regionId)
       : resets.find((reset) => overlaps(reset, replica))?.kept;
@@ -121,7 +121,7 @@ function assignRanges(candidates: readonly Candidate[]): { owners: (Candidate & 
   return { owners: owners.sort((a, b) => (a.start < b.start ? -1 : 1)), gaps };
 }
 
-function needsReset(owner: Candidate & Range, { survivors, resetsAll, isUnderWay }: Situation): boolean {
+function needsReset(owner: Candidate & Range, { survivors, resetsAll, isUnderWay }: PlanInput): boolean {
   const { kept, newest, replicas } = owner;
   if (resetsAll || (isUnderWay && isOnlyMember(kept))) return true;
   const isAlive = ({ storeId, peerId }: Peer): boolean =>

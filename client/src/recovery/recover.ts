@@ -3,8 +3,8 @@ import { RheaError, sleep } from "@rhea/common";
 import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit, type Store } from "@rhea/proto";
 import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";
 import { nextResets, votersOf, type Replica } from "./plan.js";
-import { checkMargins, keysOf, planFrom, summarize } from "./summary.js";
-import { POLL_MS, callStore, isTransient, locate, refusal, replicasOf, surveyCluster } from "./survey.js";
+import { checkMargins, keysOf, planFrom, requireConfirmed, summarize } from "./summary.js";
+import { POLL_MS, callStore, isTransient, locate, pollStores, refusal, replicasOf, surveyCluster } from "./survey.js";
 import type { Dependencies, Report, Survey } from "./survey.js";
 
 /** How long a step is retried. A store restarts and replays its log within this time. */
@@ -19,13 +19,28 @@ export function recoveryCalls(dependencies: Dependencies): RecoveryAdmin {
   return {
     async planRecovery(options = {}) {
       checkMargins(options);
-      return summarize(await surveyCluster(dependencies, options.lost), options, clock.wallMs());
+      const plan = summarize(await surveyCluster(dependencies, options.lost), options, clock.wallMs());
+      requireConfirmed(plan, options);
+      return plan;
     },
     async recover(options = {}) {
       checkMargins(options);
       const survey = await surveyCluster(dependencies, options.lost ?? []);
       const plan = summarize(survey, options, clock.wallMs());
+      requireConfirmed(plan, options);
       return plan.isNeeded ? new Recovery(dependencies, survey).run(plan, options) : plan;
+    },
+    async abortRecovery() {
+      const survey = await pollStores(dependencies);
+      if (survey.reports.length === 0) throw new RheaError("UNAVAILABLE", "cannot abort: no store answers");
+      const reports = survey.reports.filter(({ marker }) => marker !== null);
+      if (reports.some(({ marker }) => marker?.isCommitted))
+        throw new RheaError(
+          "OPERATION_REFUSED",
+          "cannot abort: the recovery may already have changed PD or replicas: run recover again to finish it, or restore a backup into a new cluster",
+        );
+      await new Recovery(dependencies, { ...survey, reports }).abort();
+      return { aborted: reports.map(({ store }) => store.name), unreachable: survey.lost.map(({ name }) => name) };
     },
   };
 }
@@ -50,6 +65,11 @@ class Recovery {
       );
       const reports = await this.#retry(() => this.#settledReports());
       const plan = summarize({ ...this.#survey, reports }, options, this.#dependencies.clock.wallMs());
+      // Applying the logs may have split regions, so their ids are not compared again.
+      requireConfirmed({ ...plan, regions: [] }, options);
+      await this.#retry(() =>
+        this.#onAll((store) => callStore(this.#dependencies, store, RecoveryMethods.Commit, {}, CALL_MS)),
+      );
       await this.#retry(() => this.#commit(reports));
       for (let isDone = false; !isDone;) isDone = await this.#retry(() => this.#repair(plan));
       const outcome = {
@@ -66,6 +86,13 @@ class Recovery {
       const { code, message } = RheaError.from(cause);
       throw new RheaError(code, `${message}; stores stay in recovery mode until you run recover again`, { cause });
     }
+  }
+
+  /** Does not wait for the restarts, because a stale store may exit. */
+  async abort(): Promise<void> {
+    await this.#onAll((store) =>
+      this.#retry(() => callStore(this.#dependencies, store, RecoveryMethods.Abort, {}, CALL_MS)),
+    );
   }
 
   /** Throws SERVER_BUSY until all committed entries are applied. */

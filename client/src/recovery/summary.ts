@@ -35,10 +35,34 @@ export function planFrom(reports: readonly Report[], fromCopies = false): Plan &
   const [gap, ...more] = plan.gaps;
   if (gap === undefined) return { ...plan, resetsAll };
   const range = `from ${JSON.stringify(gap.start)} to ${gap.end === END ? "the end" : JSON.stringify(gap.end)}`;
+  const markers = reports.flatMap(({ marker }) => marker ?? []);
+  const mayAbort = markers.length > 0 && markers.every(({ isCommitted }) => !isCommitted);
   throw refusal(
     `no surviving region holds the keys ${range}${more.length > 0 ? ` and ${more.length} more ranges` : ""}: bring back a store ` +
-      "that has them, or restore a backup into a new cluster; rheactl offline data export salvages the rest",
+      "that has them, or restore a backup into a new cluster; rheactl offline data export salvages the rest" +
+      (mayAbort ? "; recover --abort lets the regions with a quorum serve again" : ""),
   );
+}
+
+/** The empty plan, if the verified stores alone have every quorum. Stale stores are then replaced as usual. */
+function planIfHealthy(reports: readonly Report[]): ReturnType<typeof planFrom> | undefined {
+  if (reports.some(({ marker }) => marker !== null)) return undefined;
+  const verified = reports.filter((report) => stateOf(report) === "up");
+  const survivors = new Set(verified.map(({ store }) => store.storeId));
+  const plan = planResets({ replicas: replicasOf(verified), survivors, resetsAll: false, isUnderWay: false });
+  return plan.resets.length + plan.gaps.length === 0 ? { ...plan, resetsAll: false } : undefined;
+}
+
+/** Throws OPERATION_REFUSED if `plan` does more than was confirmed. */
+export function requireConfirmed(plan: RecoveryPlan, { confirmed }: RecoveryOptions): void {
+  if (confirmed === undefined) return;
+  const grown = (how: string) => refusal(`the plan has grown since it was confirmed (${how}): review it again`);
+  if (plan.rebuildsPd && !confirmed.rebuildsPd) throw grown("PD has lost its records");
+  if (confirmed.resetsAll) return;
+  if (plan.resetsAll) throw grown("a disk may be stale, so all regions would be reset");
+  const ids = new Set(confirmed.regions.map(({ regionId }) => regionId));
+  const added = plan.regions.find(({ regionId }) => !ids.has(regionId));
+  if (added !== undefined) throw grown(`region ${added.regionId} would be reset too`);
 }
 
 /** `nowMs`: Unix time. Throws as {@link planFrom} does. */
@@ -47,7 +71,8 @@ export function summarize(
   options: RecoveryOptions,
   nowMs: number,
 ): RecoveryPlan {
-  const { resets, regionCount, resetsAll } = planFrom(reports, options.fromCopies);
+  const healthy = options.fromCopies === true || recordsLost ? undefined : planIfHealthy(reports);
+  const { resets, regionCount, resetsAll } = healthy ?? planFrom(reports, options.fromCopies);
   const survivors = reports.map((report) => ({ ...report.store, state: stateOf(report) }));
   const keptOn = new Set(resets.map(({ kept }) => kept.storeId));
   // Region time stands still during downtime, which only makes the margins larger.
@@ -56,9 +81,10 @@ export function summarize(
     .map(({ replicas }) => replicas.reduce((ms, { regionTimeMs }) => Math.max(ms, regionTimeMs), 0) || nowMs);
   const margins = defaultMargins(nowMs - Math.min(nowMs, ...lastWrites));
   return {
-    isNeeded: resets.length > 0 || recordsLost || survivors.some(({ state }) => state !== "up"),
+    isNeeded:
+      healthy === undefined && (resets.length > 0 || recordsLost || survivors.some(({ state }) => state !== "up")),
     stores: [...survivors, ...lost.map((store) => ({ ...store, state: "lost" as const }))]
-      .map(({ storeId, name, state }) => ({ storeId, name, state }))
+      .map(({ storeId, name, state, diskLost }) => ({ storeId, name, state, isDiskLost: state === "lost" && diskLost }))
       .sort((a, b) => a.storeId - b.storeId),
     regions: resets.map(({ kept, ...range }) => ({
       regionId: kept.regionId,

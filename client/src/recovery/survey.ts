@@ -23,6 +23,8 @@ export interface Survey {
   readonly reports: readonly Report[];
   readonly lost: readonly Store[];
   readonly tombstones: readonly Store[];
+  /** The stores that are connected to PD. */
+  readonly connected: readonly number[];
   readonly recordsLost: boolean;
 }
 
@@ -46,6 +48,13 @@ export async function callStore<Init, Request, ResponseInit, Response>(
 
 /** Surveys all stores. Without `named`, the silent ones count as lost. */
 export async function surveyCluster(dependencies: Dependencies, named: RecoveryOptions["lost"]): Promise<Survey> {
+  const survey = await pollStores(dependencies, named);
+  requireLost(survey, named);
+  return survey;
+}
+
+/** Waits a few seconds for silent stores, unless they are `named`. */
+export async function pollStores(dependencies: Dependencies, named?: RecoveryOptions["lost"]): Promise<Survey> {
   const { clock, scheduler } = dependencies;
   let untilMs: number | undefined;
   for (;;) {
@@ -55,11 +64,8 @@ export async function surveyCluster(dependencies: Dependencies, named: RecoveryO
     const tombstones = stores.filter(({ state }) => state === StoreState.STORE_TOMBSTONE);
     const { reports, silent } = await collect(dependencies, stores);
     const isExpected = (store: Store): boolean => isAmong(store, named) && !connected.includes(store.storeId);
-    if (isLate || (reports.length > 0 && silent.every(isExpected))) {
-      const survey = { reports, lost: silent, tombstones, recordsLost };
-      requireLost(survey, named, connected);
-      return survey;
-    }
+    if (isLate || (reports.length > 0 && silent.every(isExpected)))
+      return { reports, lost: silent, tombstones, connected, recordsLost };
     await sleep(scheduler, POLL_MS);
   }
 }
@@ -67,8 +73,8 @@ export async function surveyCluster(dependencies: Dependencies, named: RecoveryO
 const isAmong = ({ storeId, name }: Store, named: RecoveryOptions["lost"] = []): boolean =>
   named.some((one) => one === name || String(one) === String(storeId));
 
-function requireLost(survey: Survey, named: RecoveryOptions["lost"], connected: readonly number[]): void {
-  const { reports, lost, tombstones } = survey;
+function requireLost(survey: Survey, named: RecoveryOptions["lost"]): void {
+  const { reports, lost, tombstones, connected } = survey;
   if (reports.length === 0) throw refusal("no store answers: start the surviving stores, or restore a backup");
   for (const one of named ?? []) {
     if ([...lost, ...tombstones].some((store) => isAmong(store, [one]))) continue;
@@ -126,7 +132,8 @@ async function collect(dependencies: Dependencies, listed: readonly Store[]) {
     reports.push({ ...report, store: report.store ?? store });
     const others = report.knownStores.filter(({ storeId }) => !seen.has(storeId));
     for (const { storeId } of others) seen.add(storeId);
-    await Promise.all(others.map(ask));
+    // Stores also set diskLost for a stale disk whose data is still needed.
+    await Promise.all(others.map((other) => ask({ ...other, diskLost: false })));
   };
   await Promise.all(listed.filter(({ state }) => state !== StoreState.STORE_TOMBSTONE).map(ask));
   return { reports: reports.sort((a, b) => a.store.storeId - b.store.storeId), silent };

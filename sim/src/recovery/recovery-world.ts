@@ -112,6 +112,15 @@ async function recover(site: RecoverySite, fromCopies: boolean): Promise<void> {
     }
     const outcome = await site.finish(running);
     if (!(outcome instanceof RheaError)) {
+      if (
+        !outcome.isNeeded &&
+        run <= 8 &&
+        outcome.stores.some(({ state }) => state === "stale" || state === "waiting")
+      ) {
+        // No quorum needs that store. It is about to be admitted, start over or exit.
+        await site.pass(10_000);
+        continue;
+      }
       count(outcome.isNeeded ? "recovered" : "notNeeded");
       return replaceLost(site);
     }

@@ -39,6 +39,30 @@ function loseQuorumAt(site: RecoverySite, kind: CommandKind): void {
   };
 }
 
+/** Starts a recovery, and kills it when the stores restart into recovery mode. */
+async function interruptAfterEnter(site: RecoverySite, fromCopies = false): Promise<void> {
+  const { env, kill } = site.process("rheactl");
+  void createAdmin({ pd: site.pd }, env).recover({ lost: site.lost.map(({ node }) => node), fromCopies });
+  for (let ms = 0; ms < 20_000 && !site.stores[0]!.running?.recovery.isRestarting; ms += 10) await site.pass(10);
+  await site.pass(30);
+  kill();
+  await site.until("not entered", () =>
+    site.stores.every(({ running }) => running?.recovery.isActive) ? "" : "waiting",
+  );
+}
+
+/** The store cannot reach PD afterwards, so it stays up as stale. */
+async function rollBack(site: RecoverySite, store: SupervisedStore, write: () => Promise<unknown>): Promise<void> {
+  const restore = store.disk.image("blocks");
+  await site.finish(write());
+  await site.pass(7_000);
+  store.crash();
+  restore();
+  site.stage.walls.raiseAround("pd1", [store.node]);
+  store.start();
+  await site.pass(2_000);
+}
+
 describe("a forced recovery", () => {
   it("recovers the child of an unapplied split (cockroachdb/cockroach#74630)", async () => {
     const world = await start();
@@ -101,6 +125,7 @@ describe("a forced recovery", () => {
     site.stores[0]!.crash();
     site.stores[0]!.start();
     await assert.rejects(site.finish(client.getSequence("n", 1)), { code: "DEADLINE_EXCEEDED" });
+    await assert.rejects(site.finish(site.admin.abortRecovery()), /cannot abort: the recovery may already/);
     const { sequenceMargin } = await world.recover();
     assert.equal((await site.finish(client.getSequence("n", 1))).start, sequenceMargin);
     assert.equal((await world.recover()).isNeeded, false);
@@ -138,5 +163,60 @@ describe("a forced recovery", () => {
     site.lose(site.stores.slice(1));
     await assert.rejects(site.finish(admin.recover({ lost: ["s2"] })), /s3 does not answer/);
     assert.equal(site.stores[0]!.running?.recovery.isActive, false);
+  });
+
+  it("tells lost disks from silent stores, and marks the tombstones for the operator", async () => {
+    const { site, recover } = await start();
+    site.lose(site.stores.slice(1));
+    await site.finish(site.admin.reportDiskLost(site.lost[0]!.storeId, { reason: "test" }));
+    assert.deepEqual(
+      (await recover()).stores.flatMap(({ name, isDiskLost }) => (isDiskLost ? name : [])),
+      ["s2"],
+    );
+    site.members[0]!.crash();
+    site.members[0]!.start();
+    const stores = await site.finish(site.admin.stores({ includeTombstones: true }));
+    assert.equal(stores.filter(({ drainOrigin }) => drainOrigin === "recovery").length, 2);
+  });
+
+  it("resets nothing for a stale store that no quorum needs", async () => {
+    const { site, client, recover } = await start();
+    await rollBack(site, site.stores[2]!, () => client.put("k", ""));
+    const { isNeeded, regions, stores } = await recover();
+    assert.deepEqual([isNeeded, regions, stores.map(({ state }) => state).sort()], [false, [], ["stale", "up", "up"]]);
+  });
+
+  it("refuses a plan that has grown since it was confirmed", async () => {
+    const { site } = await start();
+    const confirmed = await site.finish(site.admin.planRecovery());
+    await assert.rejects(site.finish(site.admin.recover({ confirmed, fromCopies: true })), /grown.*all regions/);
+    site.lose(site.stores.slice(1));
+    const lost = ["s2", "s3"];
+    await assert.rejects(site.finish(site.admin.recover({ confirmed, lost })), /grown.*region \d+/);
+    assert.equal(site.stores[0]!.running?.recovery.isActive, false);
+    await site.finish(site.admin.recover({ lost, confirmed: await site.finish(site.admin.planRecovery({ lost })) }));
+  });
+
+  it("can be aborted before its commit, and the lost stores may then return", async () => {
+    const world = await start();
+    const { site } = world;
+    site.lose(site.stores.slice(1));
+    await interruptAfterEnter(site);
+    const { aborted, unreachable } = await site.finish(site.admin.abortRecovery());
+    assert.deepEqual([aborted, unreachable.toSorted()], [["s1"], ["s2", "s3"]]);
+    site.lost[0]!.start();
+    await world.checkData();
+  });
+
+  it("still rejects a stale disk after an abort", async () => {
+    const world = await start();
+    const { site, client } = world;
+    await site.finish(site.admin.setClusterConfig({ repair: "operator" }));
+    await rollBack(site, site.stores[2]!, () => client.put("k", ""));
+    await interruptAfterEnter(site, true);
+    await site.finish(site.admin.abortRecovery());
+    site.stage.walls.raze();
+    await site.until("not rejected", () => (site.stores[2]!.refusal ? "" : "running"));
+    await world.checkData();
   });
 });

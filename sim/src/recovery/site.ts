@@ -80,7 +80,8 @@ export class SupervisedStore extends SimProcess<RunningStore> {
   }
 
   protected onFailure(error: RheaError): void {
-    if (error.code === "STALE_IDENTITY") this.refusal = error;
+    // The simulated disk cannot move files between directories, so a stale store exits instead of starting over.
+    if (error.code === "STALE_IDENTITY" || error.message.startsWith("EXDEV")) this.refusal = error;
     else this.#site.stage.onViolation(error);
   }
 }

@@ -11,8 +11,8 @@ export async function readMarker({ disk, dataDirectory }: IdentityDirectories): 
   if ((await disk.stat(file)) === undefined) return undefined;
   const text = (await readWholeFile(disk, file)).toString();
   try {
-    const { survivors, resetsAll } = JSON.parse(text) as RecoveryMarker;
-    return { survivors: survivors.map(Number), resetsAll };
+    const { survivors, resetsAll, isCommitted } = JSON.parse(text) as RecoveryMarker;
+    return { survivors: survivors.map(Number), resetsAll, isCommitted };
   } catch (cause) {
     throw new RheaError("CORRUPTION", `${file}: the file is damaged; replace this store`, { cause, details: { file } });
   }

@@ -23,7 +23,7 @@ import type { LearnerBook } from "../pd-client/learner-book.js";
 import { requireCluster } from "../service/routes.js";
 import { removeMarker, writeMarker } from "./marker.js";
 import { repairReplicas } from "./repair-replicas.js";
-import { reportReplicas } from "./replica-reports.js";
+import { describeReplicas } from "./replica-reports.js";
 
 /** Lets the response leave before the port closes. If it is lost, the caller retries. */
 const RESPONSE_MS = 50;
@@ -49,16 +49,18 @@ export class RecoveryService {
   readonly #dependencies: Dependencies;
   /** The replicas at the time of a rejection, after which the engine is closed. */
   #rejected: readonly ReplicaReportInit[] | undefined;
+  #marker: RecoveryMarker | undefined;
   #isRestarting = false;
   #lastChange: Promise<unknown> = Promise.resolve();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
+    this.#marker = dependencies.marker;
   }
 
   /** Whether the store is in recovery mode. */
   get isActive(): boolean {
-    return this.#dependencies.marker !== undefined;
+    return this.#marker !== undefined;
   }
 
   get isRestarting(): boolean {
@@ -67,7 +69,7 @@ export class RecoveryService {
 
   /** Call it before the engine closes. */
   onRejected(): void {
-    this.#rejected = reportReplicas(this.#dependencies.engine);
+    this.#rejected = describeReplicas(this.#dependencies.engine);
   }
 
   /** Resolves when the changes requested so far have ended. */
@@ -79,6 +81,8 @@ export class RecoveryService {
     if (this.#dependencies.onRestart === undefined) return;
     server.unary(RecoveryMethods.Report, (request) => this.#report(request));
     server.unary(RecoveryMethods.Enter, (request) => this.#inTurn(request, () => this.#enter(request)));
+    server.unary(RecoveryMethods.Abort, (request) => this.#inTurn(request, () => this.#abort()));
+    server.unary(RecoveryMethods.Commit, (request) => this.#inTurn(request, () => this.#commit()));
     server.unary(RecoveryMethods.Repair, (request) => this.#inTurn(request, () => this.#repair(request)));
     server.unary(RecoveryMethods.Leave, (request) => this.#inTurn(request, () => this.#leave(request)));
   }
@@ -101,15 +105,15 @@ export class RecoveryService {
   }
 
   async #report(request: StoreReportRequest): Promise<StoreReportInit> {
-    const { engine, addresses, learners, marker } = this.#dependencies;
+    const { engine, addresses, learners } = this.#dependencies;
     await this.idle();
     const mayBeStale = await this.#mayBeStale();
     this.#check(request);
     return {
       store: this.store ?? null,
-      replicas: this.#rejected ?? reportReplicas(engine),
+      replicas: this.#rejected ?? describeReplicas(engine),
       knownStores: addresses.all(),
-      marker: marker ?? null,
+      marker: this.#marker ?? null,
       mayBeStale,
       awaitsAdmission: engine.host.waitingGroups().length > 0,
       featureLevel: engine.featureLevel,
@@ -124,13 +128,32 @@ export class RecoveryService {
   }
 
   async #enter({ marker }: EnterRecoveryRequest): Promise<void> {
-    const { places, identity, marker: earlier } = this.#dependencies;
+    const { places, identity } = this.#dependencies;
+    const earlier = this.#marker;
     if (marker?.survivors.includes(identity.storeId) !== true)
       throw new RheaError("INVALID_ARGUMENT", `store ${identity.storeId} is not among the survivors`);
     const resetsAll = marker.resetsAll || earlier?.resetsAll === true || (await this.#mayBeStale());
     if (earlier?.resetsAll === resetsAll && earlier.survivors.join() === marker.survivors.join()) return;
-    await writeMarker(places, { survivors: marker.survivors, resetsAll });
+    await writeMarker(places, { survivors: marker.survivors, resetsAll, isCommitted: earlier?.isCommitted === true });
     this.#restart();
+  }
+
+  /** Unlike leaving, this keeps the recorded boots, so a stale disk is still rejected. */
+  async #abort(): Promise<void> {
+    if (this.#marker === undefined) return;
+    if (this.#marker.isCommitted)
+      throw new RheaError("OPERATION_REFUSED", "the recovery is committed, so it cannot be aborted");
+    const { places, env } = this.#dependencies;
+    await removeMarker(places);
+    env.logger.log("warn", "the recovery was aborted: leaving recovery mode");
+    this.#restart();
+  }
+
+  async #commit(): Promise<void> {
+    if (this.#marker === undefined) throw new RheaError("OPERATION_REFUSED", "it is not in recovery mode");
+    const marker = { ...this.#marker, isCommitted: true };
+    await writeMarker(this.#dependencies.places, marker);
+    this.#marker = marker;
   }
 
   async #repair(request: RepairReplicasRequest): Promise<void> {

@@ -8,7 +8,7 @@ import type { Region } from "../region/region.js";
 
 const PAGE_BYTES = 1 << 20;
 
-export function reportReplicas(engine: StoreEngineCore): ReplicaReportInit[] {
+export function describeReplicas(engine: StoreEngineCore): ReplicaReportInit[] {
   const { log } = engine.recoveryParts();
   const regions = [...engine.internals()].filter(({ state }) => state !== "destroyed");
   const orphans = engine.faults().filter(({ regionId }) => engine.internal(regionId) === undefined);

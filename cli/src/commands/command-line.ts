@@ -1,0 +1,19 @@
+/** Rebuilds a parsed command line, to pass it on or to print it. */
+import type { Command } from "commander";
+
+/** The flags that the user gave to this command, each as one word. */
+export function givenFlags(command: Command | null): string[] {
+  if (command === null) return [];
+  return command.options.flatMap((option) => {
+    const key = option.attributeName();
+    if (command.getOptionValueSource(key) !== "cli") return [];
+    const value: unknown = command.getOptionValue(key);
+    if (typeof value === "boolean") return value === option.negate ? [] : `--${option.name()}`;
+    return `--${option.name()}=${String(value)}`;
+  });
+}
+
+/** Joins words, quoted for a POSIX shell. */
+export function shellLine(words: readonly string[]): string {
+  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(" ");
+}

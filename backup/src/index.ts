@@ -1,13 +1,9 @@
 export type { Cut, CutRegion, CutSource, KeyRange, RangeState, RowBlock } from "./cut/cut.js";
-export type { ObjectInfo, ObjectStore } from "./objects/object-store.js";
-export type { BackupResult, BackupStatus } from "./agent/status.js";
+export type { ObjectStore } from "./objects/object-store.js";
 export type {
-  BlockRef,
   ClusterMetadata,
   ObjectRef,
-  PointRange,
   PointSelector,
-  PointSummary,
   Repository,
   RestorePoint,
 } from "./repository/restore-point.js";
@@ -18,7 +14,7 @@ export { parseSchedule } from "./agent/schedule.js";
 export { backupOnce, type BackupOptions } from "./agent/once.js";
 export { ChainWriter } from "./agent/chain-writer.js";
 export { listBackups, listPoints } from "./repository/list.js";
-export { newestPoints, parseAt, resolvePoint } from "./repository/resolve.js";
+export { parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
 export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";
 export type { Margins } from "./restore/counters.js";

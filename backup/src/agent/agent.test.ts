@@ -109,20 +109,21 @@ describe("BackupAgent", () => {
     assert.deepEqual(await names(), before);
   });
 
-  it("reports an emptied destination at the next point, and takes a full base", async () => {
-    const { time, cluster, repository, store, startAgent, names } = archiveFixture();
-    const agent = startAgent({ schedule: everyMinute });
-    await time.advance(71_000);
-    cluster.write("a", "2");
-    for (const name of await names()) await store.delete(name);
-    await time.advance(5_000);
-    assert.match(agent.status().error ?? "", /disappeared/);
-    assert.equal(agent.status().latestRestorableTime, undefined);
-    await time.advance(5_000);
-    assert.equal(agent.status().error, undefined);
-    assert.equal(agent.status().earliestRestorableTime, "2023-11-14T22:14:40.000Z");
-    assert.deepEqual(await archivedRows(repository), { a: "2", z: "1" });
-  });
+  for (const state of ["busy", "idle"])
+    it(`reports an emptied destination within a round while ${state}, and takes a full base`, async () => {
+      const { time, cluster, repository, store, startAgent, names } = archiveFixture();
+      const agent = startAgent({ schedule: everyMinute });
+      await time.advance(71_000);
+      if (state === "busy") cluster.write("a", "2");
+      for (const name of await names()) await store.delete(name);
+      await time.advance(5_000);
+      assert.match(agent.status().error ?? "", /disappeared/);
+      assert.equal(agent.status().latestRestorableTime, undefined);
+      await time.advance(5_000);
+      assert.equal(agent.status().error, undefined);
+      assert.equal(agent.status().earliestRestorableTime, "2023-11-14T22:14:40.000Z");
+      assert.deepEqual(await archivedRows(repository), Object.fromEntries(cluster.rows));
+    });
 
   it("deletes nothing without a retention", async () => {
     const { time, store, startAgent, point, newWriter } = archiveFixture();

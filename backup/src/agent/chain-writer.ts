@@ -98,23 +98,28 @@ export class ChainWriter {
     } finally {
       await cut.close();
     }
-    await this.#flush();
+    await (this.#pending === undefined ? this.#checkHead() : this.#flush());
     if (cut.regions.length === 0 || this.#state === undefined) throw gapsError(cut.gaps);
     return this.#state;
+  }
+
+  /** Gives up the chain if the head that this writer stored is gone, as when the destination was emptied. */
+  async #checkHead(): Promise<void> {
+    const entry = this.#state?.last.entry;
+    if (entry === undefined || entry.segment !== this.#segment?.segment) return;
+    if ((await this.#options.repository.store.get(headName(entry))) !== undefined) return;
+    this.#state = this.#pending = this.#segment = undefined;
+    const summary = "the backup has disappeared from the destination, and needs a new base";
+    throw new RheaError("NOT_FOUND", `${summary}: ${headName(entry)} is missing`, { details: { summary } });
   }
 
   async #flush(): Promise<void> {
     if (this.#pending === undefined) return;
     const { last, ranges } = this.#pending;
     await this.#uploads.flush();
-    const { store } = this.#options.repository;
-    if (last.entry.index > 0 && (await store.get(headName(last.entry))) === undefined) {
-      this.#state = this.#pending = this.#segment = undefined;
-      const summary = "the backup has disappeared from the destination, and needs a new base";
-      throw new RheaError("NOT_FOUND", `${summary}: ${headName(last.entry)} is missing`, { details: { summary } });
-    }
+    await this.#checkHead();
     await this.#uploads.put(last.entry.name, last.content);
-    await store.put(headName(last.entry), Buffer.from(last.entry.name));
+    await this.#options.repository.store.put(headName(last.entry), Buffer.from(last.entry.name));
     ranges.apply(last);
     [this.#state, this.#pending] = [this.#pending, undefined];
   }

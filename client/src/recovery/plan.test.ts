@@ -87,4 +87,10 @@ describe("the plan of a forced recovery", () => {
       gaps: [],
     });
   });
+
+  it("does not count a voter without a replica, unless its store has yet to apply the split", () => {
+    assert.deepEqual(plan([replica(7, 1)], { survivors: new Set([1, 2]) }).kept, ["7@1 .."]);
+    const halves = [replica(7, 1, { end: "m", version: 2 }), replica(8, 1, { start: "m", version: 2 })];
+    assert.deepEqual(plan([...halves, replica(7, 2)]).kept, []);
+  });
 });

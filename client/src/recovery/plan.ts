@@ -121,13 +121,19 @@ function assignRanges(candidates: readonly Candidate[]): { owners: (Candidate & 
   return { owners: owners.sort((a, b) => (a.start < b.start ? -1 : 1)), gaps };
 }
 
-function needsReset(owner: Candidate & Range, { survivors, resetsAll, isUnderWay }: PlanInput): boolean {
+function needsReset(owner: Candidate & Range, input: PlanInput): boolean {
+  const { survivors, resetsAll, isUnderWay } = input;
   const { kept, newest, replicas } = owner;
   if (resetsAll || (isUnderWay && isOnlyMember(kept))) return true;
   const isAlive = ({ storeId, peerId }: Peer): boolean =>
     survivors.has(storeId) && !replicas.some((one) => one.peerId === peerId && one.isBroken);
   // The quorum may be gone once the log is applied.
   if (kept.hasPendingConfChange && ![...kept.peers, ...newest.peers].every(isAlive)) return true;
+  // A voter without a replica was removed by a change that the survivors missed, unless a split is about to create it.
+  const exists = ({ storeId, peerId }: Peer): boolean =>
+    replicas.some((one) => one.peerId === peerId) ||
+    input.replicas.some((one) => one.storeId === storeId && one.version < newest.version && overlaps(one, newest));
+  if (2 * votersOf(newest).filter(isAlive).filter(exists).length <= votersOf(newest).length) return true;
   // Every member's view counts: one that missed a membership change would wait for lost stores to admit it.
   const members = replicas.filter(
     ({ hasData, peerId }) => hasData && newest.peers.some((peer) => peer.peerId === peerId),

@@ -4,6 +4,8 @@ const SEEDS = Number(process.env["RECOVERY_SEEDS"] ?? 3);
 
 describe("a forced recovery under splits, merges, moves and interruptions @slow", function () {
   this.timeout(120_000);
+  it("resets a region whose survivor missed the removal of a voter, seed 107", () =>
+    runRecoveryWorld(107, "two stores lost"));
   for (const disaster of Object.keys(DISASTERS) as (keyof typeof DISASTERS)[]) {
     for (let seed = 1; seed <= SEEDS; seed++)
       it(`keeps replicated writes and raises all counters: ${disaster}, seed ${seed}`, () =>

@@ -300,11 +300,11 @@ function addRepairCommands(program: Command, run: Runner): void {
     .option("--yes", "do not ask for confirmation")
     .option(
       "--revision-margin <n>",
-      "raise revisions by this; default: 1,000,000 per second since the last write, plus an hour",
+      "raise revisions by this; default: 1,000,000 per second since the last write, plus 5 minutes",
     )
     .option(
       "--sequence-margin <n>",
-      "raise sequences by this; default: 10,000 per second since the last write, plus an hour",
+      "raise sequences by this; default: 10,000 per second since the last write, plus 5 minutes",
     )
     .option("--wait <time>", "how long to wait for full replication afterwards", "30m")
     .option("--abort", "leave recovery mode after an interruption, unless the recovery has begun to make changes")

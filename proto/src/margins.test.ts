@@ -6,4 +6,9 @@ describe("default margins", () => {
     assert.deepEqual(defaultMargins(399_001), { revision: 4e9, sequence: 4e7 });
     assert.deepEqual(defaultMargins(-5_000), { revision: 3.6e9, sequence: 3.6e7 });
   });
+
+  it("of a restore pass those of three recoveries, each after ten idle minutes", () => {
+    for (const counter of ["revision", "sequence"] as const)
+      assert.ok(defaultMargins(0)[counter] > 3 * defaultMargins(600_000, "recovery")[counter]);
+  });
 });

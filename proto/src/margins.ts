@@ -4,11 +4,14 @@
 export const MAX_RAISED_REVISION = 2 ** 51;
 
 const PER_SECOND = { revision: 1_000_000, sequence: 10_000 } as const;
-/** Allows for clock error. */
-const EXTRA_SECONDS = 3_600;
+/** Allows for clock error. A restore must also pass the margins of recoveries that its backup has missed. */
+const EXTRA_SECONDS = { restore: 3_600, recovery: 300 } as const;
 
 /** What to add to revisions and sequences whose last known values are `elapsedMs` old. A negative age counts as 0. */
-export function defaultMargins(elapsedMs: number): { readonly revision: number; readonly sequence: number } {
-  const seconds = Math.ceil(Math.max(0, elapsedMs) / 1_000) + EXTRA_SECONDS;
+export function defaultMargins(
+  elapsedMs: number,
+  purpose: "restore" | "recovery" = "restore",
+): { readonly revision: number; readonly sequence: number } {
+  const seconds = Math.ceil(Math.max(0, elapsedMs) / 1_000) + EXTRA_SECONDS[purpose];
   return { revision: PER_SECOND.revision * seconds, sequence: PER_SECOND.sequence * seconds };
 }

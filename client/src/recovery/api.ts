@@ -6,9 +6,9 @@ export interface RecoveryOptions {
   readonly lost?: readonly (string | number)[] | undefined;
   /** The volumes are copies of a running cluster, so all regions are reset. Implied if a store's disk may be stale. */
   readonly fromCopies?: boolean | undefined;
-  /** Added to region and keyspace revisions; at least 1. Default: 1,000,000 per second since the last surviving write, plus an hour. */
+  /** Added to region and keyspace revisions; at least 1. Default: 1,000,000 per second since the last surviving write, plus 5 minutes. */
   readonly revisionMargin?: number | undefined;
-  /** Added to sequences. Default: 10,000 per second since the last surviving write, plus an hour. */
+  /** Added to sequences. Default: 10,000 per second since the last surviving write, plus 5 minutes. */
   readonly sequenceMargin?: number | undefined;
   /** A plan that was approved. If more would be reset or rebuilt by now, the call rejects with OPERATION_REFUSED. */
   readonly confirmed?: RecoveryPlan | undefined;

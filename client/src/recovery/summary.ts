@@ -79,7 +79,7 @@ export function summarize(
   const lastWrites = reports
     .filter(({ store }) => keptOn.has(store.storeId))
     .map(({ replicas }) => replicas.reduce((ms, { regionTimeMs }) => Math.max(ms, regionTimeMs), 0) || nowMs);
-  const margins = defaultMargins(nowMs - Math.min(nowMs, ...lastWrites));
+  const margins = defaultMargins(nowMs - Math.min(nowMs, ...lastWrites), "recovery");
   return {
     isNeeded:
       healthy === undefined && (resets.length > 0 || recordsLost || survivors.some(({ state }) => state !== "up")),

@@ -136,7 +136,9 @@ describe("backupOnce", () => {
     const value = "v".repeat(4 << 20);
     for (let i = 0; i < 20; i++) cluster.write(`k${i}`, value);
     let reads = 0;
-    cluster.onRead = () => void reads++;
+    cluster.onRead = () => {
+      reads++;
+    };
     fault.prefix = "data";
     assert.equal((await rejection(once())).code, "DISK_FULL");
     assert.ok(reads < 10, `${reads} reads`);

@@ -84,7 +84,9 @@ export class ModelCluster implements CutSource {
           yield { bytes: encodeRowBlock([row]), rowCount: 1 };
         }
       },
-      close: async () => void this.openCuts--,
+      close: async () => {
+        this.openCuts--;
+      },
     };
   }
 }

@@ -164,7 +164,7 @@ async function untilReplicated(context: CommandContext, waitMs: number): Promise
   const { cli } = context;
   const progress = startProgress(context);
   try {
-    for (const untilMs = cli.now() + waitMs; ; await cli.sleep(POLL_MS)) {
+    for (const untilMs = cli.now() + waitMs; ;) {
       const { isFinal, text } = await healthOf(await context.admin()).catch((thrown: unknown) => {
         const error = RheaError.from(thrown);
         if (!mayPass(error)) throw error;
@@ -177,6 +177,7 @@ async function untilReplicated(context: CommandContext, waitMs: number): Promise
           `the recovery is done, but --wait has passed: ${text}; see rheactl regions`,
         );
       progress.show(text);
+      await cli.sleep(POLL_MS);
     }
   } finally {
     progress.clear();

@@ -68,7 +68,7 @@ async function waitForOperator(context: PluginContext, name: string, timeoutMs: 
   const { kube, cli } = context;
   const progress = startProgress(context);
   try {
-    for (const untilMs = cli.now() + timeoutMs; ; await cli.sleep(POLL_MS)) {
+    for (const untilMs = cli.now() + timeoutMs; ;) {
       const cluster = await findRheaCluster(kube, name).catch((error: unknown) => {
         if (!mayPass(RheaError.from(error))) throw error;
         return undefined;
@@ -84,6 +84,7 @@ async function waitForOperator(context: PluginContext, name: string, timeoutMs: 
           `the recovery is done, but ${name} is not Ready after --wait: ${state}; see kubectl rhea explain ${name}`,
         );
       progress.show(`all regions serve; waiting for the operator: ${state}`);
+      await cli.sleep(POLL_MS);
     }
   } finally {
     progress.clear();

@@ -43,8 +43,10 @@ export async function resetPdIfLost(
     if (isForced) warn(context, "--reset-pd has no effect: PD is not known to be down");
     return;
   }
-  if (!isForced && !isMajorityLost(cluster, pods))
-    return warn(context, "PD has no leader. If most of its members are permanently lost, add --reset-pd.");
+  if (!isForced && !isMajorityLost(cluster, pods)) {
+    warn(context, "PD has no leader. If most of its members are permanently lost, add --reset-pd.");
+    return;
+  }
   await requireResettable(context, cluster, isForced);
   const { items: claims } = await kube.client.list(RESOURCES.persistentVolumeClaims, selection);
   const step =
@@ -68,12 +70,14 @@ export async function resetPdIfLost(
         { namespace, name: metadata?.name ?? "" },
         { preconditions: { uid: metadata?.uid }, gracePeriodSeconds: 0 },
       );
-  for (const untilMs = cli.now() + START_MS; !hasEmptyPd(await findRheaCluster(kube, name)); await cli.sleep(POLL_MS))
+  for (const untilMs = cli.now() + START_MS; !hasEmptyPd(await findRheaCluster(kube, name));) {
     if (cli.now() > untilMs)
       throw new RheaError(
         "DEADLINE_EXCEEDED",
         `no empty PD has started: see kubectl rhea explain ${name}, then run recover again`,
       );
+    await cli.sleep(POLL_MS);
+  }
 }
 
 /** Without a leader, only a lost disk makes a member Dead. Between two crashes, its last exit code tells. */

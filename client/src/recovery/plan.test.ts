@@ -5,9 +5,24 @@ import { END, nextResets, planResets, type Replica, type PlanInput } from "./pla
 function replica(regionId: number, storeId: number, fields: Partial<Replica> = {}, stores = [1, 2, 3]): Replica {
   const peers = stores.map((id) => ({ peerId: 10 * regionId + id, storeId: id, role: PeerRole.VOTER }));
   return {
-    ...{ regionId, storeId, peerId: 10 * regionId + storeId, peers, start: "", end: END, version: 1, confVer: 1 },
-    ...{ lastTerm: 6, lastIndex: 10, revision: 1, regionTimeMs: 0, mergingWith: 0, isFrozen: false },
-    ...{ hasData: true, isBroken: false, isApplying: false, hasPendingConfChange: false },
+    regionId,
+    storeId,
+    peerId: 10 * regionId + storeId,
+    peers,
+    start: "",
+    end: END,
+    version: 1,
+    confVer: 1,
+    lastTerm: 6,
+    lastIndex: 10,
+    revision: 1,
+    regionTimeMs: 0,
+    mergingWith: 0,
+    isFrozen: false,
+    hasData: true,
+    isBroken: false,
+    isApplying: false,
+    hasPendingConfChange: false,
     ...fields,
   };
 }

@@ -20,7 +20,9 @@ function load(rig: Rig, source: LoadSource, featureLevel = 8) {
     loadAuth: (_, auth) => Promise.all([1, 2].map(() => manage({ auth, action: Action.KEYSPACE_LOAD_AUTH }))),
     load: (_, rows) => manage({ ...rows, action: Action.KEYSPACE_LOAD }),
     open: (_, revision) => manage({ revision, action: Action.KEYSPACE_OPEN }),
-    delete: async () => void (await manage({ action: Action.KEYSPACE_DELETE })),
+    delete: async () => {
+      await manage({ action: Action.KEYSPACE_DELETE });
+    },
   };
   return rig.time.finish(loadKeyspace(target, "b", source, { bumpRevision: 100 }));
 }

@@ -1,5 +1,5 @@
 /** The working PD leader: model, operations, sessions and planner tied together. All methods run on the event loop and do not wait, unless they return a promise. */
-import { RheaError, seldomLogger, type Environment, type Logger, type TimerHandle } from "@rhea/common";
+import { RheaError, seldomLogger, type Logger, type TimerHandle } from "@rhea/common";
 import { CLUSTER_SETTINGS } from "@rhea/proto";
 import type { ClusterConfig, ErrorInit, RegionStats, StoreInit, StoreLearnersInit, StoreToPd } from "@rhea/proto";
 import {
@@ -23,13 +23,14 @@ import {
   type StoreIntent,
   type StoreView,
 } from "../cluster/index.js";
-import { MemberKeeper, type MemberGroup, type ProvenMember } from "../members/index.js";
+import { MemberKeeper } from "../members/index.js";
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { childrenOf, OperationTable, type OperationView } from "../operations/index.js";
-import { builtInHandlers, HeartbeatPipeline, type HeartbeatHandler } from "../pipeline/index.js";
-import { PluginRunner, type Plugins } from "../plugins/index.js";
+import { builtInHandlers, HeartbeatPipeline } from "../pipeline/index.js";
+import { PluginRunner } from "../plugins/index.js";
 import { emptinessDoubt, pinChanges, voteDoubt, type PinChange } from "../schedule/index.js";
 import { TimestampOracle } from "../timestamps/index.js";
+import type { CoordinatorOptions } from "./coordinator-options.js";
 import { FeatureLevel } from "./feature-level.js";
 import { HeldPeerClaims } from "./held-peer-claims.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
@@ -45,26 +46,6 @@ import { StoreChanges } from "./store-changes.js";
 const KEEP_FRAME_MS = 3_000;
 
 const TICK_MS = 500;
-
-export interface CoordinatorOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
-  readonly clusterId: number;
-  /** Settings of the process; what SetClusterConfig persisted lies over them. */
-  readonly settings: ClusterSettings;
-  readonly records: Records;
-  readonly persisted: PersistedState;
-  /** PD's group, and this member in it. */
-  readonly group: MemberGroup;
-  readonly self: () => ProvenMember;
-  readonly plugins?: Plugins | undefined;
-  /** Of a guest: PD's members, which the host's coordinator keeps. */
-  readonly hostMembers?: MemberKeeper;
-  /** Of the host: its guests, which hear of members too and need a feature level of them. */
-  readonly guests?: () => { requiredLevel(): number; coordinators(): readonly Coordinator[] } | undefined;
-  /** Handlers added from outside, in front of the one named. */
-  readonly extraHandlers: readonly { readonly handler: HeartbeatHandler; readonly before: string | undefined }[];
-  /** The records say something else now: another coordinator must take over from them. */
-  readonly onRecordsReplaced: () => void;
-}
 
 /** The keeper of PD's members, for the coordinator of the cluster to which PD belongs. */
 function keepMembers(host: Coordinator, options: CoordinatorOptions): MemberKeeper {

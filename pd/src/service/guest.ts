@@ -2,7 +2,8 @@
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { GuestMetadata, Records, type MetadataStore } from "../metadata/index.js";
-import { Coordinator, type CoordinatorOptions } from "./coordinator.js";
+import type { CoordinatorOptions } from "./coordinator-options.js";
+import { Coordinator } from "./coordinator.js";
 
 /** After a failure it is tried again after so long, ms: doubled with each one that follows soon. */
 const RETRY = { firstMs: 100, maxMs: 30_000 } as const;

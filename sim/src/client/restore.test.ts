@@ -123,7 +123,7 @@ function dyingAt<T extends object>(calls: T, fatal: string, life = { isOver: fal
 async function countersOf(kv: RheaClient): Promise<number[]> {
   const lock = kv.lock("lock", { leaseMs: 1_000 });
   assert.ok(await lock.tryLock());
-  const token = Number(lock.fencingToken);
+  const token = lock.fencingToken;
   await lock.unlock();
   const sequences = [await kv.getSequence("old"), await kv.getSequence("new"), await kv.getSequence("unarchived")];
   const revision = (await kv.admin.keyspaces.describe("a"))?.revision ?? 0;

@@ -28,7 +28,7 @@ import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
-import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions } from "./api.js";
+import type { InitialRegion, RegionFault, RegionHandle, StoreEngine } from "./api.js";
 import { Chores, expireSessions } from "./chores.js";
 import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";

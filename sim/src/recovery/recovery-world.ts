@@ -138,4 +138,10 @@ async function replaceLost(site: RecoverySite): Promise<void> {
     if (store !== null && site.lost.some(({ storeId }) => storeId === store.storeId))
       await site.finish(site.admin.drainStore(store.storeId));
   }
+  // A manual move to a dead store would wait for its timeout, which is longer than this world.
+  for (const { operationId, origin, state, steps } of await site.finish(site.admin.operations())) {
+    const isTargetLost = site.lost.some(({ storeId }) => storeId === steps[0]?.peer?.storeId);
+    if (origin === "user" && state === "running" && isTargetLost)
+      await site.finish(site.admin.cancelOperation(operationId));
+  }
 }

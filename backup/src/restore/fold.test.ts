@@ -54,7 +54,7 @@ async function archive({ copy, shared, left, right }: History) {
     { ...state, start: "", end: "b", regionTimeMs: 10, blocks: [...common, ...(await write(left))] },
     { ...state, start: "b", end: "", regionTimeMs: 20, blocks: [...common, ...(await write(right))] },
   ];
-  const summary = { id: "p", clusterId: 1, timeMs: 0, gaps: [], highestRevision: 1, metadata: undefined };
+  const summary = { id: "p", clusterId: 1, timeMs: 0, gaps: [], warnings: [], highestRevision: 1, metadata: undefined };
   return { repository, point: { ...summary, ranges, objects: all.map(({ object }) => object) } };
 }
 

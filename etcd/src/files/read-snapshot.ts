@@ -12,6 +12,7 @@ export interface Snapshot {
   readonly revision: number;
   /** Whether it ends with a hash, which then is right. Without one, a damaged value goes unnoticed. */
   readonly hasHash: boolean;
+  readonly isAuthEnabled: boolean;
   /** Undefined: the file does not say whether its source had auth on. */
   readonly auth: ImageAuth | undefined;
   /** With the time that they were granted, which each renewal gives again. */
@@ -46,6 +47,7 @@ export function readSnapshot(file: FileBytes): Snapshot {
   return {
     revision,
     hasHash,
+    isAuthEnabled: auth?.isEnabled === true,
     auth,
     leases: readLeases(file, bolt),
     keyCount: present.length,

@@ -1,13 +1,12 @@
 /** Reads a cut from the stores that have pinned it. */
-import { RheaError, sleep, type Environment } from "@rhea/common";
-import { BackupMethods, type ReadCutRequestInit, type ReadCutResponse } from "@rhea/proto";
+import { RheaError, type Environment } from "@rhea/common";
+import { BackupMethods } from "@rhea/proto";
+import { blockFetcher } from "./block-fetcher.js";
 import type { Cut, CutRegion, RowBlock } from "./cut.js";
 import type { StoreLink } from "./store-links.js";
 
-const READ_TIMEOUT_MS = 30_000;
 const CALL_TIMEOUT_MS = 1_000;
 const KEEPALIVE_MS = 10_000;
-const BUSY = { pauseMs: 20, attempts: 250 } as const;
 
 /** `storeIds`: the store of each region. */
 export function openCut(
@@ -19,6 +18,7 @@ export function openCut(
   let readerCount = 0;
   let keptAliveMs = clock.monotonicMs();
   const options = { timeoutMs: CALL_TIMEOUT_MS };
+  const fetchBlock = blockFetcher(scheduler);
 
   /** Reading from one store keeps the cut open on all. No timer does, so a stalled upload lets the snapshots expire. */
   function keepAlive(): void {
@@ -29,25 +29,13 @@ export function openCut(
     );
   }
 
-  async function fetchBlock({ data }: StoreLink, request: ReadCutRequestInit): Promise<ReadCutResponse | RheaError> {
-    keepAlive();
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await data.unary(BackupMethods.Read, request, { timeoutMs: READ_TIMEOUT_MS });
-      } catch (cause) {
-        const error = RheaError.from(cause);
-        if (error.code !== "SERVER_BUSY" || attempt === BUSY.attempts) return error;
-      }
-      await sleep(scheduler, BUSY.pauseMs);
-    }
-  }
-
   async function* read({ regionId }: CutRegion, sinceRevision?: number): AsyncGenerator<RowBlock> {
     const link = links.find(({ id }) => id.storeId === storeIds.get(regionId));
     if (link === undefined) throw new RheaError("INVALID_ARGUMENT", `region ${regionId} is not part of the cut`);
     const request = { cutId, regionId, sinceRevision, readerId: ++readerCount };
     let next = fetchBlock(link, request);
     for (let blockIndex = 1; ; blockIndex++) {
+      keepAlive();
       const response = await next;
       if (response instanceof RheaError) throw response;
       // The store encodes the next block while the caller handles this one.

@@ -47,6 +47,16 @@ describe("the cut source", () => {
     await assert.rejects(take(), { code: "UNAVAILABLE", message: /connection refused/ });
   });
 
+  it("gives up reading from a store that went silent after the cut", async () => {
+    const cut = await take();
+    const [region = assert.fail()] = cut.regions;
+    drawLeader(site)?.store.pause(60_000);
+    const beganMs = env.clock.monotonicMs();
+    for (let read = 0; read < 2; read++)
+      await assert.rejects(finish(cut.read(region)[Symbol.asyncIterator]().next()), /stopped answering/);
+    assert.ok(env.clock.monotonicMs() - beganMs < 6_000);
+  });
+
   it("lengthens the hold until slow disks have drained", async () => {
     for (const { disk } of site.stores()) disk.slowByMs = 100;
     const client = createClient({ pd: site.pd }, env);

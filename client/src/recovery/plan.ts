@@ -52,7 +52,7 @@ interface Candidate {
 
 export const votersOf = ({ peers }: Replica): Peer[] => peers.filter(({ role }) => role !== PeerRole.LEARNER);
 
-export const isOnlyMember = ({ peers, peerId }: Replica): boolean => peers.length === 1 && peers[0]?.peerId === peerId;
+const isOnlyMember = ({ peers, peerId }: Replica): boolean => peers.length === 1 && peers[0]?.peerId === peerId;
 
 const overlaps = (a: Range, b: Range): boolean => a.start < b.end && b.start < a.end;
 

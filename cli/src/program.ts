@@ -291,19 +291,23 @@ function addRepairCommands(program: Command, run: Runner): void {
   program
     .command("recover")
     .description("force a new quorum after stores are lost, or start from volume copies; previews and asks first")
-    .option("--lost <stores>", "permanently lost stores by name or id, with commas; default: those that are down")
+    .option(
+      "--lost <stores>",
+      "permanently lost stores by name or id, with commas; default: those that are down, but with --yes only lost disks",
+    )
     .option("--from-copies", "the volumes are copies of a running cluster: recover all regions, even if they serve")
     .option("--dry-run", "show the plan and change nothing")
     .option("--yes", "do not ask for confirmation")
     .option(
       "--revision-margin <n>",
-      "raise revisions by this; default: 1,000,000 per second since the last write, plus an hour",
+      "raise revisions by this; default: 1,000,000 per second since the last write, plus 5 minutes",
     )
     .option(
       "--sequence-margin <n>",
-      "raise sequences by this; default: 10,000 per second since the last write, plus an hour",
+      "raise sequences by this; default: 10,000 per second since the last write, plus 5 minutes",
     )
     .option("--wait <time>", "how long to wait for full replication afterwards", "30m")
+    .option("--abort", "leave recovery mode after an interruption, unless the recovery has begun to make changes")
     .action(run(lazy(async () => (await import("./commands/recover.js")).recover)));
   program
     .command("end-wait <store>")

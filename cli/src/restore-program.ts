@@ -17,7 +17,7 @@ export function addRestoreCommand(program: Command, run: Runner): void {
   const command = program
     .command("restore")
     .description("restore the cluster, a prefix or a keyspace from a backup")
-    .requiredOption("--from <dir>", "a directory or s3://BUCKET/PREFIX")
+    .option("--from <dir>", "a directory or s3://BUCKET/PREFIX; required except with --abort")
     .option("--at <time>", 'the last point up to this time, in RFC 3339 or as "10m ago"; default: the newest')
     .addOption(new Option("--id <id>", "the point with this id, from backup list").conflicts("at"))
     .option("--source-cluster <id>", "whose backup to use, if several clusters share the location")
@@ -30,6 +30,11 @@ export function addRestoreCommand(program: Command, run: Runner): void {
     .addOption(
       new Option("--if-absent", "add only the keys that --prefix lacks; later writes stay").conflicts("replace"),
     )
+    .addOption(
+      new Option("--allow-auth-off", "restore a keyspace even if that turns its authentication off").conflicts(
+        "prefix",
+      ),
+    )
     .option("--dry-run", "show what would be added, changed and deleted")
     .option("--yes", "do not ask for confirmation")
     .addOption(
@@ -38,10 +43,19 @@ export function addRestoreCommand(program: Command, run: Runner): void {
         "for jobs: succeed at once if the cluster awaits no restore, or the keyspace serves and has this --owner",
       ).conflicts(["prefix", "replace"]),
     )
+    .addOption(
+      new Option(
+        "--result-file <path>",
+        "for jobs: write the restored point and any warnings there, as JSON",
+      ).conflicts("dryRun"),
+    )
     .option("--revision-margin <n>", "added to fencing tokens and etcd revisions")
     .option("--sequence-margin <n>", "added to sequences")
     .option("--scratch-dir <dir>", "where increments are sorted; default: TMPDIR");
-  withRepositoryFlags(command)
+  const others = withRepositoryFlags(command).options.map((option) => option.attributeName());
+  const abort = new Option("--abort", "give up an unfinished cluster restore, and open the cluster as it is");
+  command
+    .addOption(abort.conflicts(others.filter((name) => name !== "yes")))
     .addHelpText("after", HELP)
     .action(run(lazy(async () => (await import("./backup/restore.js")).restore)));
 }

@@ -1195,10 +1195,12 @@ export declare const ClusterInfoResponse: MessageCodec<ClusterInfoResponse, Clus
 export interface PdRestore {
   backup: string;
   since: number;
+  atBootstrap: boolean;
 }
 export interface PdRestoreInit {
   readonly backup?: string | undefined;
   readonly since?: number | undefined;
+  readonly atBootstrap?: boolean | undefined;
 }
 export declare const PdRestore: MessageCodec<PdRestore, PdRestoreInit>;
 export interface SetRestoreRequest {
@@ -2875,10 +2877,12 @@ export declare const ReplicaReport: MessageCodec<ReplicaReport, ReplicaReportIni
 export interface RecoveryMarker {
   survivors: number[];
   resetsAll: boolean;
+  isCommitted: boolean;
 }
 export interface RecoveryMarkerInit {
   readonly survivors?: readonly number[] | undefined;
   readonly resetsAll?: boolean | undefined;
+  readonly isCommitted?: boolean | undefined;
 }
 export declare const RecoveryMarker: MessageCodec<RecoveryMarker, RecoveryMarkerInit>;
 export interface StoreReportRequest {

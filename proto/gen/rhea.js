@@ -2196,19 +2196,22 @@ export const ClusterInfoResponse = { encode: writeClusterInfoResponse, decode: (
 function readPdRestore(r) {
   let $backup = "";
   let $since = 0;
+  let $atBootstrap = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $backup = r.stringVerify(); break;
       case 16: $since = r.uint64(); break;
+      case 80: $atBootstrap = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { backup: $backup, since: $since };
+  return { backup: $backup, since: $since, atBootstrap: $atBootstrap };
 }
-function writePdRestore({ backup: $backup, since: $since }, w = new Writer()) {
+function writePdRestore({ backup: $backup, since: $since, atBootstrap: $atBootstrap }, w = new Writer()) {
   if ($backup != null && $backup !== "") w.uint32(10).string($backup);
   if ($since != null && $since !== 0) w.uint32(16).uint64($since);
+  if ($atBootstrap != null && $atBootstrap !== false) w.uint32(80).bool($atBootstrap);
   return w;
 }
 export const PdRestore = { encode: writePdRestore, decode: (bytes) => readPdRestore(readerOf(bytes)) };
@@ -5480,20 +5483,23 @@ export const ReplicaReport = { encode: writeReplicaReport, decode: (bytes) => re
 function readRecoveryMarker(r) {
   let $survivors = [];
   let $resetsAll = false;
+  let $isCommitted = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 8: $survivors.push(r.uint64()); break;
       case 10: { const end = r.enter(); while (r.pos < r.len) $survivors.push(r.uint64()); r.leave(end); break; }
       case 16: $resetsAll = r.bool(); break;
+      case 24: $isCommitted = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { survivors: $survivors, resetsAll: $resetsAll };
+  return { survivors: $survivors, resetsAll: $resetsAll, isCommitted: $isCommitted };
 }
-function writeRecoveryMarker({ survivors: $survivors, resetsAll: $resetsAll }, w = new Writer()) {
+function writeRecoveryMarker({ survivors: $survivors, resetsAll: $resetsAll, isCommitted: $isCommitted }, w = new Writer()) {
   if ($survivors != null && $survivors.length > 0) { w.uint32(10).fork(); for (const v of $survivors) w.uint64(v); w.ldelim(); }
   if ($resetsAll != null && $resetsAll !== false) w.uint32(16).bool($resetsAll);
+  if ($isCommitted != null && $isCommitted !== false) w.uint32(24).bool($isCommitted);
   return w;
 }
 export const RecoveryMarker = { encode: writeRecoveryMarker, decode: (bytes) => readRecoveryMarker(readerOf(bytes)) };

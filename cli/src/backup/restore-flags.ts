@@ -6,7 +6,8 @@ import { numberWithin, optionalNumber } from "../commands/context.js";
 import type { RepositoryFlags } from "./repository-flags.js";
 
 export interface RestoreFlags extends RepositoryFlags {
-  readonly from: string;
+  readonly from?: string;
+  readonly abort?: boolean;
   readonly at?: string;
   readonly id?: string;
   readonly sourceCluster?: string;
@@ -17,11 +18,13 @@ export interface RestoreFlags extends RepositoryFlags {
   readonly owner?: string;
   readonly replace?: boolean;
   readonly ifAbsent?: boolean;
+  readonly allowAuthOff?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
   readonly skipIfRestored?: boolean;
   readonly revisionMargin?: string;
   readonly sequenceMargin?: string;
+  readonly resultFile?: string;
   readonly scratchDir?: string;
 }
 
@@ -54,6 +57,7 @@ export function requestOf(flags: RestoreFlags): RestoreRequest {
     selector: { id: flags.id, clusterId: optionalNumber(flags.sourceCluster, "--source-cluster") },
     scope: scopeOf(flags),
     onConflict: flags.replace === true ? "replace" : flags.ifAbsent === true ? "if-absent" : "refuse",
+    allowAuthOff: flags.allowAuthOff,
     revisionMargin: margin(flags.revisionMargin, "--revision-margin"),
     sequenceMargin: margin(flags.sequenceMargin, "--sequence-margin"),
   };

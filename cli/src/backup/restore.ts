@@ -1,18 +1,29 @@
 /** `restore`: plans, shows the plan, asks, and applies it. */
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { applyRestore, compareKeys, inspectTarget, isInUse, parseAt, planRestore } from "@rhea/backup";
-import type { RestoreDependencies, RestorePlan, RestoreScope, RestoreTarget } from "@rhea/backup";
+import {
+  applyRestore,
+  cutSource,
+  inspectTarget,
+  isInUse,
+  parseAt,
+  planRestore,
+  previewRestore,
+  recheckTarget,
+} from "@rhea/backup";
+import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
-import { RheaError, fromLatin1 } from "@rhea/common";
+import { RheaError } from "@rhea/common";
+import { grpcNet } from "@rhea/common/env-node";
 import { ask, printText, type CommandContext } from "../commands/context.js";
-import { progressBar, startProgress, type Progress } from "../notes.js";
-import { bytesText, keyText } from "../output.js";
+import { progressBar, startProgress, warn, type Progress } from "../notes.js";
+import { bytesText } from "../output.js";
 import { openRepositoryStorage } from "./repository-flags.js";
 import { requestOf, type RestoreFlags } from "./restore-flags.js";
-import { countsText, planRecord, planText, scopeText, type Preview } from "./restore-report.js";
+import { countsText, planRecord, planText, scopeText } from "./restore-report.js";
+import { writeResultFile } from "./result-file.js";
+import { RUNTIME } from "./run-source.js";
 
-const MAX_EXAMPLES = 20;
 /** A long load should outlast an election or a write stall. */
 const MIN_TIMEOUT_MS = 60_000;
 
@@ -25,6 +36,9 @@ interface RestoreRun {
 
 export async function restore(context: CommandContext, flags: RestoreFlags): Promise<void> {
   const { cli } = context;
+  if (flags.abort === true) return abort(context, flags);
+  if (flags.from === undefined)
+    throw new RheaError("INVALID_ARGUMENT", "--from is required: give a directory or s3://BUCKET/PREFIX");
   const request = requestOf(flags);
   const { scope } = request;
   const repository = await openRepositoryStorage(cli, flags.from, flags);
@@ -56,21 +70,38 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
   }
 }
 
+async function confirm({ cli }: CommandContext, action: string): Promise<void> {
+  if (cli.isTerminal && (await ask(cli, `Type yes to ${action}: `)) === "yes") return;
+  throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+}
+
+async function abort(context: CommandContext, { yes = false }: RestoreFlags): Promise<void> {
+  const admin = await context.admin();
+  if ((await admin.clusterInfo()).restore === null)
+    return printText(context, { result: "not-restoring" }, "no restore is pending: nothing was changed\n");
+  warn(
+    context,
+    "this undoes nothing: clients may see partly restored keys and missing keyspaces; stop the restore first",
+  );
+  if (!yes) await confirm(context, "open the cluster as it is");
+  // The empty name keeps PD from recording the point as restored.
+  await admin.endRestore("", { force: true });
+  await printText(context, { result: "aborted" }, "the restore is aborted, and the cluster serves clients\n");
+}
+
 function isRestored(scope: RestoreScope, { info, keyspaces }: RestoreTarget): boolean {
   if (scope.kind !== "keyspace") return info.restore === null;
   return keyspaces.some((keyspace) => isInUse(keyspace) && keyspace.owner === scope.owner);
 }
 
-async function previewOf(dependencies: RestoreDependencies, { request, source }: RestorePlan): Promise<Preview> {
-  const examples: Record<keyof Preview["examples"], string[]> = { added: [], changed: [], deleted: [] };
-  const keys = await compareKeys(dependencies, request, source.chosen, {
-    label: "comparing keys",
-    onBatch(batch) {
-      for (const { outcome, row } of batch)
-        if (examples[outcome].length < MAX_EXAMPLES) examples[outcome].push(keyText(fromLatin1(row.key)));
-    },
-  });
-  return { keys, examples };
+async function previewOf(
+  context: CommandContext,
+  dependencies: RestoreDependencies,
+  plan: RestorePlan,
+): Promise<RestorePreview> {
+  const { tls, dial } = await context.target();
+  const cuts = cutSource({ admin: dependencies.client.admin, env: { ...RUNTIME, net: grpcNet({ tls, dial }) } });
+  return previewRestore(dependencies, plan, cuts).finally(() => cuts.close());
 }
 
 async function showAndApply({ context, flags, progress, dependencies }: RestoreRun, plan: RestorePlan): Promise<void> {
@@ -79,19 +110,19 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const { scope } = plan.request;
   // Comparing reads everything once more, so it is done only for somebody who decides by it.
   const needsPreview = dryRun || (!yes && cli.isTerminal && plan.target.conflict !== undefined);
-  const preview = needsPreview ? await previewOf(dependencies, plan) : undefined;
+  const preview = needsPreview ? await previewOf(context, dependencies, plan) : undefined;
   const text = planText(plan, preview, Date.now());
   progress.clear();
   if (!dryRun && (context.output === "table" || (!yes && cli.isTerminal))) cli.stderr.write(text);
-  for (const warning of plan.warnings) progress.warn(warning);
+  for (const warning of [...plan.warnings, ...(preview?.warnings ?? [])]) progress.warn(warning);
   if (dryRun)
     return printText(
       context,
-      { result: "dry-run", ...planRecord(plan), ...preview },
+      { result: "dry-run", ...planRecord(plan, preview) },
       `${text}dry run: nothing was changed\n`,
     );
-  if (!yes && !(cli.isTerminal && (await ask(cli, "Type yes to restore: ")) === "yes"))
-    throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
+  if (!yes) await confirm(context, "restore");
+  await recheckTarget(dependencies, plan);
   const startMs = cli.now();
   const { keys, warnings } = await applyRestore(dependencies, plan).catch((cause: unknown) => {
     const { code, message } = RheaError.from(cause);
@@ -103,6 +134,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const record = { result: "restored", ...planRecord(plan), keys, seconds };
   const counts = scope.kind === "keyspace" ? "" : `; keys: ${countsText(keys)}`;
   await printText(context, record, `restored ${scopeText(scope)} to ${record.point.time} in ${seconds} s${counts}\n`);
+  await writeResultFile(cli.cwd, flags.resultFile, record.point, [...plan.warnings, ...warnings]);
 }
 
 /** Names the point, because a running agent has archived the incomplete state as the newest. */

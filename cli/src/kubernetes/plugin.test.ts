@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
-import type { Admin, RheaClient } from "@rhea/client";
+import type { Admin, RecoveryOptions, RheaClient } from "@rhea/client";
 import type { KubeObject } from "@rhea/operator/kube";
 import type { Target } from "../environment.js";
 import { runPlugin } from "./plugin.js";
@@ -107,11 +107,17 @@ describe("kubectl rhea", () => {
   let targets: (Target & { readonly files: readonly string[]; readonly dialled: string | undefined })[];
   let values: Map<string, string>;
   let cwd: string;
+  let deleted: string[];
+  let planned: RecoveryOptions[];
+  let silent: object[];
 
   beforeEach(() => {
     objects = world();
     patches = [];
     targets = [];
+    deleted = [];
+    planned = [];
+    silent = [];
     values = new Map();
     cwd = mkdtempSync(join(tmpdir(), "rhea-plugin-test-"));
   });
@@ -126,7 +132,17 @@ describe("kubectl rhea", () => {
     assert.match(JSON.stringify(await plugin(["explain", "demo", "demo-store-0"])), /code 137 \(OOMKilled\)/);
   });
 
-  async function plugin(args: readonly string[], input = "") {
+  function setPdStatus(pd: object): void {
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { pd } });
+  }
+
+  function losePd(...states: string[]): void {
+    setPdStatus({ ready: false, list: states.map((state, at) => ({ name: `demo-pd-${at}`, state })) });
+    objects["pods"]?.pop();
+    objects["persistentvolumeclaims"] = [{ metadata: { name: "data-demo-pd-0" } }];
+  }
+
+  async function plugin(args: readonly string[], input = "", isTerminal = false) {
     const stdout = new PassThrough();
     const stderr = new PassThrough();
     const note = (target: Target) => {
@@ -147,14 +163,18 @@ describe("kubectl rhea", () => {
         stdin: Readable.from([input]),
         stdout,
         stderr,
-        isTerminal: false,
+        isTerminal,
         connect: async (target) => {
           note(target);
           return client;
         },
         connectAdmin: async (target) => {
           note(target);
-          return { close: () => undefined } as Admin;
+          const planRecovery = async (options: RecoveryOptions) => {
+            planned.push(options);
+            return { isNeeded: silent.length > 0, stores: silent, regions: [] };
+          };
+          return { planRecovery, close: () => undefined } as unknown as Admin;
         },
         now: () => 0,
         sleep: async () => undefined,
@@ -168,6 +188,11 @@ describe("kubectl rhea", () => {
           mergePatch: async (_resource, { name }, patch) => {
             patches.push({ name, patch });
             return {} as never;
+          },
+          delete: async (_resource, { name }) => {
+            deleted.push(name);
+            setPdStatus({ ready: false, message: "it has lost its data: see Blocked" });
+            return "gone";
           },
           podLog: async ({ name }, options) => {
             assert.equal(options.container, name.split("-")[1]);
@@ -204,6 +229,20 @@ describe("kubectl rhea", () => {
     ]) {
       assert.ok(out.includes(part), `${part} is missing in:\n${out}`);
     }
+  });
+
+  it("shows the restorable window and the last verification", async () => {
+    const backup = {
+      destination: "s3://b",
+      earliestRestorableTime: "2026-01-01T00:00:00Z",
+      latestRestorableTime: "2026-01-02T00:00:00Z",
+      lastVerifiedTime: new Date(NOW - 600_000).toISOString(),
+    };
+    Object.assign(objects["rheaclusters"]?.[0] ?? {}, { status: { backup } });
+    assert.match(
+      (await plugin(["status", "demo"])).out,
+      /s3:..b: restorable from 2026-01-01\S+ to 2026-01-02\S+, verified 10 min ago/,
+    );
   });
 
   it("says that a change has not been seen yet", async () => {
@@ -301,6 +340,59 @@ describe("kubectl rhea", () => {
 
   it("says that nothing needs recovery while every region has a quorum", async () => {
     assert.match((await plugin(["recover", "demo"])).out, /every region has a quorum \(1 in total\)/);
+  });
+
+  it("plans a recovery on a terminal, and gives scripts and -o json the report without connecting", async () => {
+    await plugin(["recover", "demo"], "recover\n");
+    const { out } = await plugin(["recover", "demo", "-o", "json"], "", true);
+    assert.deepEqual([Object.keys(JSON.parse(out) as object), targets], [["regions", "missingStores"], []]);
+    await plugin(["recover", "demo"], "", true);
+    assert.equal(planned.length, 1);
+  });
+
+  it("passes the flags of a recovery on", async () => {
+    const { code } = await plugin([
+      "recover",
+      "demo",
+      "--yes",
+      "--lost",
+      "a,b",
+      "--from-copies",
+      "--revision-margin=7",
+      "--sequence-margin=0",
+    ]);
+    assert.deepEqual(
+      [code, planned],
+      [0, [{ lost: ["a", "b"], fromCopies: true, revisionMargin: 7, sequenceMargin: 0 }]],
+    );
+  });
+
+  it("does not let --yes declare a store lost that may only be starting", async () => {
+    silent = [0, 1].map((storeId) => ({ storeId, name: `demo-store-${storeId}`, state: "lost", isDiskLost: false }));
+    objects["persistentvolumeclaims"] = [{ metadata: { name: "data-demo-store-0" } }];
+    const { err } = await plugin(["-n", "ns", "recover", "demo", "--yes"]);
+    assert.match(err, /may still have their data: demo-store-0; /);
+    assert.match(err, /run: kubectl rhea recover demo --namespace=ns --yes --lost=demo-store-0,demo-store-1\n/);
+  });
+
+  it("resets a PD whose majority lost its disks, only once that is confirmed", async () => {
+    losePd("Starting", "Dead", "Dead");
+    assert.match((await plugin(["recover", "demo", "--dry-run", "--yes"])).err, /data-demo-pd-0/);
+    assert.match((await plugin(["recover", "demo"], "no\n", true)).err, /nothing was changed/);
+    assert.match((await plugin(["recover", "demo", "--yes", "--wait", "soon"])).err, /INVALID_ARGUMENT/);
+    await plugin(["recover", "demo", "--yes", "--abort"]);
+    assert.equal(deleted.length, 0);
+    for (let run = 0; run < 2; run++) await plugin(["recover", "demo", "--yes"]);
+    assert.deepEqual([deleted, planned.length], [["data-demo-pd-0", "demo-pd-0"], 2]);
+  });
+
+  it("needs --reset-pd for members that may return, and never resets a PD with a leader", async () => {
+    assert.match((await plugin(["recover", "demo", "--reset-pd"], "reset\n")).err, /has no effect/);
+    losePd("Starting", "Starting", "Dead");
+    assert.match((await plugin(["recover", "demo", "--yes"])).err, /add --reset-pd/);
+    assert.equal(deleted.length, 0);
+    assert.equal((await plugin(["recover", "demo", "--yes", "--reset-pd"])).code, 0);
+    assert.equal(deleted.length, 2);
   });
 
   it("collects a report with the logs of runs before, and without secrets", async () => {

@@ -1,40 +1,92 @@
-/** `recover NAME`: what is lost when a quorum is gone for good, and what can still come back. It changes nothing. */
-import type { StoreStatus } from "@rhea/operator";
-import { renderDocument, write } from "../output.js";
-import { findRheaCluster } from "./cluster-objects.js";
+/** `recover NAME`: runs `rheactl recover` through the tunnel, and waits for the operator to replace the lost stores. */
+import type { Command } from "commander";
+import { RheaError } from "@rhea/common";
+import { RESOURCES } from "@rhea/operator/kube";
+import { givenFlags } from "../commands/command-line.js";
+import { mayPass } from "../commands/context.js";
+import { durationMs } from "../commands/duration.js";
+import { parseOptions, type RecoverOptions } from "../commands/recover.js";
+import { startProgress } from "../notes.js";
+import { findRheaCluster, type FoundCluster } from "./cluster-objects.js";
+import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
+import { reportQuorum } from "./quorum-report.js";
+import { resetPdIfLost, type ResetPdOptions } from "./reset-pd.js";
 
-/** Prints the regions without a quorum and the stores whose return would give it back. */
-export async function previewRecovery({ kube, cli, output }: PluginContext, name: string): Promise<void> {
-  const { status } = await findRheaCluster(kube, name);
-  const { regions, stores = [] } = status;
-  const missing = stores.filter(({ ready }) => !ready);
-  if (output !== "table") {
-    await write(cli.stdout, renderDocument(output, { regions: regions ?? null, missingStores: missing }));
-    return;
+const POLL_MS = 1_000;
+
+/** Returns the exit code. A script that passes no flag gets only a report, which needs no more than read access to the RheaCluster. */
+export async function recoverCluster(
+  context: PluginContext,
+  name: string,
+  options: RecoverOptions & ResetPdOptions,
+  command: Command,
+): Promise<number> {
+  const { kube, cli, output } = context;
+  const flags = givenFlags(command).filter((flag) => !flag.startsWith("--output="));
+  if (flags.length === 0 && !(cli.isTerminal && output === "table")) {
+    await reportQuorum(context, name);
+    return 0;
   }
-  if (regions === undefined) {
-    await write(
-      cli.stdout,
-      `${name}: the placement driver has not reported its regions: bring its members back first (kubectl rhea explain ${name})\n`,
-    );
-    return;
-  }
-  if (regions.noQuorum === 0) {
-    await write(
-      cli.stdout,
-      `${name}: every region has a quorum (${regions.total} in total): there is nothing to recover\n`,
-    );
-    return;
-  }
-  await write(cli.stdout, `${name}: ${regions.noQuorum} of ${regions.total} regions have no quorum and cannot write\n`);
-  for (const store of missing) await write(cli.stdout, `${describe(store)}\n`);
-  await write(
-    cli.stdout,
-    "bring back one of these with its volume and the regions serve again without loss; a quorum that is lost for good cannot be forced by this version\n",
+  // A mistyped flag must fail before PD is reset.
+  if (options.abort === true && options.resetPd === true)
+    throw new RheaError("INVALID_ARGUMENT", "--abort cannot be combined with --reset-pd");
+  parseOptions(options);
+  durationMs(options.wait, "--wait", { minMs: 0 });
+  const cluster = await findRheaCluster(kube, name);
+  if (cluster.object.spec.suspend === true)
+    throw new RheaError("OPERATION_REFUSED", `cluster ${name} is suspended: set spec.suspend to false first`);
+  if (options.abort !== true) await resetPdIfLost(context, cluster, options);
+  const untilReady = (timeoutMs: number) => waitForOperator(context, name, timeoutMs);
+  const isVolumeGone = (store: string) => isClaimMissing(context, cluster, store);
+  const commandLine = ["kubectl", "rhea", "recover", name, ...givenFlags(command.parent), ...givenFlags(command)];
+  // Lost and restarting stores refuse connections all the time, and the plan names those that stay silent.
+  const connection = await connectCluster(
+    { ...context, cli: { ...cli, untilReady, isVolumeGone, commandLine } },
+    name,
+    {
+      expectsStoresDown: true,
+    },
   );
+  return connection
+    .run(["recover", ...flags.filter((flag) => flag !== "--reset-pd")])
+    .finally(() => connection.close());
 }
 
-function describe({ name, state, regions, message }: StoreStatus): string {
-  return `  ${name}: ${state}, ${regions ?? 0} regions${message === undefined ? "" : `, ${message}`}`;
+/** A store that the operator did not create never had a claim. */
+async function isClaimMissing(
+  { kube }: PluginContext,
+  { name, namespace }: FoundCluster,
+  store: string,
+): Promise<boolean> {
+  if (!store.startsWith(`${name}-store-`)) return false;
+  return (await kube.client.find(RESOURCES.persistentVolumeClaims, { namespace, name: `data-${store}` })) === undefined;
+}
+
+/** Returns the final state in words. */
+async function waitForOperator(context: PluginContext, name: string, timeoutMs: number): Promise<string> {
+  const { kube, cli } = context;
+  const progress = startProgress(context);
+  try {
+    for (const untilMs = cli.now() + timeoutMs; ;) {
+      const cluster = await findRheaCluster(kube, name).catch((error: unknown) => {
+        if (!mayPass(RheaError.from(error))) throw error;
+        return undefined;
+      });
+      const ready = cluster?.status.conditions?.find(({ type }) => type === "Ready");
+      if (ready?.status === "True") return `RheaCluster ${name} is Ready`;
+      const mode = cluster?.object.spec.mode ?? "Reconcile";
+      if (mode !== "Reconcile") return `all regions serve, but no store is replaced while spec.mode is ${mode}`;
+      const state = ready?.message ?? "its status is unknown";
+      if (cli.now() >= untilMs)
+        throw new RheaError(
+          "DEADLINE_EXCEEDED",
+          `the recovery is done, but ${name} is not Ready after --wait: ${state}; see kubectl rhea explain ${name}`,
+        );
+      progress.show(`all regions serve; waiting for the operator: ${state}`);
+      await cli.sleep(POLL_MS);
+    }
+  } finally {
+    progress.clear();
+  }
 }

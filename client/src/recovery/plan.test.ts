@@ -1,20 +1,35 @@
 import assert from "node:assert/strict";
 import { PeerRole } from "@rhea/proto";
-import { END, nextResets, planResets, type Replica, type Situation } from "./plan.js";
+import { END, nextResets, planResets, type Replica, type PlanInput } from "./plan.js";
 
 function replica(regionId: number, storeId: number, fields: Partial<Replica> = {}, stores = [1, 2, 3]): Replica {
   const peers = stores.map((id) => ({ peerId: 10 * regionId + id, storeId: id, role: PeerRole.VOTER }));
   return {
-    ...{ regionId, storeId, peerId: 10 * regionId + storeId, peers, start: "", end: END, version: 1, confVer: 1 },
-    ...{ lastTerm: 6, lastIndex: 10, revision: 1, regionTimeMs: 0, mergingWith: 0, isFrozen: false },
-    ...{ hasData: true, isBroken: false, isApplying: false, hasPendingConfChange: false },
+    regionId,
+    storeId,
+    peerId: 10 * regionId + storeId,
+    peers,
+    start: "",
+    end: END,
+    version: 1,
+    confVer: 1,
+    lastTerm: 6,
+    lastIndex: 10,
+    revision: 1,
+    regionTimeMs: 0,
+    mergingWith: 0,
+    isFrozen: false,
+    hasData: true,
+    isBroken: false,
+    isApplying: false,
+    hasPendingConfChange: false,
     ...fields,
   };
 }
 
-function plan(replicas: Replica[], situation: Partial<Situation> = {}) {
+function plan(replicas: Replica[], input: Partial<PlanInput> = {}) {
   const survivors = new Set(replicas.map(({ storeId }) => storeId));
-  const made = planResets({ replicas, survivors, resetsAll: false, isUnderWay: false, ...situation });
+  const made = planResets({ replicas, survivors, resetsAll: false, isUnderWay: false, ...input });
   const name = ({ regionId, storeId }: Replica): string => `${regionId}@${storeId}`;
   return {
     kept: made.resets.map(({ kept, start, end }) => `${name(kept)} ${start}..${end === END ? "" : end}`),
@@ -86,5 +101,11 @@ describe("the plan of a forced recovery", () => {
       discarded: ["7@2"],
       gaps: [],
     });
+  });
+
+  it("does not count a voter without a replica, unless its store has yet to apply the split", () => {
+    assert.deepEqual(plan([replica(7, 1)], { survivors: new Set([1, 2]) }).kept, ["7@1 .."]);
+    const halves = [replica(7, 1, { end: "m", version: 2 }), replica(8, 1, { start: "m", version: 2 })];
+    assert.deepEqual(plan([...halves, replica(7, 2)]).kept, []);
   });
 });

@@ -34,7 +34,7 @@ export interface Plan {
   readonly gaps: readonly Range[];
 }
 
-export interface Situation {
+export interface PlanInput {
   readonly replicas: readonly Replica[];
   readonly survivors: ReadonlySet<number>;
   readonly resetsAll: boolean;
@@ -52,15 +52,15 @@ interface Candidate {
 
 export const votersOf = ({ peers }: Replica): Peer[] => peers.filter(({ role }) => role !== PeerRole.LEARNER);
 
-export const isOnlyMember = ({ peers, peerId }: Replica): boolean => peers.length === 1 && peers[0]?.peerId === peerId;
+const isOnlyMember = ({ peers, peerId }: Replica): boolean => peers.length === 1 && peers[0]?.peerId === peerId;
 
 const overlaps = (a: Range, b: Range): boolean => a.start < b.end && b.start < a.end;
 
-export function planResets(situation: Situation): Plan {
+export function planResets(input: PlanInput): Plan {
   const byRegion = new Map<number, Replica[]>();
-  for (const one of situation.replicas) byRegion.set(one.regionId, [...(byRegion.get(one.regionId) ?? []), one]);
+  for (const one of input.replicas) byRegion.set(one.regionId, [...(byRegion.get(one.regionId) ?? []), one]);
   const { owners, gaps } = assignRanges([...byRegion.values()].flatMap((replicas) => choose(replicas) ?? []));
-  const ids = new Set(owners.filter((owner) => needsReset(owner, situation)).map(({ kept }) => kept.regionId));
+  const ids = new Set(owners.filter((owner) => needsReset(owner, input)).map(({ kept }) => kept.regionId));
   // A reset cancels a merge, which must happen on both sides.
   for (const { kept } of owners) if (ids.has(kept.regionId) && kept.mergingWith !== 0) ids.add(kept.mergingWith);
   const resets = owners
@@ -68,7 +68,7 @@ export function planResets(situation: Situation): Plan {
     .map(({ kept, start, end }) => ({ kept, start, end }));
   const ownerIds = new Set(owners.map(({ kept }) => kept.regionId));
   const keptOf = new Map(resets.map(({ kept }) => [kept.regionId, kept]));
-  const discards = situation.replicas.flatMap((replica) => {
+  const discards = input.replicas.flatMap((replica) => {
     const successor = ownerIds.has(replica.regionId)
       ? keptOf.get(replica.regionId)
       : resets.find((reset) => overlaps(reset, replica))?.kept;
@@ -121,13 +121,19 @@ function assignRanges(candidates: readonly Candidate[]): { owners: (Candidate & 
   return { owners: owners.sort((a, b) => (a.start < b.start ? -1 : 1)), gaps };
 }
 
-function needsReset(owner: Candidate & Range, { survivors, resetsAll, isUnderWay }: Situation): boolean {
+function needsReset(owner: Candidate & Range, input: PlanInput): boolean {
+  const { survivors, resetsAll, isUnderWay } = input;
   const { kept, newest, replicas } = owner;
   if (resetsAll || (isUnderWay && isOnlyMember(kept))) return true;
   const isAlive = ({ storeId, peerId }: Peer): boolean =>
     survivors.has(storeId) && !replicas.some((one) => one.peerId === peerId && one.isBroken);
   // The quorum may be gone once the log is applied.
   if (kept.hasPendingConfChange && ![...kept.peers, ...newest.peers].every(isAlive)) return true;
+  // A voter without a replica was removed by a change that the survivors missed, unless a split is about to create it.
+  const exists = ({ storeId, peerId }: Peer): boolean =>
+    replicas.some((one) => one.peerId === peerId) ||
+    input.replicas.some((one) => one.storeId === storeId && one.version < newest.version && overlaps(one, newest));
+  if (2 * votersOf(newest).filter(isAlive).filter(exists).length <= votersOf(newest).length) return true;
   // Every member's view counts: one that missed a membership change would wait for lost stores to admit it.
   const members = replicas.filter(
     ({ hasData, peerId }) => hasData && newest.peers.some((peer) => peer.peerId === peerId),

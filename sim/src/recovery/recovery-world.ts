@@ -112,6 +112,15 @@ async function recover(site: RecoverySite, fromCopies: boolean): Promise<void> {
     }
     const outcome = await site.finish(running);
     if (!(outcome instanceof RheaError)) {
+      if (
+        !outcome.isNeeded &&
+        run <= 8 &&
+        outcome.stores.some(({ state }) => state === "stale" || state === "waiting")
+      ) {
+        // No quorum needs that store. It is about to be admitted, start over or exit.
+        await site.pass(10_000);
+        continue;
+      }
       count(outcome.isNeeded ? "recovered" : "notNeeded");
       return replaceLost(site);
     }
@@ -128,5 +137,11 @@ async function replaceLost(site: RecoverySite): Promise<void> {
   for (const { store } of await site.finish(site.admin.stores())) {
     if (store !== null && site.lost.some(({ storeId }) => storeId === store.storeId))
       await site.finish(site.admin.drainStore(store.storeId));
+  }
+  // A manual move to a dead store would wait for its timeout, which is longer than this world.
+  for (const { operationId, origin, state, steps } of await site.finish(site.admin.operations())) {
+    const isTargetLost = site.lost.some(({ storeId }) => storeId === steps[0]?.peer?.storeId);
+    if (origin === "user" && state === "running" && isTargetLost)
+      await site.finish(site.admin.cancelOperation(operationId));
   }
 }

@@ -28,7 +28,7 @@ import { RewriteBudget } from "../sessions/rewrite-budget.js";
 import { Comparisons } from "../verify/comparisons.js";
 import { FixedStates } from "../verify/fixed-states.js";
 import { addVerifyService } from "../verify/verify-service.js";
-import type { InitialRegion, RegionFault, RegionHandle, StoreEngine, StoreEngineOptions } from "./api.js";
+import type { InitialRegion, RegionFault, RegionHandle, StoreEngine } from "./api.js";
 import { Chores, expireSessions } from "./chores.js";
 import type { EngineCounters } from "./counters.js";
 import { DiskRoom } from "./disk-room.js";
@@ -133,7 +133,7 @@ export class StoreEngineCore implements StoreEngine {
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
-    this.keyspaces = new HostedKeyspaces(options, this.#ranges);
+    this.keyspaces = new HostedKeyspaces(options, this.#ranges, () => this.restoreGate.isClosed);
     this.#context = this.#createContext();
     this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({

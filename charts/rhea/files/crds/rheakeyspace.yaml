@@ -119,6 +119,33 @@ spec:
                   description: What happens to the data when this object is deleted. Retain keeps the data and locks out the certificates; a new object of the same name adopts the keyspace. Delete removes the data for good. Defaults to Retain.
                   type: string
                   enum: [Retain, Delete]
+                restoreFrom:
+                  description: KeyspaceRestoreSpec fills a new keyspace from the cluster's backups before it serves clients. The cluster's backup.allowedRestores must list this object. It has no effect if the keyspace already exists.
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.time) && has(self.id))"
+                      message: "restoreFrom.time and restoreFrom.id are mutually exclusive"
+                  properties:
+                    keyspace:
+                      description: Name of the keyspace in the backup. Allowed only in the cluster's namespace. If unset, this keyspace's own name.
+                      type: string
+                      maxLength: 63
+                      pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                    time:
+                      description: Restores the last point at or before this time (RFC 3339). Without time and id, the newest point is restored.
+                      type: string
+                      format: date-time
+                    id:
+                      description: ID of the point to restore, from a RheaBackup's status or rheactl backup list.
+                      type: string
+                      minLength: 1
+                      maxLength: 200
+                    revisionMargin:
+                      description: Added to revisions, so that they never go back. If unset, it follows from the age of the backup.
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      maximum: 1000000000000000
             status:
               description: RheaKeyspaceStatus is the most recently observed state of the keyspace. Read-only.
               type: object
@@ -129,7 +156,7 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Current conditions, Ready and Stalled. They follow kstatus.
+                  description: Current conditions, Ready and Stalled. They follow kstatus. Restored reports the result of restoreFrom.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]

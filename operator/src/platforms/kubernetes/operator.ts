@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";
+import { withBackups } from "./backups/controller.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
 import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
 import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
@@ -16,7 +17,7 @@ export interface OperatorOptions extends Omit<
   readonly namespaces?: readonly string[];
   /** Never the same for two processes. */
   readonly identity: string;
-  /** Whether it looks after RheaKeyspaces too. Default false. */
+  /** Whether it looks after RheaKeyspaces and RheaBackups too. Default false. */
   readonly hasKeyspaces?: boolean;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
@@ -50,10 +51,11 @@ export function startOperator(options: OperatorOptions): Operator {
     const shared = createSharedCaches({ client, clock, scheduler, rng, logger });
     sharedCaches = shared;
     const watched: WatchedNamespaces = new Map();
-    const create: typeof withKeyspaces = options.hasKeyspaces === true ? withKeyspaces : createClusterController;
-    controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) =>
-      create({ ...options, kube: client, events, namespace, shared, isLeader: () => election.isLeader() }, watched),
-    );
+    controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) => {
+      const own = { ...options, kube: client, events, namespace, shared, isLeader: (): boolean => election.isLeader() };
+      if (options.hasKeyspaces !== true) return createClusterController(own);
+      return withBackups(own, withKeyspaces(own, watched));
+    });
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
         logger.log("error", "the controller did not start", { error: RheaError.from(error).message });

@@ -2,12 +2,13 @@ import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { resolveLocalCluster } from "../../api/index.js";
+import { gateOf, restoredCondition, withBackupConditions } from "../../backup/index.js";
 import { plan } from "../../plan/index.js";
 import type { CommandNames } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { describeCluster, type LocalStatus } from "./local-status.js";
 import { lockDataDir, lockHolder, type DataDirLock } from "./lock.js";
-import { BUILT_PROGRAMS } from "./platform-options.js";
+import { BUILT_PROGRAMS, type Programs } from "./platform-options.js";
 import { Platform } from "./platform.js";
 import { isRunning } from "./process-identity.js";
 import { readState, type OperatorState } from "./state-file.js";
@@ -34,7 +35,7 @@ export interface Inspection {
 export async function inspectLocalCluster(
   dataDir: string,
   commands?: CommandNames,
-  programs = BUILT_PROGRAMS,
+  programs: Programs = BUILT_PROGRAMS,
 ): Promise<Inspection | undefined> {
   const layout = layoutOf(dataDir, commands);
   const state = readState(layout);
@@ -43,7 +44,10 @@ export async function inspectLocalCluster(
   try {
     platform.adopt();
     const desired = resolveLocalCluster(state.accepted, state.generation);
-    const decided = plan(await platform.observe(desired), desired, nodeClock.monotonicMs());
+    const observed = await platform.observe(desired);
+    const { spec } = state.accepted;
+    const restored = restoredCondition(spec, gateOf(spec, [], observed.view), { kind: "starting" });
+    const decided = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), [restored]);
     const operatorPid = lockHolder(layout)?.pid;
     const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts
     return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };

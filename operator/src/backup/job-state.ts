@@ -1,0 +1,74 @@
+/** What a platform observes of a job. */
+import type { RheaBackupStatus } from "../api/index.js";
+
+/** The restore point that a job has written or restored. */
+interface JobResult {
+  readonly id: string;
+  readonly time: string;
+  readonly warnings?: readonly string[];
+}
+
+export type JobState =
+  | { readonly kind: "starting" }
+  /** It cannot start, for example without its Secret. */
+  | { readonly kind: "blocked"; readonly why: string }
+  /** `lastFailure` is why the previous attempt ended. */
+  | { readonly kind: "running"; readonly lastFailure?: string | undefined }
+  | { readonly kind: "failed"; readonly why: string }
+  | { readonly kind: "succeeded"; readonly result: JobResult | undefined };
+
+const MAX_MESSAGE_LENGTH = 600;
+
+/** Reads what `rheactl --result-file` wrote; undefined for anything else. */
+export function parseResult(text: string): JobResult | undefined {
+  try {
+    const { id, time, warnings } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof id !== "string" || typeof time !== "string") return undefined;
+    return {
+      id,
+      time: new Date(time).toISOString(),
+      ...(Array.isArray(warnings) ? { warnings: warnings.map(String) } : {}),
+    };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The message of a Restored condition. */
+export function describeRestore({ id, time, warnings = [] }: JobResult): string {
+  return [`restored point ${id} of ${time}`, ...warnings].join("; warning: ");
+}
+
+/** Finds the error at the end of `rheactl`'s output. `exit` says how it ended, for output that names no cause. */
+export function describeFailure(output: string, exit: string): string {
+  const lines = output.trim().split("\n");
+  const start = lines.findLastIndex((line) => /^error\b/.test(line));
+  const cause = start < 0 ? [exit, lines.at(-1)].filter(Boolean).join(": ") : lines.slice(start).join(" ");
+  if (/unknown command/.test(cause))
+    return "this version of Rhea has no backups: upgrade the cluster with spec.version or spec.image";
+  return cause.replace(/^error /, "").slice(0, MAX_MESSAGE_LENGTH);
+}
+
+/** Why a job cannot start, has failed, or failed before its current attempt. */
+export function problemOf(state: JobState): string | undefined {
+  if (state.kind === "running") return state.lastFailure;
+  return "why" in state ? state.why : undefined;
+}
+
+/** The status of a RheaBackup. */
+export function onDemandStatus(state: JobState): RheaBackupStatus {
+  switch (state.kind) {
+    case "starting":
+      return { phase: "Pending" };
+    case "blocked":
+      return { phase: "Pending", error: state.why };
+    case "running":
+      return { phase: "Running" };
+    case "failed":
+      return { phase: "Failed", error: state.why };
+    case "succeeded":
+      return state.result === undefined
+        ? { phase: "Failed", error: "rheactl ended without reporting a backup" }
+        : { phase: "Completed", id: state.result.id, time: state.result.time };
+  }
+}

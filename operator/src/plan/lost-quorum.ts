@@ -1,0 +1,54 @@
+import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { isInTransit, type Context, type JudgedStore } from "./judge.js";
+import { hostLossOf } from "./member-facts.js";
+import type { PdRegion, PdView } from "./observed.js";
+
+/** The command for a forced recovery. The operator never runs one itself, because it can lose acknowledged writes. */
+export function recoverCommand({ desired }: Context): string {
+  return `kubectl rhea recover ${desired.name} (without Kubernetes: rheactl recover)`;
+}
+
+/** Reports regions that would have no quorum even with the stores that are starting. */
+export function watchQuorum(context: Context): PlanPart {
+  const { view, stores } = context;
+  if (view === undefined) return watchPdHosts(context);
+  const missing = stores.filter((store) => store.pd?.isConnected === false && !isInTransit(store));
+  const missingIds = new Set(missing.map(({ pd }) => pd?.storeId));
+  const isLost = ({ hasQuorum, peers }: PdRegion) => {
+    const voters = peers.filter(({ isVoter }) => isVoter);
+    return !hasQuorum && voters.filter(({ storeId }) => missingIds.has(storeId)).length * 2 >= voters.length;
+  };
+  if (!view.regions.some(isLost)) return NOTHING;
+  return blocked(
+    "regions",
+    `some have no quorum: bring back ${missing.map(({ record }) => record.name).join(", ")}; ` +
+      `if their volumes are lost or are stale copies, or a recovery was interrupted, run ${recoverCommand(context)}`,
+  );
+}
+
+function watchPdHosts({ pds, desired }: Context): PlanPart {
+  const lost = pds.filter(({ record }) => hostLossOf(record) !== undefined).map(({ record }) => record.name);
+  if (lost.length * 2 <= pds.length) return NOTHING;
+  return blocked(
+    "nodes",
+    `PD has no quorum: bring back the nodes of ${lost.join(", ")}; if they are permanently lost, run kubectl rhea recover ${desired.name} --reset-pd`,
+  );
+}
+
+/** Keeps the volume of a store that a recovery has banned, since it may be a region's only other copy. Undefined if it may be deleted. */
+export function retainVolume({ record, pd }: JudgedStore, { regions }: PdView): PlanPart | undefined {
+  const { name, directory, process } = record;
+  if (pd?.drainOrigin !== "recovery" || directory === "missing" || directory === "terminating") return undefined;
+  if (regions.length > 0 && regions.every(({ isFullyReplicated }) => isFullyReplicated)) return undefined;
+  const reason = "a recovery declared it lost";
+  const advice =
+    "its volume is kept until all regions are fully replicated; delete it yourself if a new store needs the space";
+  // A crashing or pending pod holds resources that its replacement may need.
+  const hasIdlePod = process.kind === "exited" || process.kind === "pending";
+  return joinParts(
+    hasIdlePod
+      ? act({ kind: "stopProcess", name, reason, proof: "it is a tombstone in PD", undo: "none needed" })
+      : NOTHING,
+    blocked(name, `${reason}: ${advice}`, { isWaiting: true }),
+  );
+}

@@ -1,4 +1,5 @@
 /** Serves a backup agent's calls, and owns the store's open cuts. */
+import { createHash } from "node:crypto";
 import { RheaError, type RpcServer } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { HoldCutRequest, ReadCutRequest, ReadCutResponseInit, ReleaseCutResponseInit } from "@rhea/proto";
@@ -97,7 +98,8 @@ export class CutService {
   /** Runs in one turn, so that the report describes the snapshot. A store that missed the hold still reports its terms. */
   #release(cutId: string): ReleaseCutResponseInit {
     const { env, overlay, host, storeId } = this.#context;
-    const boot = `${storeId}-${Buffer.from(this.#options.bootNonce).toString("hex", 0, 16)}`;
+    // Manifests record the boot, and must not reveal the nonce by which other stores recognize this one.
+    const boot = `${storeId}-${createHash("sha256").update(this.#options.bootNonce).digest().toString("hex", 0, 16)}`;
     const replicas = reportReplicas(this.#regions.values(), host);
     const cut = this.#touch(cutId);
     if (cut === undefined || cut.pinned !== undefined) return { boot, replicas };

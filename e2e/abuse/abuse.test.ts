@@ -27,8 +27,9 @@ const FOR_CLIENTS = [
   "Pd/ScanRegions",
   "Pd/GetStores",
 ];
-/** With these an administrator may take data or stores away, as it should. */
-const DESTRUCTIVE = /Kv\/Operations|DrainStore|RemoveStore|ReportDiskLost|ResetPeers/;
+/** With these an administrator may take data or stores away, or close the cluster, as it should. */
+const DESTRUCTIVE =
+  /Kv\/Operations|DrainStore|RemoveStore|ReportDiskLost|ResetPeers|SetRestore|CommitRecovery|Recovery\/Enter/;
 
 describe("a cluster that is abused", function () {
   this.timeout(120_000 + 20 * INPUTS);

@@ -9,6 +9,7 @@ import {
   PdMethods,
   RaftMethods,
   ReadKind,
+  RecoveryMethods,
   VerifyMethods,
   type Method,
   type Region,
@@ -27,6 +28,7 @@ export const METHODS = [
   RaftMethods,
   CliMethods,
   BackupMethods,
+  RecoveryMethods,
 ].flatMap((service): AnyMethod[] => Object.values<AnyMethod>(service));
 
 export type Choose = <T>(list: readonly T[]) => T;

@@ -26,6 +26,10 @@ describe("backup worlds", function () {
     return;
   }
 
+  it("archive a range delete that the new leader's snapshot already reflected (world 1631)", async () => {
+    assert.equal((await runBackupWorld(1631)).failure, undefined);
+  });
+
   it("restore every point to the cluster's state at its time", async () => {
     const seen = new Set<string>();
     for (let seed = 1; seed <= SEEDS; seed++) {

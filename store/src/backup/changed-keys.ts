@@ -1,5 +1,5 @@
 /**
- * Which engine keys each revision of one replica wrote. A revision that was not announced with `begin` discards the history before it, so merges, snapshots
+ * Which engine keys each revision of one replica wrote. A revision that was not announced with `begin` discards the history before it, so merges
  * and raised revisions need no hook: they cost a full copy of the region, and lose nothing.
  */
 import { firstWhere } from "@rhea/common";
@@ -66,11 +66,15 @@ export class ChangedKeys {
     return { fromRevision: this.#fromRevision, chunks: this.#chunks };
   }
 
-  #skipTo(revision: number): void {
-    if (revision === this.#revision) return;
+  /** Discards the history up to `revision`, the region's current one. */
+  clear(revision: number): void {
     this.#chunks = [];
     this.#open = undefined;
     this.#fromRevision = this.#revision = revision;
+  }
+
+  #skipTo(revision: number): void {
+    if (revision !== this.#revision) this.clear(revision);
   }
 
   #startChunk(chunk: KeyChunk): void {

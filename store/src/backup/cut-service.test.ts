@@ -106,6 +106,15 @@ describe("a store's cuts", () => {
     assert.deepEqual(await read(2, revision), ["-[dm,dp) dx=2"]);
   });
 
+  it("send the whole range of a delete that a loaded state already reflected", async () => {
+    const region = stores.replica(1, 1);
+    region.context.overlay.put("da", undefined);
+    region.changedKeys.clear(region.revision);
+    await stores.execute(1, { kind: CommandKind.CMD_DELETE_RANGE, key: fromLatin1("a"), endKey: fromLatin1("b") });
+    await cut();
+    assert.deepEqual(await read(1, 1), ["-[da,db)"]);
+  });
+
   it("refuse changes from before a merge", async () => {
     await stores.split(1, "m", 2);
     await stores.merge(1, 2);

@@ -35,7 +35,13 @@ export async function deleteRange(
   if (few !== undefined) {
     for (const row of few) before?.add(row);
     const rows = few.map((row) => ({ key: row.key, envelope: undefined }));
-    return () => writeRevision(region, rows);
+    return () => {
+      // A state loaded from disk or a snapshot may already lack rows that its next entry deletes, so backups need the whole range.
+      const { changedKeys, revision } = region;
+      const isFirstTracked = changedKeys.history(revision).fromRevision === revision;
+      writeRevision(region, rows);
+      if (isFirstTracked) changedKeys.begin(revision + 1)?.addRange(range);
+    };
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
   await region.runExclusive(async () => {

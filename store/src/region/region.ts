@@ -326,6 +326,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.#isRecordDirty = false;
     this.#isRecordDurable = true;
     this.unfinished = unfinishedIn(stored);
+    this.changedKeys.clear(applied.revision);
     if (this.state !== "destroyed") this.state = "live";
     this.context.ranges.touch();
     this.context.onStored(this);

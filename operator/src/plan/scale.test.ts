@@ -51,6 +51,17 @@ describe("plan of scaling", () => {
     assert.deepEqual(actionsOf(registered, wanted({ storeReplicas: 5 })), ["add demo-store-4"]);
   });
 
+  it("does not drain a new store between its registration and its connection to PD", () => {
+    const seen = (ageMs: number) =>
+      observed({
+        stores: [...four.slice(0, 3), record(3, { process: { kind: "running", sinceMs: NOW - ageMs } })],
+        nextOrdinal: 4,
+        view: view({ stores: [...pdFour.slice(0, 3), pdStore(3, { isConnected: false, heartbeatMsAgo: 0 })] }),
+      });
+    assert.deepEqual(actionsOf(seen(3_000), wanted()), []);
+    assert.deepEqual(actionsOf(seen(600_000), wanted()), ["drain demo-store-3"]);
+  });
+
   it("cancels its own drains before it adds", () => {
     const seen = observed({
       stores: [record(0), record(1), record(2), record(3, { drainedByOperator: true })],

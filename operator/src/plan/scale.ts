@@ -2,7 +2,7 @@ import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./
 import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
 import type { Crowding } from "./crowding.js";
 import { planDrains } from "./drains.js";
-import { hadEnded } from "./member-facts.js";
+import { START_GRACE_MS, hadEnded } from "./member-facts.js";
 import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
@@ -94,7 +94,9 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
   if (stillborn !== undefined) return deleteUnregistered(stillborn, goal);
   const unknown = members.filter(({ record }) => record.process.kind !== "running").map(keepUnknown);
   if (unknown.some((part) => part !== NOTHING)) return joinParts(...unknown);
-  const unsettled = members.filter((store) => store.pd === undefined || isInTransit(store));
+  const unsettled = members.filter(
+    (store) => store.pd === undefined || isInTransit(store) || isConnecting(store, context),
+  );
   if (unsettled.length > 0) {
     return wait(`a store drains when ${unsettled.map(({ record }) => record.name).join(", ")} is up`);
   }
@@ -119,4 +121,10 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
     proof,
     undo: "raise stores.replicas: the drain is cancelled",
   });
+}
+
+/** A store registers before it opens its stream to PD. In between, it must not be taken for one that does not serve. */
+function isConnecting({ verdict, pd, record: { process } }: JudgedStore, { now }: Context): boolean {
+  const isNew = process.kind === "running" && now - process.sinceMs < START_GRACE_MS;
+  return isNew && verdict.kind === "live" && pd?.isConnected === false;
 }

@@ -131,7 +131,7 @@ module.exports = {
       comment:
         "No program contains the testkit: only tests, their support in folders named testing, and the simulator import it.",
       severity: "error",
-      from: { pathNot: ["^(?:testkit|sim)/", "/testing/", "(?:\\.test|-suite)\\.ts$"] },
+      from: { pathNot: ["^(?:testkit|sim)/", "/testing/", "(?:\\.test|\\.kube|-suite)\\.ts$"] },
       to: { path: "^testkit/" },
     },
     {

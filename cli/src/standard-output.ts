@@ -1,19 +1,8 @@
 /** Standard output on which a failed write fails the command. */
 import { fstatSync, writeFileSync } from "node:fs";
 import { Writable } from "node:stream";
-import { RheaError, type ErrorCode } from "@rhea/common";
 import { fail } from "./command-line.js";
-
-function codeOf({ code = "", syscall }: NodeJS.ErrnoException): ErrorCode {
-  if (["ENOSPC", "EDQUOT", "EFBIG"].includes(code)) return "DISK_FULL";
-  return syscall === "open" ? "INVALID_ARGUMENT" : "DISK_FAILED";
-}
-
-/** Wraps the system error of a write to `target`. */
-export function outputError(target: string, cause: unknown): RheaError {
-  const error = cause as NodeJS.ErrnoException;
-  return new RheaError(codeOf(error), `${target} cannot be written: ${error.message}`, { cause });
-}
+import { outputError } from "./output-error.js";
 
 /** Returns this process's standard output. From now on a failed write ends the process, with an error unless the reader has left. */
 export function standardOutput(): Writable {

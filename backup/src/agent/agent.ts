@@ -132,9 +132,9 @@ export class BackupAgent {
   }
 
   async #completeRound(writer: ChainWriter, force = false): Promise<ManifestEntry> {
-    const hadChain = writer.state !== undefined;
+    const before = writer.state;
     const { last } = await writer.round({ force }).catch((thrown: unknown) => {
-      if (hadChain && writer.state === undefined) this.#forgetChains();
+      if (before !== undefined && writer.state === undefined) this.#forgetChains();
       throw thrown;
     });
     if (writer.segment !== undefined) this.#ownSegments.add(writer.segment.segment);

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { open, realpath, rename, rm, stat, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import { RheaError } from "@rhea/common";
-import { outputError } from "../standard-output.js";
+import { outputError } from "../output-error.js";
 
 type Producer = (append: (text: string | Uint8Array) => Promise<void>) => Promise<void>;
 

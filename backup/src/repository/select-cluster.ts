@@ -7,7 +7,7 @@ import { mapConcurrently } from "./read-ahead.js";
 import type { PointSelector, Repository } from "./restore-point.js";
 
 /** A running agent archives at least this often, even if the cluster is idle. */
-const MAX_POINT_GAP_MS = 120_000;
+export const MAX_POINT_GAP_MS = 120_000;
 /** A copy that outlives its source by this much may have replaced it, as in a migration. */
 const MAX_COPY_LEAD_MS = 24 * 3_600_000;
 

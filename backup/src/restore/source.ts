@@ -3,6 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { KeyRange } from "../cut/cut.js";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
 import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";
+import { MAX_POINT_GAP_MS } from "../repository/select-cluster.js";
 import { NAMESPACE, foldPoint, type FoldedPoint } from "./fold.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 
@@ -19,9 +20,6 @@ export interface RestoreSource {
   readonly warnings: readonly string[];
   close(): Promise<void>;
 }
-
-/** A running agent archives a point a minute, even of an idle cluster. */
-const MAX_USUAL_GAP_MS = 120_000;
 
 const NAMESPACES_OF = {
   cluster: Object.values(NAMESPACE),
@@ -73,7 +71,7 @@ export async function openSource(
   const chosen = await open(point, "checking the backup", NAMESPACES_OF[scope.kind]);
   const warnings = [...point.warnings];
   const gapMs = (selector.atMs ?? 0) - point.timeMs;
-  if (gapMs > MAX_USUAL_GAP_MS)
+  if (gapMs > MAX_POINT_GAP_MS)
     warnings.push(
       `this point is ${Math.round(gapMs / 60_000)} min before --at, because the backup has none in between`,
     );

@@ -4,7 +4,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type RecoveryPlan } from "@rhea/client";
 import { startProgress } from "../notes.js";
 import { jsonBytes, keyText, renderTable, write } from "../output.js";
-import { givenFlags, shellLine } from "./command-line.js";
+import { givenFlags, shellLine } from "./given-flags.js";
 import { ask, mayPass, printText, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
-import { givenFlags } from "../commands/command-line.js";
+import { givenFlags } from "../commands/given-flags.js";
 import { mayPass } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { parseOptions, type RecoverOptions } from "../commands/recover.js";

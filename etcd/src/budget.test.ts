@@ -26,7 +26,7 @@ describe("the calls of all keyspaces on a store", function () {
     const call = rig.at(1).begin("Watch", { createRequest: { key: "k".repeat(200_000) } });
     await rig.time.advance(100);
     assert.match(call.status?.message ?? "", /no room for this call/);
-    assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
+    assert.equal(rig.peer(1).replica.tenant.budgets.requests.usedBytes, 0);
   });
 
   it("count a list of names by little more than its bytes", async () => {
@@ -46,7 +46,7 @@ describe("the calls of all keyspaces on a store", function () {
     rig.log.isHeld = true;
     const call = rig.at(1).begin("Txn", { success });
     await rig.time.advance(10);
-    rig.peer(1).replica.share.budgets.requests.add(1 << 30);
+    rig.peer(1).replica.tenant.budgets.requests.add(1 << 30);
     rig.log.commit();
     assert.equal((await call.answer()).error, undefined);
   });
@@ -54,7 +54,7 @@ describe("the calls of all keyspaces on a store", function () {
   it("end a watch without room with the code after which Go's client resumes, also through another store", async () => {
     const rig = await Rig.start();
     const open = [await rig.at(1).watch({ key: "k" }), await rig.at(4).watch({ key: "k" })];
-    for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.share.budgets.requests.add(1 << 30);
+    for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.tenant.budgets.requests.add(1 << 30);
     for (const call of open) call.send({ progressRequest: {} });
     const later = [1, 4].map((storeId) => rig.at(storeId).begin("Watch", { createRequest: { key: "k" } }));
     const login = rig.at(1).begin("Authenticate", {});
@@ -72,7 +72,7 @@ describe("the calls of all keyspaces on a store", function () {
       }
       Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
       const lent = () =>
-        NAMES.reduce((sum, name) => sum + rig.store(1).replicaOf(name)!.share.budgets[kind].lentBytes, 0);
+        NAMES.reduce((sum, name) => sum + rig.store(1).replicaOf(name)!.tenant.budgets[kind].usedBytes, 0);
       const calls = NAMES.flatMap<{ cancel(): void }>((name) => greed[kind](rig, name));
       await rig.time.advance(1_000);
       assert.ok(lent() > HEAP_BYTES / 12 && lent() < HEAP_BYTES / 3, `${lent()} bytes`);

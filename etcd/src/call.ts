@@ -1,4 +1,5 @@
 /** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
+import type { Tenant } from "@rhea/common/admission";
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** The store that has the connection makes a call of each renewal. */
@@ -79,14 +80,6 @@ export interface PortLoad {
   shrinkTo(maxBytes: number): void;
 }
 
-/** A keyspace's part of the event loop's time, and of the memory. */
-export interface Share {
-  /** The port sets it. */
-  portLoad?: PortLoad;
-  /** Calls `step` until it returns false: at once as long as the keyspace has time left, else in later turns. A step takes well under 0.2 ms and never throws. */
-  run(step: () => boolean, lane?: "port"): void;
-}
-
 /** A client's certificate. The client has proven that it has the key; nothing else was checked but that it is valid at this time. */
 export interface ClientCertificate {
   /** Its issuer's common name. */
@@ -104,7 +97,7 @@ export interface Entrance {
   /** Of the store that has the connection. */
   readonly storeId: number;
   /** All that the port does for the connection runs on it. */
-  readonly share: Share;
+  readonly tenant: Pick<Tenant, "run" | "portLoad">;
   /** Takes a call whose headers have come. May end it at once. Never throws. */
   serve(call: Call): CallListener;
 }
@@ -122,3 +115,9 @@ export interface Door {
   /** For one without. Throws INVALID_ARGUMENT for what is no keyspace's name. */
   enter(keyspace: string): Entrance;
 }
+
+/** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */
+export const CALL_BYTES = 8 << 10;
+
+/** Of a request that is kept as it came. */
+export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;

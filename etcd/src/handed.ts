@@ -10,6 +10,8 @@ export interface Handed extends Pick<Call, "path" | "requiresLeader" | "write" |
   readonly keyspace: string;
   /** Null: the store itself, for an administrator. */
   readonly caller: KeyspaceCaller | null;
+  /** In monotonic time. Infinity: none. */
+  readonly deadlineMs: number;
   /** Another store has its connection. */
   readonly isRelayed?: true;
   /** For a call that shares its way with other keyspaces. False: wait for `onDrain`. */

@@ -49,7 +49,7 @@ describe("a hostile tenant @slow", function () {
     const [key, perm] = [`l${MEBIBYTE.slice(50_000)}`, { key: "a" }];
     const costs: number[] = [];
     await rig.at(1).must("RoleAdd", { name: "r" });
-    rig.peer(1).replica.share.charge = (ms) => costs.push((costs.pop() ?? 0) + ms);
+    rig.peer(1).replica.tenant.charge = (ms) => costs.push((costs.pop() ?? 0) + ms);
     for (const [method, request] of [
       ["Put", { key: "k", value: MEBIBYTE }],
       ["Put", { key: "k", ignoreValue: true }],
@@ -140,7 +140,7 @@ describe("a hostile tenant @slow", function () {
 
   it("cannot pile up the responses of writes behind a lane that it has clogged", async () => {
     const rig = await Rig.start();
-    const { share } = rig.peer(1).replica;
+    const { tenant } = rig.peer(1).replica;
     await rig.at(1).fill(keysUpTo(1_000));
     rig.log.isHeld = true;
     const success = [
@@ -151,13 +151,13 @@ describe("a hostile tenant @slow", function () {
     await rig.time.advance(10);
     let isClogged = true;
     rig.tickMs = 0.1;
-    times(50_000, () => share.run(() => isClogged, "long"));
+    times(50_000, () => tenant.run(() => isClogged, "started"));
     rig.log.commit();
     await rig.rest();
-    assert.ok(share.budgets.requests.lentBytes > 5 << 20);
+    assert.ok(tenant.budgets.requests.usedBytes > 5 << 20);
     [isClogged, rig.tickMs] = [false, 0];
     await rig.time.advance(1_000);
-    assert.equal(share.budgets.requests.lentBytes, 0);
+    assert.equal(tenant.budgets.requests.usedBytes, 0);
   });
 
   it("cannot make a round of events keep many long keys: its watchers find them in the index", async () => {
@@ -180,13 +180,13 @@ describe("a hostile tenant @slow", function () {
   ] as const) {
     it(`cannot pile up cancelled ${what} that wait for their turn`, async () => {
       const rig = await Rig.start();
-      const { share } = rig.peer(1).replica;
+      const { tenant } = rig.peer(1).replica;
       Object.assign(rig.store(1).host, { heapLimitBytes: 32 << 20 });
-      share.run(() => (rig.time.stall(10), false));
+      tenant.run(() => (rig.time.stall(10), false), "writes");
       times(3 * most, () => begin(rig).cancel());
-      assert.ok(share.jobCount > most / 3 && share.jobCount < most, `${share.jobCount} jobs`);
+      assert.ok(tenant.jobCount > most / 3 && tenant.jobCount < most, `${tenant.jobCount} jobs`);
       await rig.time.advance(100);
-      assert.equal(share.budgets.requests.lentBytes, 0);
+      assert.equal(tenant.budgets.requests.usedBytes, 0);
       await rig.at(1).must("Put", { key: "k" });
     });
   }
@@ -235,10 +235,10 @@ describe("a hostile tenant @slow", function () {
         .begin("Watch", { createRequest: { key: "k" } })
         .cancel(),
     );
-    const { requests } = rig.peer(2).replica.share.budgets;
-    assert.ok(requests.lentBytes > 100 * 8_000);
+    const { requests } = rig.peer(2).replica.tenant.budgets;
+    assert.ok(requests.usedBytes > 100 * 8_000);
     await rig.time.advance(2_000);
-    assert.equal(requests.lentBytes, 0);
+    assert.equal(requests.usedBytes, 0);
   });
 
   it("keeps no pooled buffer alive with a watcher", async () => {
@@ -469,10 +469,12 @@ describe("a hostile tenant @slow", function () {
     for (const watched of [{ key: "a" }, { key: "a", rangeEnd: "b" }]) {
       const rig = await Rig.start();
       await rig.at(1).watch(watched);
-      const { state, hub, share } = rig.peer(1).replica;
+      const { state, hub, tenant } = rig.peer(1).replica;
       times(10, (at) => state.put(`${key}${at}`, Uint8Array.of(), 0n, undefined));
       let steps = 0;
-      share.perform = (work) => void (steps = [...work].length);
+      tenant.run = (step) => {
+        while (step()) steps++;
+      };
       hub.handOut(state.takeChanges());
       assert.equal(steps, 10);
     }

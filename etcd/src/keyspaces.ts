@@ -1,13 +1,13 @@
 /** All that one store does for keyspaces: its replicas, its callers' way in, and its part in other stores' calls. */
 import { RheaError, deferred, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
+import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
   KeyspaceMethods,
   flawOfKeyspaceName,
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
-import { CALL_BYTES } from "./budget.js";
-import { KEEP_ALIVE_PATH, WATCH_PATH } from "./call.js";
+import { CALL_BYTES, KEEP_ALIVE_PATH, WATCH_PATH } from "./call.js";
 import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
@@ -26,7 +26,6 @@ import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory } from "./sheddin
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
-import { Turns, type KeyspaceShare } from "./turns.js";
 
 const TICK_MS = 250;
 /** When a store stops: how long a watch waits for its last word of progress, and a stream of renewals for its first answer. */
@@ -36,13 +35,13 @@ export class Keyspaces implements Door, Front {
   readonly host: Host;
   readonly links: Links;
   readonly locator: Locator;
-  readonly #turns: Turns;
+  readonly #admission: AdmissionController;
   readonly #passwords: Passwords;
   readonly #heap: HeapGuard;
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #calls = new Set<Routed>();
-  readonly #streams = new Map<Renewals | WatchCall, KeyspaceShare>();
+  readonly #streams = new Map<Renewals | WatchCall, Tenant>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
   #timer: TimerHandle | undefined;
@@ -50,11 +49,11 @@ export class Keyspaces implements Door, Front {
   #left: Deferred | undefined;
   #isClosed = false;
 
-  constructor(host: Host) {
+  constructor(host: Host, admission: AdmissionController) {
     this.host = host;
     this.links = new Links(host);
     this.locator = new Locator(host, this.links, (name) => this.#locate(name));
-    this.#turns = new Turns(host);
+    this.#admission = admission;
     this.#passwords = new Passwords(host.rng, host.bcrypt);
     this.#heap = new HeapGuard(host);
     this.#management = new Management(
@@ -66,7 +65,12 @@ export class Keyspaces implements Door, Front {
   /** Makes the replica for a peer whose range is a keyspace's. It reads its rows in the background. */
   open(name: string, group: Group): Replica {
     this.drop(name);
-    const means = { host: this.host, share: this.#turns.shareOf(name), passwords: this.#passwords, heap: this.#heap };
+    const means = {
+      host: this.host,
+      tenant: this.#admission.tenant("keyspace", name),
+      passwords: this.#passwords,
+      heap: this.#heap,
+    };
     const isLedElsewhere = async () => {
       const found = await this.locator.searchLeader(name);
       return typeof found === "number" && found !== this.host.storeId;
@@ -128,7 +132,6 @@ export class Keyspaces implements Door, Front {
   /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
   leave(): Promise<void> | undefined {
     this.#left ??= deferred();
-    this.#turns.isLeaving = true;
     this.links.leave();
     for (const stream of this.#streams.keys()) this.#endSoon(stream);
     for (const relay of this.#relays) relay.leave();
@@ -195,27 +198,29 @@ export class Keyspaces implements Door, Front {
 
   /** What each keyspace has to lose, in bytes: its calls, and once those are shed, its connections. */
   *#weigh(): Iterable<[string, number]> {
-    const calls = new Map(this.#turns.keyspaces.map((name) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
+    const keyspaces = this.#admission.tenants().filter(({ kind }) => kind === "keyspace");
+    const calls = new Map(keyspaces.map(({ name }) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
     for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
     for (const [name, count] of calls) {
-      const { isShed, countedBytes, portLoad } = this.#turns.shareOf(name);
-      yield [name, isShed ? (portLoad?.bytes ?? 0) : countedBytes + CALL_BYTES * count];
+      const { isShed, budgets, jobCount, portLoad } = this.#admission.tenant("keyspace", name);
+      const reserved = Object.values(budgets).reduce((sum, { usedBytes }) => sum + usedBytes, 0);
+      yield [name, (portLoad?.bytes ?? 0) + (isShed ? 0 : reserved + CALL_BYTES * (jobCount + count))];
     }
   }
 
   #shed(keyspace: string): void {
-    const share = this.#turns.shareOf(keyspace);
-    if (share.isShed) {
-      share.portLoad?.shrinkTo(0);
+    const tenant = this.#admission.tenant("keyspace", keyspace);
+    if (tenant.isShed) {
+      tenant.portLoad?.shrinkTo(0);
       return;
     }
-    share.isShed = true;
+    tenant.isShed = true;
     const { scheduler } = this.host;
-    scheduler.setTimer(SHED_MS, () => (share.isShed = false));
+    scheduler.setTimer(SHED_MS, () => (tenant.isShed = false));
     for (let ms = TICK_MS; ms < SHED_MS; ms += TICK_MS)
-      scheduler.setTimer(ms, () => share.portLoad?.shrinkTo(SHED_REST_BYTES));
-    for (const call of this.#calls) if (call.origin.share === share) call.end(ERRORS.shed);
-    for (const [stream, owner] of this.#streams) if (owner === share) stream.end(ERRORS.shed);
+      scheduler.setTimer(ms, () => tenant.portLoad?.shrinkTo(SHED_REST_BYTES));
+    for (const call of this.#calls) if (call.origin.tenant === tenant) call.end(ERRORS.shed);
+    for (const [stream, owner] of this.#streams) if (owner === tenant) stream.end(ERRORS.shed);
     this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
   }
 
@@ -226,43 +231,43 @@ export class Keyspaces implements Door, Front {
   }
 
   #entrance(keyspace: string, user: string, authority: string): Entrance {
-    const share = this.#turns.shareOf(keyspace);
-    const withoutToken = { keyspace, share, caller: { user, authority, token: "" } };
+    const tenant = this.#admission.tenant("keyspace", keyspace);
+    const withoutToken = { keyspace, tenant, caller: { user, authority, token: "" } };
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
       const method = METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
-      const refusal = this.#refusal(share, path === WATCH_PATH);
+      const refusal = this.#refusal(tenant, path === WATCH_PATH);
       if (method === undefined || refusal !== undefined) {
         const status = method === undefined || refusal === undefined ? unknownMethod(path) : refusal;
         onRefused(path, status);
         call.end(status);
         return DEAF;
       }
-      const origin = token === "" ? withoutToken : { keyspace, share, caller: { user, authority, token } };
+      const origin = token === "" ? withoutToken : { keyspace, tenant, caller: { user, authority, token } };
       return isStream ? this.#openStream(call, origin, method) : new Routed(this, call, origin, method);
     };
-    return { keyspace, storeId: this.host.storeId, share, serve, onRefused };
+    return { keyspace, storeId: this.host.storeId, tenant, serve, onRefused };
   }
 
-  #refusal(share: KeyspaceShare, isWatch: boolean): Status | undefined {
+  #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {
     if (isWatch && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
     if (this.#isRestoring) return ERRORS.restoring;
-    return share.isShed ? ERRORS.shed : undefined;
+    return tenant.isShed ? ERRORS.shed : undefined;
   }
 
   #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {
-    const { keyspace, share } = origin;
+    const { keyspace, tenant } = origin;
     const route = (one: Call) => new Routed(this, one, origin, method);
     const onOver = (): void => void this.#streams.delete(stream);
-    const isWelcome = () => this.#refusal(share, true) === undefined;
+    const isWelcome = () => this.#refusal(tenant, true) === undefined;
     const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
     const stream =
       call.path === WATCH_PATH
-        ? new WatchCall(call, { host: this.host, share, route, isWelcome, isLed, onOver })
-        : new Renewals(call, route, share, onOver);
-    this.#streams.set(stream, share);
+        ? new WatchCall(call, { host: this.host, tenant, route, isWelcome, isLed, onOver })
+        : new Renewals(call, route, tenant, onOver);
+    this.#streams.set(stream, tenant);
     if (this.#left !== undefined) this.#endSoon(stream);
     return stream;
   }

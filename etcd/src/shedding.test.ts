@@ -28,9 +28,9 @@ describe("a store that measures its memory", () => {
 
   it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
     const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
-    const { share } = rig.store(4).enter("b");
+    const { tenant } = rig.store(4).enter("b");
     const connection = { destroy: () => load.note(connection, 0) };
-    share.portLoad = load;
+    tenant.portLoad = load;
     load.note(connection, 4 << 20);
     const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
@@ -39,7 +39,7 @@ describe("a store that measures its memory", () => {
     assert.equal(rig.store(4).heapStats().actions["shed_calls"], 2);
     load.note(connection, 4 << 20);
     await rig.time.advance(500);
-    assert.deepEqual([share.portLoad.bytes, neighbours[0]?.status], [0, undefined]);
+    assert.deepEqual([tenant.portLoad.bytes, neighbours[0]?.status], [0, undefined]);
   });
 
   for (const [where, storeId, through] of [

@@ -1,4 +1,5 @@
 /** Work that may take long is a generator: at each `yield` others may have their turn. */
+import type { LaneName, Tenant } from "@rhea/common/admission";
 
 /** Yields nothing to step aside, or a promise to go on when that is settled; its rejection is thrown at the `yield`. */
 export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
@@ -59,44 +60,40 @@ export function* sortInSteps<T>(
   return from;
 }
 
-/** First in, first out, at the same cost however long it is. */
-export class Queue<T> {
-  #front: T[] = [];
-  #back: T[] = [];
+interface PerformOptions {
+  readonly lane: LaneName;
+  /** Where the work continues after waiting for a promise. Default: `lane`. */
+  readonly laterLane?: LaneName;
+  /** Checked before each step. Once it is false, only the work's `finally` blocks run. */
+  readonly isWanted?: () => boolean;
+}
 
-  get length(): number {
-    return this.#front.length + this.#back.length;
-  }
-
-  get first(): T | undefined {
-    return this.#filledFront().at(-1);
-  }
-
-  push(item: T): void {
-    this.#back.push(item);
-  }
-
-  clear(): void {
-    [this.#front, this.#back] = [[], []];
-  }
-
-  shift(): T | undefined {
-    return this.#filledFront().pop();
-  }
-
-  takeAll(): T[] {
-    const all = this.#front.reverse().concat(this.#back);
-    this.clear();
-    return all;
-  }
-
-  /** They will be the next, in their order. */
-  putBack(items: readonly T[]): void {
-    for (const item of items.toReversed()) this.#front.push(item);
-  }
-
-  #filledFront(): T[] {
-    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front];
-    return this.#front;
-  }
+/** Runs work to its end in its tenant's time. */
+export function perform(
+  tenant: Tenant,
+  work: Work<void>,
+  onError: (error: unknown) => void,
+  options: PerformOptions,
+): void {
+  const { lane, laterLane = lane, isWanted } = options;
+  let given: unknown;
+  let hasFailed = false;
+  const resume = (value: unknown, isError = false): void => {
+    given = value;
+    hasFailed = isError;
+    tenant.run(step, laterLane);
+  };
+  const step = (): boolean => {
+    try {
+      const { done, value } = isWanted?.() === false ? work.return() : hasFailed ? work.throw(given) : work.next(given);
+      hasFailed = false;
+      if (done === true) return false;
+      value?.then(resume, (error: unknown) => resume(error, true));
+      return value === undefined;
+    } catch (error) {
+      onError(error);
+      return false;
+    }
+  };
+  tenant.run(step, lane);
 }

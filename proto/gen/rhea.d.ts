@@ -442,12 +442,14 @@ export interface RelayOpen {
   path: string;
   caller: KeyspaceCaller | null;
   requiresLeader: boolean;
+  timeoutMs: number;
 }
 export interface RelayOpenInit {
   readonly keyspace?: string | undefined;
   readonly path?: string | undefined;
   readonly caller?: KeyspaceCallerInit | null | undefined;
   readonly requiresLeader?: boolean | undefined;
+  readonly timeoutMs?: number | undefined;
 }
 export declare const RelayOpen: MessageCodec<RelayOpen, RelayOpenInit>;
 export interface RelayEnd {

@@ -810,6 +810,7 @@ function readRelayOpen(r) {
   let $path = "";
   let $caller = null;
   let $requiresLeader = false;
+  let $timeoutMs = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -817,16 +818,18 @@ function readRelayOpen(r) {
       case 18: $path = r.stringVerify(); break;
       case 26: { const end = r.enter(); $caller = readKeyspaceCaller(r); r.leave(end); break; }
       case 32: $requiresLeader = r.bool(); break;
+      case 40: $timeoutMs = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { keyspace: $keyspace, path: $path, caller: $caller, requiresLeader: $requiresLeader };
+  return { keyspace: $keyspace, path: $path, caller: $caller, requiresLeader: $requiresLeader, timeoutMs: $timeoutMs };
 }
-function writeRelayOpen({ keyspace: $keyspace, path: $path, caller: $caller, requiresLeader: $requiresLeader }, w = new Writer()) {
+function writeRelayOpen({ keyspace: $keyspace, path: $path, caller: $caller, requiresLeader: $requiresLeader, timeoutMs: $timeoutMs }, w = new Writer()) {
   if ($keyspace != null && $keyspace !== "") w.uint32(10).string($keyspace);
   if ($path != null && $path !== "") w.uint32(18).string($path);
   if ($caller != null) writeKeyspaceCaller($caller, w.uint32(26).fork()).ldelim();
   if ($requiresLeader != null && $requiresLeader !== false) w.uint32(32).bool($requiresLeader);
+  if ($timeoutMs != null && $timeoutMs !== 0) w.uint32(40).uint32($timeoutMs);
   return w;
 }
 export const RelayOpen = { encode: writeRelayOpen, decode: (bytes) => readRelayOpen(readerOf(bytes)) };

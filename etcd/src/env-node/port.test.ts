@@ -49,7 +49,7 @@ describe("the etcd port", () => {
     isLockedOut: async () => false,
     keyspace: "a",
     storeId: 1,
-    share: {
+    tenant: {
       run: (step) => {
         while (step());
       },

@@ -1,8 +1,7 @@
 /** This store's way to another one, for calls that a replica there is to serve. */
-import type { RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
+import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
-import { weightOfRequest } from "../budget.js";
-import { WATCH_PATH, type CallListener } from "../call.js";
+import { WATCH_PATH, weightOfRequest, type CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
@@ -24,6 +23,7 @@ class Link {
   readonly opening: Promise<void>;
   state: "opening" | "open" | "leaving" | "closed" = "opening";
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
+  readonly #clock: Clock;
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly call: Handed; readonly pipe: Pipe }>();
   /** By keyspace: what its watches have sent since the link was last seen flowing. */
@@ -34,6 +34,7 @@ class Link {
   #lastCall = 0;
 
   constructor(host: Host, address: string, onUseless: () => void) {
+    this.#clock = host.clock;
     this.channel = host.net.connect(address);
     this.opening = new Promise((resolve) => (this.#onOpened = resolve));
     this.#onUseless = onUseless;
@@ -52,7 +53,8 @@ class Link {
     const pipe = new Pipe(++this.#lastCall, this.#sender);
     const { keyspace, path, caller, requiresLeader } = call;
     this.#calls.set(pipe.call, { call, pipe });
-    this.#sender.open(pipe.call, { keyspace, path, caller, requiresLeader });
+    const leftMs = Math.max(1, Math.ceil(call.deadlineMs - this.#clock.monotonicMs()));
+    this.#sender.open(pipe.call, { keyspace, path, caller, requiresLeader, timeoutMs: leftMs < 2 ** 32 ? leftMs : 0 });
     const onCancel = (): void => {
       this.#sender.frameFor(pipe.call).end = CANCELLED;
       this.#forget(pipe.call);

@@ -1,12 +1,10 @@
 /** Calls that a store makes itself: for administrators, for pages, and for the renewals of a LeaseKeepAlive stream. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
-import { CALL_BYTES, Loan } from "../budget.js";
-import { PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
+import { Queue, Reservation, type Tenant } from "@rhea/common/admission";
+import { CALL_BYTES, PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
 import { unpooled } from "../unpooled.js";
-import { Queue } from "../work.js";
 
 /** For one stream. With so many unanswered requests it is held. */
 const MOST = { underWay: 256, unanswered: 8_192 } as const;
@@ -55,8 +53,8 @@ export async function askOnce(route: Route, path: string, request: Uint8Array): 
 export class Renewals implements CallListener {
   readonly #call: Call;
   readonly #route: Route;
-  readonly #share: KeyspaceShare;
-  readonly #loan: Loan;
+  readonly #tenant: Tenant;
+  readonly #reservation: Reservation;
   readonly #onOver: () => void;
   /** One place for each unanswered request. */
   readonly #line = new Queue<Renewal>();
@@ -68,11 +66,11 @@ export class Renewals implements CallListener {
   #isLeaving = false;
   #state: "open" | "ending" | "over" = "open";
 
-  constructor(call: Call, route: Route, share: KeyspaceShare, onOver: () => void) {
+  constructor(call: Call, route: Route, tenant: Tenant, onOver: () => void) {
     this.#call = call;
     this.#route = route;
-    this.#share = share;
-    this.#loan = new Loan(share.budgets.requests);
+    this.#tenant = tenant;
+    this.#reservation = new Reservation(tenant.budgets.requests);
     this.#onOver = onOver;
   }
 
@@ -80,7 +78,7 @@ export class Renewals implements CallListener {
     // A request has 22 bytes at most; the rest of a longer one would only be kept.
     const request = bytes.length > 64 ? "\xff" : toLatin1(bytes);
     const renewal = this.#waiting.get(request) ?? { requests: 0 };
-    if (this.#state === "over" || !this.#loan.take(renewal.requests++ === 0 ? BYTES.renewal : BYTES.repeat)) {
+    if (this.#state === "over" || !this.#reservation.take(renewal.requests++ === 0 ? BYTES.renewal : BYTES.repeat)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
@@ -102,7 +100,7 @@ export class Renewals implements CallListener {
   onCancel(): void {
     this.#state = "over";
     // Those under way go on, and count until they end.
-    this.#loan.giveBack(this.#loan.bytes - CALL_BYTES * this.#underWay.size);
+    this.#reservation.giveBack(this.#reservation.bytes - CALL_BYTES * this.#underWay.size);
     this.#line.clear();
     this.#waiting.clear();
     this.#onOver();
@@ -134,14 +132,14 @@ export class Renewals implements CallListener {
   #answer(): void {
     for (let { first } = this.#line; !this.#isBlocked && first?.response !== undefined; { first } = this.#line) {
       this.#line.shift();
-      this.#loan.giveBack(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
+      this.#reservation.giveBack(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
       this.#hasAnswered = true;
       this.#isBlocked = !this.#call.write(first.response);
     }
   }
 
   #renew(request: string, renewal: Renewal): void {
-    if (!this.#loan.take(CALL_BYTES)) {
+    if (!this.#reservation.take(CALL_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
@@ -149,7 +147,7 @@ export class Renewals implements CallListener {
     this.#underWay.add(request);
     const finish = (): boolean => {
       this.#underWay.delete(request);
-      this.#loan.giveBack(CALL_BYTES);
+      this.#reservation.giveBack(CALL_BYTES);
       this.#goOn();
       return false;
     };
@@ -158,6 +156,6 @@ export class Renewals implements CallListener {
         (response) => (renewal.response = unpooled(response)),
         (error: unknown) => this.end(error as Status),
       )
-      .then(() => this.#share.run(finish, "leases"));
+      .then(() => this.#tenant.run(finish, "leases"));
   }
 }

@@ -127,13 +127,13 @@ export function pagesOf(entrance: Entrance, residentBytes: () => number): Pages 
       probe.onMessage(EMPTY_BYTES);
     };
     const goOn = (found: Finding): void =>
-      entrance.share.run(() => {
+      entrance.tenant.run(() => {
         if (isCancelled) return false;
         const next = making.next(found);
         if (next.done === true) onPage(next.value);
         else ask(next.value);
         return false;
-      });
+      }, "network");
     goOn("");
     return () => {
       isCancelled = true;

@@ -67,7 +67,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     if (end !== null && this.#calls.delete(id)) call.listener?.onCancel();
   }
 
-  #open(id: number, { keyspace, path, caller, requiresLeader }: RelayOpen): void {
+  #open(id: number, { keyspace, path, caller, requiresLeader, timeoutMs }: RelayOpen): void {
     const pipe = new Pipe(id, this.#sender);
     const call: { readonly pipe: Pipe; listener?: CallListener } = { pipe };
     this.#calls.set(id, call);
@@ -77,6 +77,7 @@ export class RelayService implements StreamListener<RelayFrames> {
       path,
       caller,
       requiresLeader,
+      deadlineMs: timeoutMs === 0 ? Infinity : this.#means.host.clock.monotonicMs() + timeoutMs,
       isRelayed: true,
       mayWrite: () => this.#transit.admits(keyspace, onRoom),
       write: (bytes) => {

@@ -2,6 +2,7 @@
  * One call, at the store that has its connection. It is handed to one replica after the other until one serves it. A write goes on only from a replica
  * that says that it has done nothing; once anything was answered, no call goes on.
  */
+import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
 import { DISTRUSTED, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
 import type { Handed, Outcome } from "../handed.js";
@@ -9,7 +10,6 @@ import type { Host } from "../host.js";
 import type { Method } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
 import { CODE, ERRORS } from "../status.js";
-import { laneOf, type KeyspaceShare } from "../turns.js";
 import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
 import { bytesToOpen } from "./pipe.js";
@@ -41,7 +41,7 @@ export interface Origin {
   readonly keyspace: string;
   readonly caller: KeyspaceCaller | null;
   /** None for an administrator. */
-  readonly share?: KeyspaceShare;
+  readonly tenant?: Tenant;
 }
 
 /** The call at one replica. What is said of it after it was given up is not heard. */
@@ -51,10 +51,12 @@ class Attempt implements Handed {
   readonly path: string;
   readonly requiresLeader: boolean;
   readonly storeId: number;
+  readonly deadlineMs: number;
   listener: CallListener | undefined;
   routed: Routed | undefined;
 
-  constructor(routed: Routed, storeId: number) {
+  constructor(routed: Routed, storeId: number, deadlineMs: number) {
+    this.deadlineMs = deadlineMs;
     ({ keyspace: this.keyspace, caller: this.caller } = routed.origin);
     ({ path: this.path, requiresLeader: this.requiresLeader } = routed.call);
     this.storeId = storeId;
@@ -229,16 +231,16 @@ export class Routed implements CallListener {
     if (this.#isOver) return;
     const nowMs = this.#front.host.clock.monotonicMs();
     const { most, mostOfWatch, mostUnpaid } = PAUSE_MS;
-    const mostMs = this.origin.share === undefined ? mostUnpaid : this.#isWatch ? mostOfWatch : most;
+    const mostMs = this.origin.tenant === undefined ? mostUnpaid : this.#isWatch ? mostOfWatch : most;
     if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
     else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
   /** In its keyspace's time: after a change of leader thousands of calls go on at once, and neighbours wait behind them on the link. */
   #handTo(storeId: number): void {
-    const { share } = this.origin;
-    if (share === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
-    else share.run(() => (this.#begin(storeId), false), laneOf(this.call));
+    const { tenant } = this.origin;
+    if (tenant === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
+    else tenant.run(() => (this.#begin(storeId), false), this.call.path === KEEP_ALIVE_PATH ? "leases" : "network");
   }
 
   #begin(storeId: number): void {
@@ -254,8 +256,9 @@ export class Routed implements CallListener {
       this.#tryLater();
       return;
     }
-    if (link !== undefined) this.origin.share?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length));
-    const attempt = (this.#attempt = new Attempt(this, storeId));
+    if (link !== undefined)
+      this.origin.tenant?.charge(RELAY_MS * (bytesToOpen(this.origin) + request.length), "network");
+    const attempt = (this.#attempt = new Attempt(this, storeId, (this.#beganMs ?? 0) + this.call.timeoutMs));
     if (this.#attempts > 1) this.call.hold(false);
     attempt.listener = link === undefined ? front.serveHere(attempt) : link.serve(attempt);
     if (this.#attempt === attempt) attempt.listener.onMessage(request);

@@ -2,7 +2,7 @@
  * Each keyspace's answers on their way over one link, where all others wait behind them. The calls' windows do not bound them: there are thousands of calls,
  * and a cancelled one leaves its bytes behind. Once they have arrived, the other store's port counts them.
  */
-import { Queue } from "../work.js";
+import { Queue } from "@rhea/common/admission";
 
 const KEYSPACE_BYTES = 1 << 20;
 /** A mark follows after so many bytes of all keyspaces. So one that has no room always has a mark to wait for. */

@@ -76,7 +76,7 @@ export class Connection implements StreamHost {
   /** Streams whose listeners have yet to be told. */
   readonly #cancelled: Stream[] = [];
   readonly #drained = new Set<Stream>();
-  /** The share has its step. */
+  /** Its step is queued or running. */
   #isRunning = false;
   #isWoken = false;
   #isFlushDue = false;
@@ -93,7 +93,7 @@ export class Connection implements StreamHost {
     this.#link = link;
     this.#entrance = entrance;
     this.#pages = pages;
-    this.#load = entrance.share.portLoad = load;
+    this.#load = entrance.tenant.portLoad = load;
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
     this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);
@@ -256,7 +256,7 @@ export class Connection implements StreamHost {
   #run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#entrance.share.run(this.#step, "port");
+    this.#entrance.tenant.run(this.#step, "network");
   }
 
   readonly #step = (): boolean => {

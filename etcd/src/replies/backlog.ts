@@ -1,7 +1,6 @@
 /** What one keyspace's callers have not read yet on this store. Above a bound, lists and watches wait, and callers who read nothing lose their calls. */
 import { deferred, type Deferred } from "@rhea/common";
-import type { Budget } from "../budget.js";
-import { Queue } from "../work.js";
+import { Queue, type MemoryBudget } from "@rhea/common/admission";
 
 /** Memory of all waiting answers. Beyond their budget, large answers are refused: those to writes cannot wait. */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
@@ -26,9 +25,9 @@ export class Backlog {
   #lookedMs = 0;
   /** As of its own last change, so that room never comes back untold. */
   #hasRoom = true;
-  readonly #budget: Budget;
+  readonly #budget: MemoryBudget;
 
-  constructor(budget: Budget) {
+  constructor(budget: MemoryBudget) {
     this.#budget = budget;
   }
 

@@ -1,10 +1,10 @@
 /** One call's answers, sent in order as fast as its caller reads and its keyspace has time. */
+import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type Handed } from "../handed.js";
+import { laterLane } from "../lanes.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
-import { laneOf, type KeyspaceShare } from "../turns.js";
-import { Queue } from "../work.js";
 import type { Backlog, Waiting } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
@@ -15,7 +15,7 @@ const TINY_BYTES = 256;
 
 /** The replica that answers. */
 export interface Sender {
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly backlog: Backlog;
   /** Its calls that are not over. */
   readonly calls: Set<Outbox>;
@@ -126,7 +126,7 @@ export class Outbox implements Waiting {
   pump(): void {
     if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
     this.#isPumping = true;
-    this.#sender.share.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laneOf(this.call));
+    this.#sender.tenant.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterLane(this.call));
   }
 
   readonly #step = (): boolean => {

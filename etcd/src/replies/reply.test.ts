@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { createRandom, type SimRandom } from "@rhea/testkit";
+import { AdmissionController } from "@rhea/common/admission";
+import { VirtualTime, createRandom, type SimRandom } from "@rhea/testkit";
 import type { Version } from "../state/key-index.js";
-import { Pool } from "../budget.js";
 import { Backlog } from "./backlog.js";
 import { Reply, ReplyReader } from "./reply.js";
 
@@ -64,7 +64,10 @@ describe("a reply", () => {
 
 describe("a keyspace's backlog", () => {
   it("lets lists wait while it is full, and gives up only on callers who read nothing, until there is room", async () => {
-    const backlog = new Backlog(new Pool({ heapLimitBytes: Infinity }).open().answers);
+    const { clock, scheduler } = new VirtualTime();
+    const backlog = new Backlog(
+      new AdmissionController({ clock, scheduler, heapLimitBytes: Infinity }).tenant("keyspace", "a").budgets.answers,
+    );
     const [weight, lost] = [12 << 20, [] as string[]];
     const join = (name: string) => {
       const call = {

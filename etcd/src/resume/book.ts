@@ -1,11 +1,10 @@
 /** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It sends nothing itself. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
+import { Queue, Reservation, type TenantBudgets } from "@rhea/common/admission";
 import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
-import { Loan, type Budgets } from "../budget.js";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
 import { NO_WATCHER } from "../watch/stream.js";
-import { Queue } from "../work.js";
 import type { Head } from "./responses.js";
 
 /** So many requests of a call may wait at its replica. */
@@ -63,18 +62,18 @@ export class WatchBook {
   readonly #sent = new Queue<Entry>();
   /** Those that the present replica has. */
   readonly #watchers = new IdMap<Creation>();
-  readonly #budgets: Budgets;
+  readonly #budgets: TenantBudgets;
   /** A creation moves to `watchers` when it gets its `next`. */
-  readonly #loans: { readonly requests: Loan; readonly watchers: Loan };
+  readonly #reservations: { readonly requests: Reservation; readonly watchers: Reservation };
   /** May be too many: a replica answers several as one. */
   #owedProgress = 0;
   #nextId = 0n;
   #toldRevision = 0;
   #keyspaceId: number | undefined;
 
-  constructor(budgets: Budgets) {
+  constructor(budgets: TenantBudgets) {
     this.#budgets = budgets;
-    this.#loans = { requests: new Loan(budgets.requests), watchers: new Loan(budgets.watchers) };
+    this.#reservations = { requests: new Reservation(budgets.requests), watchers: new Reservation(budgets.watchers) };
   }
 
   get hasUnsent(): boolean {
@@ -90,7 +89,7 @@ export class WatchBook {
   add(request: WatchRequest): void {
     const entry = entryOf(request);
     if (entry === undefined) return;
-    if (!this.#loans.requests.take(weightOf(entry))) throw ERRORS.tooManyRequests;
+    if (!this.#reservations.requests.take(weightOf(entry))) throw ERRORS.tooManyRequests;
     this.#unsent.push(entry);
   }
 
@@ -135,7 +134,7 @@ export class WatchBook {
     if (first !== undefined) watchers.unshift(first);
     const again = watchers.filter((one) => one.isCancelled).map(({ watchId }): Entry => ({ kind: "cancel", watchId }));
     if (this.#owedProgress > 0) again.push({ kind: "progress" });
-    this.#loans.requests.force(ENTRY_BYTES * again.length);
+    this.#reservations.requests.force(ENTRY_BYTES * again.length);
     for (const watcher of watchers) watcher.isCancelled = false;
     this.#owedProgress = 0;
     this.#watchers.clear();
@@ -144,16 +143,16 @@ export class WatchBook {
 
   close(): void {
     for (const entries of [this.#unsent, this.#sent, this.#watchers]) entries.clear();
-    for (const loan of Object.values(this.#loans)) loan.giveBack();
+    for (const reservation of Object.values(this.#reservations)) reservation.giveBack();
   }
 
   #onCreated({ watchId, canceled, isBookmark }: Head, revision: number): void {
     const entry = this.#sent.shift();
     // The replica has refused a watcher that the client has, or is too old to resume one.
     if (entry?.kind !== "create" || isBookmark !== (entry.next !== undefined)) throw ERRORS.replicaGone;
-    if (!isBookmark) this.#loans.requests.giveBack(weightOf(entry));
+    if (!isBookmark) this.#reservations.requests.giveBack(weightOf(entry));
     if (!isBookmark && !canceled) {
-      this.#loans.watchers.force(weightOf(entry));
+      this.#reservations.watchers.force(weightOf(entry));
       if (entry.watchId === 0n) this.#nextId = watchId + 1n;
       entry.watchId = watchId;
       entry.next = entry.startRevision === 0 ? revision + 1 : entry.startRevision;
@@ -165,7 +164,7 @@ export class WatchBook {
   /** Notes the requests that wait for no creation: the replica follows them with the watchers that are known here. */
   #settle(): void {
     for (let entry; (entry = this.#sent.first) !== undefined && entry.kind !== "create"; this.#sent.shift()) {
-      this.#loans.requests.giveBack(weightOf(entry));
+      this.#reservations.requests.giveBack(weightOf(entry));
       const watcher = entry.kind === "cancel" ? this.#watchers.get(entry.watchId) : undefined;
       if (watcher !== undefined) watcher.isCancelled = true;
       if (entry.kind === "progress" && this.#watchers.size > 0) this.#owedProgress++;
@@ -174,7 +173,7 @@ export class WatchBook {
 
   #remove(watchId: bigint): void {
     const watcher = this.#watchers.get(watchId);
-    if (watcher !== undefined) this.#loans.watchers.giveBack(weightOf(watcher));
+    if (watcher !== undefined) this.#reservations.watchers.giveBack(weightOf(watcher));
     this.#watchers.delete(watchId);
   }
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { Tenant } from "@rhea/common/admission";
 import { isDeepStrictEqual } from "node:util";
 import { KeyspaceAction, toBytes } from "@rhea/proto";
 import { FilterType, WatchRequest } from "@rhea/proto/etcd";
@@ -21,7 +22,11 @@ describe("a watch whose replica is lost", function () {
     rig.net.kill("s1");
     rig.log.elect(3);
   };
-  const lentAt = (storeId: number) => (rig.store(storeId).enter("a").share as { countedBytes?: number }).countedBytes;
+  const lentAt = (storeId: number) =>
+    Object.values((rig.store(storeId).enter("a").tenant as Tenant).budgets).reduce(
+      (sum, one) => sum + one.usedBytes,
+      0,
+    );
 
   beforeEach(async () => {
     rig = await Rig.start();
@@ -343,14 +348,14 @@ describe("a watch whose replica is lost", function () {
   });
 
   it("has 128 requests at its replica at most", () => {
-    const book = new WatchBook(rig.peer(1).replica.share.budgets);
+    const book = new WatchBook(rig.peer(1).replica.tenant.budgets);
     const request = WatchRequest.decode(toBytes(WatchRequest, { createRequest: {} }));
     for (let count = 0; count < 200; count++) book.add(request);
     assert.equal(Array.from({ length: 200 }, () => book.nextRequest(undefined)).filter(Boolean).length, 128);
   });
 
   it("keeps neither repeated filters nor unknown fields of a request", () => {
-    const book = new WatchBook(rig.peer(1).replica.share.budgets);
+    const book = new WatchBook(rig.peer(1).replica.tenant.budgets);
     const filters = new Array<FilterType>(200_000).fill(FilterType.NOPUT);
     const request = toBytes(WatchRequest, { createRequest: { key: Buffer.from("k"), filters } });
     const padded = Buffer.concat([request, Buffer.of(0x7a, 0x80, 0x80, 0x70), Buffer.alloc(0x70 << 14)]);
@@ -374,11 +379,11 @@ describe("a watch whose replica is lost", function () {
 
   it("waits for a replica that has too many calls", async () => {
     const call = await rig.at(4).watch(ALL);
-    const { share } = rig.peer(3).replica;
-    share.isShed = true;
+    const { tenant } = rig.peer(3).replica;
+    tenant.isShed = true;
     kill();
     await rig.time.advance(1_000);
-    share.isShed = false;
+    tenant.isShed = false;
     await put("k");
     await rig.time.until("the event", () => eventsOf(call).length === 1);
   });

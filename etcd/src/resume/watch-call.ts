@@ -1,5 +1,6 @@
 /** A Watch call that outlives its replicas. Left to resume by itself, a client would begin at its last event, which for a quiet key is long compacted. */
 import type { TimerHandle } from "@rhea/common";
+import type { Tenant } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { resumable, type Call, type CallListener, type Status } from "../call.js";
@@ -8,7 +9,6 @@ import type { Route } from "../front/own-calls.js";
 import { SUCCESS } from "../handed.js";
 import type { Host } from "../host.js";
 import { ERRORS, EtcdError, decode } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
 import { WatchBook } from "./book.js";
 import { Responses } from "./responses.js";
 
@@ -23,7 +23,7 @@ const PAUSE_MS = 500;
 
 interface Means {
   readonly host: Pick<Host, "clock" | "scheduler">;
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly route: Route;
   /** Whether this store still takes the keyspace's watches. */
   readonly isWelcome: () => boolean;
@@ -54,7 +54,7 @@ export class WatchCall implements CallListener {
   constructor(call: Call, means: Means) {
     this.#call = call;
     this.#means = means;
-    this.#book = new WatchBook(means.share.budgets);
+    this.#book = new WatchBook(means.tenant.budgets);
     this.#responses = new Responses(call, (head) => this.#book.hear(head));
     this.#deadlineMs = means.host.clock.monotonicMs() + call.timeoutMs;
   }
@@ -105,8 +105,8 @@ export class WatchCall implements CallListener {
   #sendSoon(): void {
     if (this.#isSending || !this.#book.hasUnsent) return;
     this.#isSending = true;
-    const { host, share } = this.#means;
-    host.scheduler.nextTurn(() => share.run(() => (this.#isSending = this.#sendOne())));
+    const { host, tenant } = this.#means;
+    host.scheduler.nextTurn(() => tenant.run(() => (this.#isSending = this.#sendOne()), "long"));
   }
 
   /** False: no other can be sent now. */

@@ -1,29 +1,36 @@
 /** A call with one request, on the replica that serves it. */
 import { EMPTY_BYTES } from "@rhea/common";
+import { Reservation } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
-import { CALL_BYTES, Loan } from "../budget.js";
-import type { CallListener } from "../call.js";
+import { CALL_BYTES, type CallListener } from "../call.js";
 import { requireFewFields } from "../few-fields.js";
 import type { Handed } from "../handed.js";
+import { firstLane, laterLane } from "../lanes.js";
 import { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import { numberOf, type Action } from "../state/commands.js";
 import { Rights } from "../state/rights.js";
 import { ERRORS } from "../status.js";
-import { laneOf } from "../turns.js";
-import { waitFor, type Work } from "../work.js";
+import { perform, waitFor, type Work } from "../work.js";
 import type { Price } from "./proposals.js";
 import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
 const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 
-/** Longer requests have a lane of their own, so that hundreds of them hold no short one up. */
-const SHORT_BYTES = 1 << 10;
+/** Estimated time that a call takes after its first step, in raft and on the network. */
+const CALL_COST_MS = 0.05;
 
 /** Returns the last response. */
 export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
+
+/** How a method's calls are queued. */
+export interface Queueing {
+  readonly needsLeader: boolean;
+  /** An overloaded keyspace rejects it. False for calls that keep sessions alive or free resources. */
+  readonly isSheddable?: boolean;
+}
 
 interface Extras {
   readonly secret?: Uint8Array | undefined;
@@ -33,21 +40,29 @@ interface Extras {
 export class Exchange implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
-  readonly #loan: Loan;
+  readonly #reservation: Reservation;
+  readonly #queueing: Queueing;
   #service: Service | undefined;
 
-  constructor(call: Handed, replica: Replica, service: Service) {
+  constructor(call: Handed, replica: Replica, service: Service, queueing: Queueing) {
+    this.#queueing = queueing;
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
-    this.#loan = new Loan(replica.share.budgets.requests);
+    this.#reservation = new Reservation(replica.tenant.budgets.requests);
     this.#service = service;
   }
 
   onMessage(request: Uint8Array): void {
     const { replica, outbox } = this;
     if (this.#service === undefined) return;
+    const { needsLeader, isSheddable = false } = this.#queueing;
+    const lane = firstLane(outbox.call, needsLeader, request.length);
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
+    if (isSheddable && replica.tenant.shouldReject(lane, needsLeader ? replica.proposals.waitingSinceMs : undefined)) {
+      outbox.fail(ERRORS.tooManyRequests);
+      return;
+    }
     const fail = (error: unknown) => outbox.fail(replica.statusOf(error));
     try {
       // Its first step counts the request, which may wait long for its lane.
@@ -56,12 +71,16 @@ export class Exchange implements CallListener {
       fail(error);
       return;
     }
-    const lane = request.length > SHORT_BYTES ? "long" : laneOf(outbox.call);
-    replica.share.perform(work, fail, {
-      lane,
-      isWanted: () => !outbox.isOver,
-    });
+    perform(replica.tenant, work, fail, { lane, laterLane: laterLane(outbox.call), isWanted: this.isWanted });
   }
+
+  /** Ends the call if its deadline has passed, and says whether it goes on. */
+  readonly isWanted = (): boolean => {
+    const { outbox, replica } = this;
+    const { deadlineMs } = outbox.call;
+    if (deadlineMs !== Infinity && replica.host.clock.monotonicMs() >= deadlineMs) outbox.fail(ERRORS.deadline);
+    return !outbox.isOver;
+  };
 
   onEnd(): void {
     // The request came before.
@@ -87,7 +106,7 @@ export class Exchange implements CallListener {
 
   /** Counts memory until the work has ended, which may be long after the call was cancelled. Throws `tooManyRequests`, but never at an administrator. */
   keep(bytes: number): void {
-    if (this.outbox.call.caller !== null && !this.#loan.take(bytes)) throw ERRORS.tooManyRequests;
+    if (this.outbox.call.caller !== null && !this.#reservation.take(bytes)) throw ERRORS.tooManyRequests;
   }
 
   /** Has a command applied, and returns its response. */
@@ -96,7 +115,7 @@ export class Exchange implements CallListener {
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
     const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;
-    const applied = line.submit({ action: numberOf(action), request, caller, secret }, price, this.outbox);
+    const applied = line.submit({ action: numberOf(action), request, caller, secret }, price, this);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }
 
@@ -108,7 +127,11 @@ export class Exchange implements CallListener {
 
   /** The log goes on making responses while this one waits for its lane. One that is no larger than its request was counted with that. */
   #counted(reply: Reply): Reply {
-    if (reply.weight > this.#loan.bytes && this.outbox.call.caller !== null && !this.#loan.take(reply.weight))
+    if (
+      reply.weight > this.#reservation.bytes &&
+      this.outbox.call.caller !== null &&
+      !this.#reservation.take(reply.weight)
+    )
       throw ERRORS.answerTooLarge;
     return reply;
   }
@@ -118,11 +141,12 @@ export class Exchange implements CallListener {
       // As it came, and as text or as a command.
       this.keep(CALL_BYTES + 2 * request.length);
       yield;
+      this.replica.tenant.charge(CALL_COST_MS);
       if (this.outbox.call.caller !== null) requireFewFields(this.outbox.call.path, request);
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();
     } finally {
-      this.#loan.giveBack();
+      this.#reservation.giveBack();
     }
   }
 }

@@ -200,7 +200,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
       if (response !== undefined) outbox.send(response);
       if (outbox.queuedBytes > 0 && !outbox.isOver) yield new Promise<void>((resolve) => (outbox.onNews = resolve));
       const { blob, remainingBytes } = piece.value;
-      replica.share.charge(blob.length / 2 ** 18);
+      replica.tenant.charge(blob.length / 2 ** 18);
       response = new Reply().number(2, remainingBytes).field(3, blob).field(4, fromLatin1(VERSION));
     }
     return response ?? new Reply();

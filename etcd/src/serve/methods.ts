@@ -1,18 +1,17 @@
 /** Every call that a keyspace takes, with where it has to go and whether it may be sent twice. */
 import { KeyspaceMethods } from "@rhea/proto";
-import type { CallListener } from "../call.js";
+import { CALL_BYTES, type CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
 import type { Action } from "../state/commands.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { WatchStream } from "../watch/stream.js";
 import * as auth from "./auth-service.js";
-import { Exchange, type Service } from "./exchange.js";
+import { Exchange, type Queueing, type Service } from "./exchange.js";
 import * as kv from "./kv-service.js";
 import * as maintenance from "./maintenance-service.js";
 import type { Replica } from "./replica.js";
 
-export interface Method {
-  readonly needsLeader: boolean;
+export interface Method extends Queueing {
   /** Another replica may be asked when one has failed without a word. */
   readonly isRepeatable: boolean;
   /** Once a replica has it, only the caller's own deadline counts. */
@@ -29,6 +28,7 @@ const reads = (service: Service | undefined): Method => ({
 });
 const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable: false, isPatient: false, service });
 const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
+const sheddable = (method: Method): Method => ({ ...method, isSheddable: true });
 const changesAuth = (action: Action): Method => writes((exchange, request) => auth.change(exchange, action, request));
 
 /** The paths of the calls that pages are made of. */
@@ -39,13 +39,13 @@ export const PROBE = {
 } as const;
 
 const OF_ETCD: Readonly<Record<string, Method>> = {
-  "KV/Range": reads(kv.range),
-  "KV/Put": writes(kv.put),
-  "KV/DeleteRange": writes(kv.deleteRange),
-  "KV/Txn": writes(kv.txn),
+  "KV/Range": sheddable(reads(kv.range)),
+  "KV/Put": sheddable(writes(kv.put)),
+  "KV/DeleteRange": sheddable(writes(kv.deleteRange)),
+  "KV/Txn": sheddable(writes(kv.txn)),
   "KV/Compact": { ...writes(kv.compact), isPatient: true },
   "Watch/Watch": reads(undefined),
-  "Lease/LeaseGrant": writes(kv.grantLease),
+  "Lease/LeaseGrant": sheddable(writes(kv.grantLease)),
   "Lease/LeaseRevoke": writes(kv.revokeLease),
   "Lease/LeaseKeepAlive": repeats(kv.renewLease),
   "Lease/LeaseTimeToLive": repeats(kv.timeToLive),
@@ -94,6 +94,9 @@ export function unknownMethod(path: string): EtcdError {
   return new EtcdError(CODE.unimplemented, `rhea: unknown method ${path.slice(0, 100)}: ${why}`);
 }
 
+const hasMemoryForCall = ({ tenant }: Replica): boolean =>
+  !tenant.isShed && tenant.budgets.requests.fits(CALL_BYTES * tenant.jobCount);
+
 /** Lets this store's replica take a call, or says that it cannot. */
 export function serveHere(replica: Replica | undefined, call: Handed): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
@@ -104,9 +107,11 @@ export function serveHere(replica: Replica | undefined, call: Handed): CallListe
     (method.needsLeader && !replica.group.isLeader)
   )
     call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
-  else if (call.caller !== null && !replica.share.takesCalls)
+  else if (call.caller !== null && !hasMemoryForCall(replica))
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
-    return method.service === undefined ? new WatchStream(call, replica) : new Exchange(call, replica, method.service);
+    return method.service === undefined
+      ? new WatchStream(call, replica)
+      : new Exchange(call, replica, method.service, method);
   return DEAF;
 }

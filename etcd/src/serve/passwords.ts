@@ -1,10 +1,10 @@
 /** Hashes of passwords. A store makes one at a time, its keyspaces in turn: each takes 40 to 80 ms of another thread. */
 import { scrypt, timingSafeEqual } from "node:crypto";
 import { fromLatin1, toLatin1, type Rng } from "@rhea/common";
+import { Queue } from "@rhea/common/admission";
 import { BCRYPT, SCRYPT, blockingBcrypt, isScryptHash, newBcryptHash, type Bcrypt } from "../password-hash.js";
 import type { Outbox } from "../replies/outbox.js";
 import { ERRORS } from "../status.js";
-import { Queue } from "../work.js";
 
 /** scrypt's N. */
 const COST = { stored: 16_384, remembered: 2 } as const;

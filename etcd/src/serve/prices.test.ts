@@ -51,7 +51,7 @@ describe("writes that are in the log together", function () {
       rig.log.commit();
       const { header } = await rig.at(storeId).must("Put", requestPut);
       assert.deepEqual([count, header?.revision], [1_024, 1_026]);
-      assert.equal(rig.peer(1).replica.share.budgets.requests.lentBytes, 0);
+      assert.equal(rig.peer(1).replica.tenant.budgets.requests.usedBytes, 0);
     });
 
   it("are none that read thousands of values which may share their blocks with a long one", async () => {

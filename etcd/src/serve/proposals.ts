@@ -1,14 +1,12 @@
 /** A keyspace's writes on their way into its log. So many are under way at a time; more wait here, where they are in nobody else's way. */
+import type { Clock } from "@rhea/common";
+import { Queue, type Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
 import type { Group, Proposer } from "../host.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS, type EtcdError } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
-import { Queue } from "../work.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
-/** A keyspace that has a tenth of the time gets a tenth of that: its renewals wait in the log for all that is under way. */
-const HELD_BACK_RATIO = 0.1;
 /** In a price, it makes an operation of a transaction count as a command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
@@ -29,7 +27,8 @@ const PLAIN: Price = { bytes: 0, puts: 0 };
 
 /** The call that has caused a write. */
 interface Asker {
-  readonly isOver: boolean;
+  /** False once it was cancelled or its deadline has passed. */
+  isWanted(): boolean;
 }
 
 export class Proposal implements Proposer {
@@ -68,8 +67,9 @@ export class Proposals {
   /** Of the long puts that wait or are under way. */
   longBytes = 0;
   readonly #group: Group;
-  readonly #share: KeyspaceShare;
-  readonly #waiting = new Queue<Proposal>();
+  readonly #tenant: Tenant;
+  readonly #clock: Clock;
+  readonly #waiting = new Queue<{ readonly proposal: Proposal; readonly queuedAtMs: number }>();
   #waitingBytes = 0;
   #underWay = 0;
   #underWayBytes = 0;
@@ -78,9 +78,15 @@ export class Proposals {
   /** One of its commands of this term was applied, and so all of earlier terms. */
   #appliedTerm = 0;
 
-  constructor(group: Group, share: KeyspaceShare) {
+  constructor(group: Group, tenant: Tenant, clock: Clock) {
+    this.#clock = clock;
     this.#group = group;
-    this.#share = share;
+    this.#tenant = tenant;
+  }
+
+  /** When the oldest write that waits for the log was queued, in monotonic time. */
+  get waitingSinceMs(): number | undefined {
+    return this.#waiting.first?.queuedAtMs;
   }
 
   /** From 0 to 1: how much is under way of what may be. */
@@ -121,7 +127,10 @@ export class Proposals {
         }
         this.#feed();
       };
-      this.#waiting.push(new Proposal(command, bytes, asker, settle));
+      this.#waiting.push({
+        proposal: new Proposal(command, bytes, asker, settle),
+        queuedAtMs: this.#clock.monotonicMs(),
+      });
       this.#waitingBytes += command.length;
       this.#feed();
     });
@@ -130,21 +139,20 @@ export class Proposals {
   #feed(): void {
     if (this.#isFeeding || this.#waiting.length === 0) return;
     this.#isFeeding = true;
-    this.#share.run(this.#step, "log");
+    this.#tenant.run(this.#step, "apply");
   }
 
   readonly #step = (): boolean => {
-    const hasRoom = this.#underWayRatio < (this.#share.isHeldBack ? HELD_BACK_RATIO : 1);
-    const proposal = hasRoom ? this.#waiting.shift() : undefined;
+    const proposal = this.#underWayRatio < 1 ? this.#waiting.shift()?.proposal : undefined;
     if (proposal !== undefined) {
       const { length } = proposal.command;
       this.#waitingBytes -= length;
       this.#underWay++;
       this.#underWayBytes += proposal.bytes;
       // Or an overload would last long after its callers have given up.
-      if (proposal.asker?.isOver === true) proposal.answer(ERRORS.deadline);
+      if (proposal.asker?.isWanted() === false) proposal.answer(ERRORS.deadline);
       else {
-        this.#share.charge(COST_MS.command + length * COST_MS.byte);
+        this.#tenant.charge(COST_MS.command + length * COST_MS.byte);
         this.#group.propose(proposal.command, proposal);
       }
     }

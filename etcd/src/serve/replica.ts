@@ -1,5 +1,6 @@
 /** One keyspace on one store. It is made anew whenever its rows are replaced, and holds nothing that they do not tell. */
 import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
+import type { LaneName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { Handed } from "../handed.js";
@@ -12,11 +13,10 @@ import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
 import { Rights, requireEntry } from "../state/rights.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
-import type { KeyspaceShare, LaneName } from "../turns.js";
 import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
-import { waitFor, type Work } from "../work.js";
+import { perform, waitFor, type Work } from "../work.js";
 import { FollowerRoom } from "./follower-room.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
@@ -29,14 +29,10 @@ const REST_MS = 1_000;
 /** What reading a slice of rows costs outside of the keyspace's steps. */
 const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
-/** An entry that takes so long, such as a large deletion, is finished without rests: all calls of its keyspace wait for it. That is granted only so often. */
-const HURRY = { afterMs: 1_000, everyMs: 30_000 } as const;
-/** In between, each key that it deletes earns it so much work without rests. Its put has paid for that. */
-const DELETION_MS = COST_MS.command;
 /** A shorter load is not worth telling the other replicas. */
 const LONG_LOAD_SLICES = 16;
 
-interface Means extends Pick<Replica, "host" | "share" | "passwords" | "heap"> {
+interface Means extends Pick<Replica, "host" | "tenant" | "passwords" | "heap"> {
   readonly isLedElsewhere: () => Promise<boolean>;
   readonly askIndexLimit: (storeId: number) => Promise<number>;
 }
@@ -47,7 +43,7 @@ export class Replica implements Watched {
   readonly host: Host;
   /** For what its callers can cause as often as they like. */
   readonly logger: Logger;
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
   readonly followerRoom: FollowerRoom;
@@ -81,11 +77,6 @@ export class Replica implements Watched {
   #nextEntry: Deferred | undefined;
   /** They wait for the end of the entry under way. */
   readonly #looks: (() => void)[] = [];
-  /** The first tick during the entry under way. */
-  #applyingSinceMs: number | undefined;
-  #hurriedAtMs = -Infinity;
-  /** Live keys at the last tick of the entry under way. */
-  #tickedKeys = 0;
   /** What the command under way may still write for what its proposal has cost. Only its proposer pays more. */
   #paidBytes = Infinity;
   /** Ticks before this are passed over, unless it has calls. */
@@ -94,17 +85,17 @@ export class Replica implements Watched {
   constructor(name: string, group: Group, means: Means) {
     this.name = name;
     this.group = group;
-    ({ host: this.host, share: this.share, passwords: this.passwords, heap: this.heap } = means);
+    ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = means);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
-    this.backlog = new Backlog(this.share.budgets.answers);
+    this.backlog = new Backlog(this.tenant.budgets.answers);
     this.followerRoom = new FollowerRoom(group, this.host.storeId, means.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
-    this.#bookmarks = new Bookmarks(this.streams, this.share);
+    this.#bookmarks = new Bookmarks(this.streams, this.tenant);
     this.backlog.onRoom = () => this.hub.wake();
-    this.proposals = new Proposals(group, this.share);
-    this.urgent = new Proposals(group, this.share);
+    this.proposals = new Proposals(group, this.tenant, this.host.clock);
+    this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#upkeep = new Upkeep(this);
     // Its load is over only with the entries that came meanwhile.
     const onCaughtUp = () => this.#isClosed || group.setLoading(false);
@@ -159,9 +150,7 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    // A former leader does not rest either: it may be about to go, and only it can answer these writes.
-    const lane = commands[0]?.proposer === undefined || !this.group.isLeader ? "replay" : "log";
-    this.share.perform(this.#applyEntry(commands, stamp, publish, finish), fail, { lane });
+    perform(this.tenant, this.#applyEntry(commands, stamp, publish, finish), fail, { lane: "apply" });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
@@ -205,15 +194,18 @@ export class Replica implements Watched {
   }
 
   /** Resolves when the keyspace has time for work that is not done in steps. */
-  nextSlice(lane?: LaneName): Promise<void> {
-    this.share.charge(WALK_MS.slice);
-    return new Promise((resolve) => this.share.run(() => (resolve(), false), lane));
+  nextSlice(lane: LaneName = "long"): Promise<void> {
+    this.tenant.charge(WALK_MS.slice, lane);
+    return new Promise((resolve) => this.tenant.run(() => (resolve(), false), lane));
   }
 
   /** The next rows of a walk, when the keyspace has the time for them. */
   async nextRows(walk: RowWalk, lane?: LaneName): Promise<readonly Row[]> {
     const rows = await walk.next();
-    this.share.charge(rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0));
+    this.tenant.charge(
+      rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0),
+      lane,
+    );
     await this.nextSlice(lane);
     if (!this.#isClosed) return rows;
     const error = new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
@@ -239,7 +231,6 @@ export class Replica implements Watched {
       this.#giveCallsBack();
       return;
     }
-    if (this.isApplying && this.group.isLeader) this.#hurryIfLong(nowMs);
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
     this.state.forgetFresh();
@@ -298,21 +289,13 @@ export class Replica implements Watched {
   #chargeRow(bytes: number): void {
     const paid = Math.min(bytes, this.#paidBytes);
     this.#paidBytes -= paid;
-    this.share.charge((bytes - paid) * COST_MS.byte);
-  }
-
-  #hurryIfLong(nowMs: number): void {
-    const deleted = Math.max(0, this.#tickedKeys - this.state.index.liveKeys);
-    this.#tickedKeys = this.state.index.liveKeys;
-    if (nowMs - (this.#applyingSinceMs ??= nowMs) < HURRY.afterMs) return;
-    if (nowMs - this.#hurriedAtMs >= HURRY.everyMs) this.#hurriedAtMs = nowMs;
-    this.share.hurry(this.#hurriedAtMs >= this.#applyingSinceMs ? Infinity : deleted * DELETION_MS);
+    this.tenant.charge((bytes - paid) * COST_MS.byte);
   }
 
   async #load(): Promise<void> {
     const walk = this.group.rows.walk("");
     try {
-      for (let slices = 1, rows; (rows = await this.nextRows(walk, "replay")).length > 0; slices++) {
+      for (let slices = 1, rows; (rows = await this.nextRows(walk, "apply")).length > 0; slices++) {
         for (const row of rows) this.state.restore(row);
         // Again and again: its peer may have begun only meanwhile.
         if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
@@ -348,8 +331,6 @@ export class Replica implements Watched {
     }
     publish();
     this.isApplying = false;
-    this.#applyingSinceMs = undefined;
-    this.share.hurry(0);
     this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#upkeep.sweep();
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
@@ -371,18 +352,9 @@ export class Replica implements Watched {
       }
     }
     if (record.authRevision === before.authRevision && record.isAuthEnabled === before.isAuthEnabled) return;
-    // With rests also on a follower: its leader knows nothing of these watchers, and has slowed nobody for them.
-    if (this.streams.size > 0)
-      yield new Promise<void>((resolve, reject) =>
-        this.share.perform(this.#reviewStreams(resolve), reject, { lane: "log" }),
-      );
-  }
-
-  *#reviewStreams(onDone: () => void): Work<void> {
     for (const stream of this.streams) {
       yield* stream.review();
       yield;
     }
-    onDone();
   }
 }

@@ -91,7 +91,7 @@ describe("a lease", () => {
   it("is renewed once more for all repeats that came meanwhile, each of which gets its answer", async () => {
     const rig = await Rig.start();
     for (const id of [1n, 2n]) await rig.at(1).must("LeaseGrant", { id, ttl: 60 });
-    const [renewals, { group, share }] = [rig.at(1).open("LeaseKeepAlive"), rig.peer(1).replica];
+    const [renewals, { group, tenant }] = [rig.at(1).open("LeaseKeepAlive"), rig.peer(1).replica];
     const ids = Array.from({ length: 200 }, (_, at) => (at % 3 === 0 ? 1n : 2n));
     const propose = group.propose.bind(group);
     let proposals = 0;
@@ -102,7 +102,7 @@ describe("a lease", () => {
     for (const id of ids) renewals.send({ id });
     await rig.time.advance(100);
     assert.deepEqual(
-      [proposals, share.budgets.requests.lentBytes, renewals.responses.map(({ id }) => id)],
+      [proposals, tenant.budgets.requests.usedBytes, renewals.responses.map(({ id }) => id)],
       [4, 0, ids],
     );
   });
@@ -182,25 +182,6 @@ describe("a keyspace under a flood of its own calls", () => {
       const { revision } = rig.peer(1).replica.state;
       assert.ok(revision < puts.length / 10, `after ${revision} puts`);
     });
-
-  it("has few writes in the log ahead of a renewal while it is held back", async () => {
-    const rig = await Rig.start();
-    const { share, state } = rig.peer(1).replica;
-    rig.log.isHeld = true;
-    rig
-      .store(1)
-      .enter("neighbour")
-      .share.run(() => false);
-    share.charge(500);
-    for (const key of keysUpTo(1_000)) rig.at(1).begin("Put", { key });
-    await rig.time.advance(500);
-    rig.log.commit();
-    await rig.time.advance(500);
-    assert.equal(state.revision, 1 + 103);
-    await rig.time.advance(5_000);
-    share.run(() => false);
-    assert.ok(!share.isHeldBack);
-  });
 
   it("renews and sweeps ahead of those that wait", async () => {
     const rig = await Rig.start();

@@ -1,13 +1,13 @@
 /** What a keyspace's leader proposes by itself. Each command is judged again when it is applied, so one that comes late or twice does no harm. */
 import { EMPTY_BYTES } from "@rhea/common";
+import type { Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
 import { CompactionRequest, LeaseRequest } from "@rhea/proto/etcd";
 import type { Group } from "../host.js";
 import { numberOf, type Action } from "../state/commands.js";
 import { needsSweep } from "../state/compaction.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
-import type { KeyspaceShare } from "../turns.js";
-import { STEP_KEYS, type Work } from "../work.js";
+import { STEP_KEYS, perform, type Work } from "../work.js";
 import type { Proposals } from "./proposals.js";
 
 /** A new leader ends no lease for so long: while there was none, nobody could renew. */
@@ -21,7 +21,7 @@ const CUTS_PER_HISTORY = 10;
 interface Kept {
   readonly state: KeyspaceState;
   readonly group: Group;
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly proposals: Proposals;
   readonly urgent: Proposals;
 }
@@ -41,7 +41,7 @@ export class Upkeep {
   }
 
   tick(nowMs: number): void {
-    const { state, group, share } = this.#kept;
+    const { state, group, tenant } = this.#kept;
     this.sweep();
     if (state.record.state !== Phase.KEYSPACE_SERVING) return;
     if (this.#markedId !== state.record.id) [this.#marks, this.#markedId] = [[], state.record.id];
@@ -51,7 +51,7 @@ export class Upkeep {
     const isInGrace = nowMs - this.#leading.sinceMs < GRACE_MS;
     if (this.#isExpiring || group.now() < state.earliestLeaseEnd || isInGrace) return;
     this.#isExpiring = true;
-    share.perform(this.#expire(), () => undefined);
+    perform(tenant, this.#expire(), () => undefined, { lane: "leases" });
   }
 
   /** Proposes the next steps, if one is due and none is under way. */

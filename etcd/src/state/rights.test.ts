@@ -54,38 +54,17 @@ describe("a keyspace with auth on", () => {
     assert.match((await logIn("pw").answer()).error ?? "", /authentication failed/);
   });
 
-  it("rests on a follower while it checks thousands of watchers", async () => {
+  it("yields on a follower while it checks thousands of watchers", async () => {
     const { rig, root } = await guarded();
     const watch = (await certified(rig, 2, "ada")).open("Watch");
     for (let count = 0; count < 1_000; count++) watch.send({ createRequest: { key: "a" } });
     await rig.time.until("all watchers", () => watch.responses.length === 1_000);
     const { replica } = rig.peer(2);
-    rig
-      .store(2)
-      .enter("neighbour")
-      .share.run(() => false);
-    replica.share.charge(500);
-    replica.share.run(() => false);
-    await root.must("RoleAdd", { name: "other" });
-    await rig.time.advance(50);
-    assert.ok(replica.isApplying);
+    rig.tickMs = 3;
+    root.begin("RoleAdd", { name: "other" });
+    await rig.time.until("a turn in the middle of the entry", () => replica.isApplying);
     await rig.rest();
     assert.equal(watch.status, undefined);
-  });
-
-  it("checks all streams in one job, so that a follower does not rest for each", async () => {
-    const { rig, root } = await guarded();
-    const ada = await certified(rig, 2, "ada");
-    for (let count = 0; count < 20; count++) await ada.watch({ key: "a" });
-    const { share } = rig.peer(2).replica;
-    const [perform, lanes] = [share.perform.bind(share), [] as unknown[]];
-    share.perform = (work, onError, manner) => {
-      lanes.push(manner?.lane);
-      perform(work, onError, manner);
-    };
-    await root.must("RoleAdd", { name: "other" });
-    await rig.rest();
-    assert.deepEqual(lanes, ["replay", "log"]);
   });
 
   it("is seldom searched for a stranger while no store has it", async () => {
@@ -98,13 +77,6 @@ describe("a keyspace with auth on", () => {
     await rejection(certified(rig, 4, "root", NEW));
     const count = searches.reduce((sum, one) => sum + one.mock.callCount(), 0);
     assert.ok(count > 0 && count < 20, `${count} searches`);
-  });
-
-  it("does not become a neighbour because a stranger's certificate names it", async () => {
-    const { rig } = await guarded();
-    await rig.time.advance(5_000);
-    await rejection(certified(rig, 4, "root", NEW));
-    assert.ok(rig.time.nowMs - rig.peer(1).replica.share.workedAtMs > 4_000);
   });
 
   it("lets a certificate's user do what its roles allow, in every branch of a transaction", async () => {

@@ -1,6 +1,7 @@
 /** Four stores on virtual time. The first three have a replica of each keyspace, and the first leads. */
 import assert from "node:assert/strict";
 import { silentLogger, type Logger } from "@rhea/common";
+import { AdmissionController } from "@rhea/common/admission";
 import {
   KeyspaceAction,
   KeyspaceMethods,
@@ -40,7 +41,8 @@ export class Rig {
   static async start(settings: KeyspaceSettingsInit = {}): Promise<Rig> {
     const rig = new Rig();
     for (const { storeId, address } of STORES) {
-      const store = new Keyspaces(rig.#hostOf(storeId, address));
+      const host = rig.#hostOf(storeId, address);
+      const store = new Keyspaces(host, new AdmissionController(host));
       const server = store.host.net.createServer();
       store.addService(server);
       await rig.time.finish(server.listen(address));

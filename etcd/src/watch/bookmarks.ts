@@ -1,18 +1,18 @@
 /** Has a replica's streams send their bookmarks, as one job: there may be thousands. */
-import type { KeyspaceShare } from "../turns.js";
+import type { Tenant } from "@rhea/common/admission";
 import type { WatchStream } from "./stream.js";
 
 const PERIOD_MS = 1_000;
 
 export class Bookmarks {
   readonly #streams: ReadonlySet<WatchStream>;
-  readonly #share: KeyspaceShare;
+  readonly #tenant: Tenant;
   #dueMs = 0;
   #isSending = false;
 
-  constructor(streams: ReadonlySet<WatchStream>, share: KeyspaceShare) {
+  constructor(streams: ReadonlySet<WatchStream>, tenant: Tenant) {
     this.#streams = streams;
-    this.#share = share;
+    this.#tenant = tenant;
   }
 
   tick(nowMs: number): void {
@@ -21,13 +21,13 @@ export class Bookmarks {
     this.send();
   }
 
-  /** An idle keyspace must not work: it would count as a neighbour for whom busy ones rest. */
+  /** Queues no job for an idle keyspace. */
   send(): void {
     if (this.#isSending) return;
     const due = [...this.#streams].filter((stream) => stream.lacksBookmark);
     if (due.length === 0) return;
     this.#isSending = true;
-    this.#share.run(() => {
+    this.#tenant.run(() => {
       due.pop()?.sendBookmark();
       return (this.#isSending = due.length > 0);
     }, "bulk");

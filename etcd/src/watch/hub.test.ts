@@ -74,7 +74,7 @@ describe("watchers", function () {
     await crowdOf(rig, 300);
     rig.tickMs = 0.05;
     const late: TestCall<"Watch">[] = [];
-    for (let count = 0; count < 30; count++) {
+    for (let count = 0; count < 60; count++) {
       await rig.at(1).must("Put", { key: "k" });
       if (count < 8) late.push(await rig.at(1).watch({ key: "k", startRevision: 2 }));
       for (const call of late) call.send({ progressRequest: {} });
@@ -201,15 +201,15 @@ describe("watchers", function () {
   it("find in the index what was too much to keep for them", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k00000" });
-    const { state, hub, share } = rig.peer(1).replica;
-    share.run(() => {
+    const { state, hub, tenant } = rig.peer(1).replica;
+    tenant.run(() => {
       for (const count of [1, 40_000, 1, 1]) {
         for (const key of keysUpTo(count)) state.put(key, Uint8Array.of(), 0n, undefined);
         state.endRevision();
         hub.handOut(state.takeChanges());
       }
       return false;
-    });
+    }, "apply");
     await rig.at(1).must("Put", { key: "k00000" });
     assert.deepEqual(revisionsOf(call), [2, 3, 4, 5, 6]);
   });

@@ -3,14 +3,14 @@
  * Progress names the revision of the last round that has ended, so it cannot overtake an event.
  */
 import { createHash } from "node:crypto";
+import type { Tenant } from "@rhea/common/admission";
 import type { Group, Host } from "../host.js";
 import type { Backlog } from "../replies/backlog.js";
 import { readOnce } from "../replies/reply.js";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
-import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
+import { STEP_KEYS, asLongAs, keyCounter, perform, type Work } from "../work.js";
 import { pagesOf, since, tasteKey, type Page, type Taste } from "./events.js";
 import { Trail } from "./trail.js";
 
@@ -65,7 +65,7 @@ const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? s
 interface Means {
   readonly host: Pick<Host, "heapLimitBytes">;
   readonly state: KeyspaceState;
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly backlog: Backlog;
   readonly group: Pick<Group, "noteRead">;
   readonly onError: (error: unknown) => void;
@@ -110,7 +110,7 @@ export class WatchHub {
   }
 
   takes(span: Span): boolean {
-    return this.#means.share.budgets.watchers.fits(weightOf(span));
+    return this.#means.tenant.budgets.watchers.fits(weightOf(span));
   }
 
   add(watcher: Watcher): void {
@@ -120,7 +120,7 @@ export class WatchHub {
     const audience = (watcher.audience = audiences.get(name) ?? { name, span, watchers: new Set() });
     audiences.set(name, audience);
     audience.watchers.add(watcher);
-    this.#means.share.budgets.watchers.add(weightOf(span));
+    this.#means.tenant.budgets.watchers.add(weightOf(span));
     this.#feed ??= new Feed(this.#means.state.revision);
     this.#leaveBehind(watcher);
   }
@@ -132,7 +132,7 @@ export class WatchHub {
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
     if (listener.behind.size === 0) this.#lagging.delete(listener);
-    this.#means.share.budgets.watchers.add(-weightOf(span));
+    this.#means.tenant.budgets.watchers.add(-weightOf(span));
     if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }
 
@@ -152,7 +152,7 @@ export class WatchHub {
 
   /** Takes the changes of an entry. */
   handOut(changes: readonly Change[]): void {
-    const { host, state, share, onError } = this.#means;
+    const { host, state, tenant, onError } = this.#means;
     const feed = this.#feed;
     if (feed === undefined || changes.length === 0) return;
     for (const { key } of changes) feed.keyBytes += key.length;
@@ -164,7 +164,7 @@ export class WatchHub {
     feed.trail?.follow(changes);
     if (feed.isRunning) return;
     feed.isRunning = true;
-    share.perform(this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
+    perform(tenant, this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
   }
 
   /** Nothing counts its memory. */
@@ -177,7 +177,7 @@ export class WatchHub {
     if (listener !== undefined && listener.behind.size > 0) this.#lagging.add(listener);
     if (this.#isCatchingUp || this.#lagging.size === 0) return;
     this.#isCatchingUp = true;
-    this.#means.share.perform(this.#catchUp(), this.#means.onError, { lane: "bulk" });
+    perform(this.#means.tenant, this.#catchUp(), this.#means.onError, { lane: "bulk" });
   }
 
   /** What it throws ends all watchers, and so the feed. */

@@ -1,4 +1,5 @@
 /** One Watch call: its requests in order, its watchers, and what it is told of progress. */
+import { Queue, Reservation, type Tenant } from "@rhea/common/admission";
 import { KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import {
   FilterType,
@@ -7,8 +8,7 @@ import {
   type WatchCreateRequest,
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
-import { CALL_BYTES, Loan, weightOfRequest } from "../budget.js";
-import type { CallListener, Status } from "../call.js";
+import { CALL_BYTES, weightOfRequest, type CallListener, type Status } from "../call.js";
 import type { Handed } from "../handed.js";
 import type { Host } from "../host.js";
 import { IdMap } from "../id-map.js";
@@ -18,9 +18,8 @@ import type { KeyspaceState } from "../state/keyspace-state.js";
 import { Rights } from "../state/rights.js";
 import { spanOf, type Span } from "../state/span.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
-import type { KeyspaceShare } from "../turns.js";
 import { unpooled } from "../unpooled.js";
-import { Queue, keyCounter, type Work } from "../work.js";
+import { keyCounter, perform, type Work } from "../work.js";
 import type { Page } from "./events.js";
 import type { Listener, WatchHub, Watcher } from "./hub.js";
 
@@ -30,7 +29,7 @@ const DECODED_PER_BYTE = 12;
 /** The replica, as its watch streams see it. */
 export interface Watched extends Sender {
   readonly host: Host;
-  readonly share: KeyspaceShare;
+  readonly tenant: Tenant;
   readonly state: KeyspaceState;
   readonly hub: WatchHub;
   readonly streams: Set<WatchStream>;
@@ -68,7 +67,7 @@ export class WatchStream implements CallListener, Listener {
   readonly #replica: Watched;
   readonly #watchers = new IdMap<OwnWatcher>();
   readonly #requests = new Queue<Uint8Array>();
-  readonly #loan: Loan;
+  readonly #reservation: Reservation;
   #requestBytes = 0;
   #nextId = 0n;
   #isReading = false;
@@ -83,7 +82,7 @@ export class WatchStream implements CallListener, Listener {
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
     this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
-    this.#loan = new Loan(replica.share.budgets.requests);
+    this.#reservation = new Reservation(replica.tenant.budgets.requests);
     this.outbox = new Outbox(call, replica, true);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
     replica.streams.add(this);
@@ -103,7 +102,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.outbox.isOver || !this.#loan.take(weightOfRequest(request))) {
+    if (this.outbox.isOver || !this.#reservation.take(weightOfRequest(request))) {
       this.outbox.fail(ERRORS.tooManyRequests);
       return;
     }
@@ -182,7 +181,7 @@ export class WatchStream implements CallListener, Listener {
     const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
     if (nowMs - this.#periodBeganMs < periodMs) return;
     [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
-    this.#replica.share.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
+    this.#replica.tenant.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
   }
 
   /** Tells the store with the connection from where another replica could go on. They do not pile up for a client that reads nothing. */
@@ -233,20 +232,20 @@ export class WatchStream implements CallListener, Listener {
   #beginReading(): void {
     this.#isReading = true;
     const fail = (error: unknown) => this.outbox.fail(this.#replica.statusOf(error));
-    this.#replica.share.perform(this.#readRequests(), fail, { isWanted: () => !this.outbox.isOver });
+    perform(this.#replica.tenant, this.#readRequests(), fail, { lane: "long", isWanted: () => !this.outbox.isOver });
   }
 
   *#readRequests(): Work<void> {
     for (let bytes; this.#mayAnswer && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
-      this.#loan.giveBack(weightOfRequest(bytes));
+      this.#reservation.giveBack(weightOfRequest(bytes));
       // It may wait for the leader, also after the call has ended.
-      const loan = new Loan(this.#replica.share.budgets.requests);
-      if (!loan.take(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
+      const reservation = new Reservation(this.#replica.tenant.budgets.requests);
+      if (!reservation.take(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {
         yield* this.#follow(decode(WatchRequest, bytes));
       } finally {
-        loan.giveBack();
+        reservation.giveBack();
       }
     }
     this.#isReading = false;
@@ -366,6 +365,6 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.hub.forget(this);
     // The hub may hold this stream for a while yet.
     this.#requests.clear();
-    this.#loan.giveBack();
+    this.#reservation.giveBack();
   }
 }

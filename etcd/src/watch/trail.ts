@@ -2,9 +2,10 @@
  * What the last walk of the index has found, and what was applied since it began. Without the latter, a watcher would be behind again after each walk
  * for as long as anybody writes. The next watcher needs no walk if it has the same keys and is no further behind.
  */
+import { Queue } from "@rhea/common/admission";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
-import { Queue, STEP_KEYS, costOfKey, keyCounter, type Work } from "../work.js";
+import { STEP_KEYS, costOfKey, keyCounter, type Work } from "../work.js";
 import { changesSince, since, type Stride } from "./events.js";
 
 /** It follows the log for so many short keys. */

@@ -1,5 +1,6 @@
 /** All regions of a store on one log, one raft host and one key-value engine: their lives from creation to destruction. */
 import { RheaError, toLatin1, type RpcServer } from "@rhea/common";
+import { AdmissionController } from "@rhea/common/admission";
 import { PeerRole } from "@rhea/proto";
 import type { LogStats, RaftHost, UnknownPeerMessage } from "@rhea/raft";
 import { CutService } from "../backup/cut-service.js";
@@ -72,6 +73,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #cuts: CutService;
   readonly comparisons: Comparisons;
   readonly merges: Merges;
+  readonly admission: AdmissionController;
   readonly keyspaces: HostedKeyspaces;
   readonly restoreGate: RestoreGate;
   readonly #addKvService: (server: RpcServer) => void;
@@ -87,6 +89,7 @@ export class StoreEngineCore implements StoreEngine {
     const { options, overlay, limits, fatal } = parts;
     this.#parts = parts;
     this.counters = parts.counters;
+    this.admission = new AdmissionController({ ...options.env, heapLimitBytes: options.heapLimitBytes ?? Infinity });
     this.logEnd = this.durableFrame() + 1;
     this.#room = new DiskRoom(options.env.disk);
     this.#givenUp = new GivenUp({
@@ -133,7 +136,7 @@ export class StoreEngineCore implements StoreEngine {
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
-    this.keyspaces = new HostedKeyspaces(options, this.#ranges, () => this.restoreGate.isClosed);
+    this.keyspaces = new HostedKeyspaces(options, this.#ranges, this.admission, () => this.restoreGate.isClosed);
     this.#context = this.#createContext();
     this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({

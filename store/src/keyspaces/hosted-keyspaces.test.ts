@@ -30,6 +30,7 @@ async function call({ env, engine }: Subject, path: string, request: Uint8Array)
     path,
     caller: path === KeyspaceMethods.Manage.path ? null : { user: "", authority: "", token: "" },
     requiresLeader: false,
+    deadlineMs: Infinity,
     write: (piece) => heard.pieces.push(piece) > 0,
     hold: () => undefined,
     end: (status) => (heard.status = status),

@@ -1,5 +1,6 @@
 /** Keeps a keyspace's replica for each region here that has a keyspace's range, for as long as its rows are whole and its own. */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import type { AdmissionController } from "@rhea/common/admission";
 import { Keyspaces, type Host, type KnownStore, type Replica } from "@rhea/etcd";
 import { KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
@@ -21,12 +22,14 @@ export class HostedKeyspaces implements RegionKeyspaces {
   readonly #hosted = new Map<Region, Hosted>();
   #isClosed = false;
 
-  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, isRestoring: () => boolean) {
-    this.all = new Keyspaces({
-      ...hostOf(options, ranges),
-      isRestoring,
-      onCallEnded: this.calls.count.bind(this.calls),
-    });
+  constructor(
+    options: StoreEngineOptions,
+    ranges: RangeIndex<Region>,
+    admission: AdmissionController,
+    isRestoring: () => boolean,
+  ) {
+    const onCallEnded = this.calls.count.bind(this.calls);
+    this.all = new Keyspaces({ ...hostOf(options, ranges), isRestoring, onCallEnded }, admission);
   }
 
   /** Call it when a region has begun, ended or changed. */

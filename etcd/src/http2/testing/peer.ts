@@ -63,7 +63,7 @@ export class Peer {
       this.pages.add(onPage);
       return () => this.pages.delete(onPage);
     };
-    const entrance = { keyspace: "a", storeId: 1, share: { run }, serve };
+    const entrance = { keyspace: "a", storeId: 1, tenant: { run }, serve };
     this.connection = new Connection(link, entrance, {
       pages,
       load,

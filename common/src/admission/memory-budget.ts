@@ -9,18 +9,12 @@ const SIZE_PER_ROOM = 1 / 2;
 /** And so much whatever the others have taken. */
 const SURE_BYTES = 256 << 10;
 
-/** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */
-export const CALL_BYTES = 8 << 10;
-
-/** Of a request that is kept as it came. */
-export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;
-
-export type Budgets = Readonly<Record<keyof typeof MAX_BYTES, Budget>>;
+export type TenantBudgets = Readonly<Record<keyof typeof MAX_BYTES, MemoryBudget>>;
 
 /** All budgets of one store. */
 export class Pool {
   /** Invariant: the sum over its budgets. */
-  lentBytes = 0;
+  usedBytes = 0;
   readonly #host: { readonly heapLimitBytes: number };
 
   constructor(host: { readonly heapLimitBytes: number }) {
@@ -28,19 +22,19 @@ export class Pool {
   }
 
   get roomBytes(): number {
-    return HEAP_RATIO * this.#host.heapLimitBytes - this.lentBytes;
+    return HEAP_RATIO * this.#host.heapLimitBytes - this.usedBytes;
   }
 
   /** For one keyspace. */
-  open(): Budgets {
-    const of = (kind: keyof Budgets) => new Budget(this, MAX_BYTES[kind]);
+  open(): TenantBudgets {
+    const of = (kind: keyof TenantBudgets) => new MemoryBudget(this, MAX_BYTES[kind]);
     return { requests: of("requests"), answers: of("answers"), watchers: of("watchers") };
   }
 }
 
 /** One kind of one keyspace's memory. */
-export class Budget {
-  lentBytes = 0;
+export class MemoryBudget {
+  usedBytes = 0;
   readonly #pool: Pool;
   readonly #maxBytes: number;
 
@@ -50,23 +44,23 @@ export class Budget {
   }
 
   fits(moreBytes: number): boolean {
-    const bytes = this.lentBytes + moreBytes;
+    const bytes = this.usedBytes + moreBytes;
     return bytes <= SURE_BYTES || bytes <= Math.min(this.#maxBytes, SIZE_PER_ROOM * this.#pool.roomBytes);
   }
 
   /** Below zero, it gives back. */
   add(bytes: number): void {
-    this.lentBytes += bytes;
-    this.#pool.lentBytes += bytes;
+    this.usedBytes += bytes;
+    this.#pool.usedBytes += bytes;
   }
 }
 
 /** What one call has of a budget. */
-export class Loan {
-  readonly #budget: Budget;
+export class Reservation {
+  readonly #budget: MemoryBudget;
   #bytes = 0;
 
-  constructor(budget: Budget) {
+  constructor(budget: MemoryBudget) {
     this.#budget = budget;
   }
 

@@ -1,0 +1,46 @@
+/** The tenants of one store. */
+import type { Environment } from "../env.js";
+import { Dispatcher } from "./dispatcher.js";
+import { Pool, type TenantBudgets } from "./memory-budget.js";
+import { Tenant } from "./tenant.js";
+
+interface Dependencies extends Pick<Environment, "clock" | "scheduler"> {
+  /** What the JavaScript heap may grow to. */
+  readonly heapLimitBytes: number;
+}
+
+export class AdmissionController {
+  readonly #dependencies: Dependencies;
+  readonly #dispatcher: Dispatcher;
+  readonly #pool: Pool;
+  /** Weak, because a client without TLS can name any keyspace. */
+  readonly #tenants = new Map<string, WeakRef<Tenant>>();
+  readonly #collected = new FinalizationRegistry<{ key: string; budgets: TenantBudgets }>(({ key, budgets }) => {
+    // Work that was still waiting when its replica closed has released nothing.
+    budgets.requests.add(-budgets.requests.usedBytes);
+    if (this.#tenants.get(key)?.deref() === undefined) this.#tenants.delete(key);
+  });
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+    this.#dispatcher = new Dispatcher(dependencies);
+    this.#pool = new Pool(dependencies);
+  }
+
+  tenants(): Tenant[] {
+    return [...this.#tenants.values()].flatMap((tenant) => tenant.deref() ?? []);
+  }
+
+  /** Returns the same object for as long as anything refers to it. */
+  tenant(kind: Tenant["kind"], name: string): Tenant {
+    const key = `${kind}/${name}`;
+    let tenant = this.#tenants.get(key)?.deref();
+    if (tenant === undefined) {
+      const budgets = this.#pool.open();
+      tenant = new Tenant({ kind, name, budgets }, this.#dependencies.clock, this.#dispatcher);
+      this.#tenants.set(key, new WeakRef(tenant));
+      this.#collected.register(tenant, { key, budgets });
+    }
+    return tenant;
+  }
+}

@@ -1,0 +1,69 @@
+/** Runs tenants' jobs at two priority levels. It never idles while a job waits, but it bounds each turn of the event loop, so that raft and the network keep running. */
+import type { Environment } from "../env.js";
+import { FairQueue, type Lane, type Step } from "./fair-queue.js";
+
+/**
+ * Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level.
+ * The normal level gets less than the work that it causes at the high level, so an overload queues up before calls start.
+ */
+const LEVELS = {
+  high: { turnMs: 16, tenantMs: 2, stretch: 0.5 },
+  normal: { turnMs: 4, tenantMs: 1, stretch: 0.1 },
+} as const;
+const MAX_STRETCHED_TURN_MS = 50;
+/** A tenant that has been alone for this long gets whole turns, which makes larger batches. */
+const ALONE_AFTER_MS = 1_000;
+
+export class Dispatcher {
+  readonly high: FairQueue;
+  readonly normal: FairQueue;
+  readonly #env: Pick<Environment, "clock" | "scheduler">;
+  #isRunning = false;
+  /** When the next turn was scheduled. Undefined if none is. */
+  #scheduledAtMs: number | undefined;
+  #lastTenant: object | undefined;
+  #tenantChangedAtMs = -Infinity;
+
+  constructor(env: Pick<Environment, "clock" | "scheduler">) {
+    this.#env = env;
+    this.high = new FairQueue(env.clock);
+    this.normal = new FairQueue(env.clock);
+    this.#beginTurn(0);
+  }
+
+  /** Queues a job. It starts within this call if its tenant has time left in this turn and no other job is running. */
+  submit(tenant: object, lane: Lane, step: Step): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (tenant !== this.#lastTenant) [this.#lastTenant, this.#tenantChangedAtMs] = [tenant, nowMs];
+    lane.push(step, nowMs);
+    if (!this.#isRunning) this.#dispatch(nowMs);
+  }
+
+  #dispatch(beganMs: number): void {
+    const { high, normal } = this;
+    let nowMs = beganMs;
+    this.#isRunning = true;
+    for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
+    this.#isRunning = false;
+    // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
+    if (this.#scheduledAtMs !== undefined || high.backlogged.length + normal.backlogged.length === 0) return;
+    this.#scheduledAtMs = nowMs;
+    this.#env.scheduler.nextTurn(this.#onTurn);
+  }
+
+  readonly #onTurn = (): void => {
+    const nowMs = this.#env.clock.monotonicMs();
+    this.#beginTurn(nowMs);
+    this.#dispatch(nowMs);
+  };
+
+  #beginTurn(nowMs: number): void {
+    const elapsedMs = Math.min(MAX_STRETCHED_TURN_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
+    const isAlone = nowMs - this.#tenantChangedAtMs >= ALONE_AFTER_MS;
+    this.#scheduledAtMs = undefined;
+    for (const level of ["high", "normal"] as const) {
+      const { turnMs, tenantMs, stretch } = LEVELS[level];
+      this[level].beginTurn(turnMs + stretch * elapsedMs, isAlone ? Infinity : tenantMs + stretch * elapsedMs);
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Start-time fair queueing (Goyal, Vin and Cheng, 1996) for one priority level: the flow with the least virtual time runs next, and its virtual time grows
+ * by the job's cost divided by its weight. The lanes within a flow share its time in the same way.
+ */
+import type { Clock } from "../env.js";
+import { Queue } from "./queue.js";
+
+/** A job's steps run back to back for this long before another job is chosen. */
+const QUANTUM_MS = 0.25;
+/**
+ * How far a flow's virtual time may be behind or ahead of the queue's. The credit lets a quiet flow overtake all busy ones.
+ * The limit on debt keeps one large request from blocking its tenant for minutes on a store with hundreds of busy tenants.
+ */
+const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
+
+/** Does a small part of a job, and returns whether more remains. It must not throw. */
+export type Step = () => boolean;
+
+/** One kind of a flow's jobs, in order of arrival. */
+export class Lane {
+  readonly jobs = new Queue<{ readonly step: Step; readonly queuedAtMs: number }>();
+  readonly flow: Flow;
+  readonly weight: number;
+  /** Where a job continues if it needs more than one quantum. */
+  readonly overflow: Lane;
+  virtualMs = 0;
+
+  constructor(flow: Flow, { weight = 1, overflow }: { readonly weight?: number; readonly overflow?: Lane } = {}) {
+    this.flow = flow;
+    this.weight = weight;
+    this.overflow = overflow ?? this;
+    flow.lanes.push(this);
+  }
+
+  push(step: Step, nowMs: number): void {
+    this.jobs.push({ step, queuedAtMs: nowMs });
+    if (this.flow.jobCount++ === 0) this.flow.queue.backlogged.push(this.flow);
+  }
+
+  /** How long the oldest job has waited. */
+  delayMs(nowMs: number): number {
+    return nowMs - (this.jobs.first?.queuedAtMs ?? nowMs);
+  }
+}
+
+/** One tenant's jobs at one priority level. */
+export class Flow {
+  readonly queue: FairQueue;
+  readonly lanes: Lane[] = [];
+  weight = 1;
+  /** Includes the job that is running. */
+  jobCount = 0;
+  virtualMs = 0;
+  /** Time used in this turn, divided by the weight. */
+  turnMs = 0;
+
+  constructor(queue: FairQueue) {
+    this.queue = queue;
+  }
+}
+
+export class FairQueue {
+  /** Invariant: the flows with jobs. */
+  readonly backlogged: Flow[] = [];
+  readonly #clock: Clock;
+  /** The flows whose `turnMs` is above 0. */
+  readonly #charged: Flow[] = [];
+  #virtualMs = 0;
+  #turnMs = 0;
+  #limits = { turnMs: 0, flowMs: 0 };
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Until the next call, all flows together may use `turnMs`, and each `flowMs` times its weight. */
+  beginTurn(turnMs: number, flowMs: number): void {
+    this.#limits = { turnMs, flowMs };
+    this.#turnMs = 0;
+    for (const flow of this.#charged.splice(0)) flow.turnMs = 0;
+  }
+
+  /** Counts `ms` against this turn, and `costMs` against the flow's fair share. */
+  charge(flow: Flow, ms: number, costMs = ms): void {
+    if (flow.turnMs === 0 && ms > 0) this.#charged.push(flow);
+    this.#turnMs += ms;
+    flow.turnMs += ms / flow.weight;
+    const startMs = Math.max(flow.virtualMs, this.#virtualMs - MAX_LAG_MS.credit);
+    flow.virtualMs = Math.min(startMs + costMs / flow.weight, this.#virtualMs + MAX_LAG_MS.debt);
+  }
+
+  /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this turn. */
+  runNext(beganMs: number): number | undefined {
+    const lane = this.#nextLane();
+    const step = lane?.jobs.shift()?.step;
+    if (lane === undefined || step === undefined) return undefined;
+    const { flow } = lane;
+    this.#virtualMs = Math.max(this.#virtualMs, flow.virtualMs);
+    let hasMore: boolean, nowMs: number;
+    do {
+      hasMore = step();
+      nowMs = this.#clock.monotonicMs();
+    } while (hasMore && nowMs - beganMs < QUANTUM_MS);
+    // An overrun is usually a garbage collection or a preemption, which the tenant did not cause.
+    const costMs = Math.min(nowMs - beganMs, QUANTUM_MS);
+    this.charge(flow, nowMs - beganMs, costMs);
+    for (const other of flow.lanes) other.virtualMs = Math.max(other.virtualMs, lane.virtualMs);
+    lane.virtualMs += costMs / lane.weight;
+    if (hasMore) lane.overflow.push(step, nowMs);
+    if (--flow.jobCount === 0) this.backlogged.splice(this.backlogged.indexOf(flow), 1);
+    return nowMs;
+  }
+
+  #nextLane(): Lane | undefined {
+    if (this.#turnMs >= this.#limits.turnMs) return undefined;
+    let flow: Flow | undefined, lane: Lane | undefined;
+    for (const other of this.backlogged)
+      if (other.turnMs < this.#limits.flowMs && other.virtualMs < (flow?.virtualMs ?? Infinity)) flow = other;
+    if (flow === undefined) return undefined;
+    for (const other of flow.lanes)
+      if (other.jobs.length > 0 && other.virtualMs < (lane?.virtualMs ?? Infinity)) lane = other;
+    return lane;
+  }
+}

@@ -1,0 +1,8 @@
+/**
+ * Admission control for one store: a weighted fair queue for its thread, a tree of memory budgets, and a load shedder. The native and etcd APIs share
+ * them. Raft does not pass through here: it runs between the queue's turns. See docs/internals/admission.md.
+ */
+export { AdmissionController } from "./controller.js";
+export { Reservation, type MemoryBudget, type TenantBudgets } from "./memory-budget.js";
+export { Queue } from "./queue.js";
+export type { LaneName, Tenant } from "./tenant.js";

@@ -1,0 +1,88 @@
+/** A native user or a keyspace, with its share of a store's thread and memory. */
+import type { Clock } from "../env.js";
+import type { Dispatcher } from "./dispatcher.js";
+import { Flow, Lane, type Step } from "./fair-queue.js";
+import { LoadShedder } from "./load-shedder.js";
+import type { TenantBudgets } from "./memory-budget.js";
+
+function createLanes(high: Flow, normal: Flow) {
+  const long = new Lane(normal);
+  return {
+    /** Proposing, applying, and loading an index. */
+    apply: new Lane(high),
+    leases: new Lane(high),
+    /** Reading and writing connections, and forwarding calls. */
+    network: new Lane(high),
+    /** The next short step of a call that has started. */
+    started: new Lane(high, { overflow: long }),
+    /** New reads. The low weight makes an overload reject a read rather than the update that follows it, which would waste both. */
+    reads: new Lane(normal, { weight: 1 / 8, overflow: long }),
+    /** New writes. */
+    writes: new Lane(normal, { overflow: long }),
+    /** New calls with large requests. */
+    large: new Lane(normal, { overflow: long }),
+    /** Calls that take many steps. */
+    long,
+    /** Watch events and large responses. The high weight lets watchers keep up with writers. */
+    bulk: new Lane(normal, { weight: 4 }),
+  };
+}
+
+/** A kind of work. A tenant's lanes share its time, so that a flood of one kind cannot starve the others. */
+export type LaneName = keyof ReturnType<typeof createLanes>;
+
+export class Tenant {
+  readonly kind: "user" | "keyspace";
+  readonly name: string;
+  readonly budgets: TenantBudgets;
+  portLoad?: { readonly bytes: number; shrinkTo(maxBytes: number): void };
+  /** It has just lost its calls for lack of memory. */
+  isShed = false;
+  readonly #clock: Clock;
+  readonly #dispatcher: Dispatcher;
+  readonly #high: Flow;
+  readonly #normal: Flow;
+  readonly #lanes: Readonly<Record<LaneName, Lane>>;
+  readonly #shedder = new LoadShedder();
+
+  constructor(id: Pick<Tenant, "kind" | "name" | "budgets">, clock: Clock, dispatcher: Dispatcher) {
+    ({ kind: this.kind, name: this.name, budgets: this.budgets } = id);
+    this.#clock = clock;
+    this.#dispatcher = dispatcher;
+    this.#high = new Flow(dispatcher.high);
+    this.#normal = new Flow(dispatcher.normal);
+    this.#lanes = createLanes(this.#high, this.#normal);
+  }
+
+  /** Busy tenants get time in proportion to their weights. The default is 1. */
+  get weight(): number {
+    return this.#normal.weight;
+  }
+
+  set weight(weight: number) {
+    this.#high.weight = this.#normal.weight = weight;
+  }
+
+  get jobCount(): number {
+    return this.#high.jobCount + this.#normal.jobCount;
+  }
+
+  /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
+  run(step: Step, lane: LaneName): void {
+    this.#dispatcher.submit(this, this.#lanes[lane], step);
+  }
+
+  /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that lane's priority level. */
+  charge(ms: number, lane: LaneName = "writes"): void {
+    const { flow } = this.#lanes[lane];
+    flow.queue.charge(flow, ms);
+  }
+
+  /** Whether to reject a new call for this lane. `waitingSinceMs`: the arrival of the oldest call in another queue that it must pass, in monotonic time. */
+  shouldReject(lane: LaneName, waitingSinceMs = Infinity): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const { [lane]: first, started, long } = this.#lanes;
+    const delayMs = Math.max(first.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs), nowMs - waitingSinceMs);
+    return this.#shedder.rejects(delayMs, nowMs);
+  }
+}

@@ -27,6 +27,15 @@ export class AdmissionController {
     this.#pool = new Pool(dependencies);
   }
 
+  get totals(): Dispatcher["totals"] {
+    return this.#dispatcher.totals;
+  }
+
+  /** The longest of any tenant. */
+  queueDelayMs(): number {
+    return this.tenants().reduce((most, tenant) => Math.max(most, tenant.queueDelayMs()), 0);
+  }
+
   tenants(): Tenant[] {
     return [...this.#tenants.values()].flatMap((tenant) => tenant.deref() ?? []);
   }

@@ -17,6 +17,8 @@ const ALONE_AFTER_MS = 1_000;
 export class Dispatcher {
   readonly high: FairQueue;
   readonly normal: FairQueue;
+  /** By kind of tenant, since the start. */
+  readonly totals = { user: { rejected: 0 }, keyspace: { rejected: 0 } };
   readonly #env: Pick<Environment, "clock" | "scheduler">;
   #isRunning = false;
   /** When the next turn was scheduled. Undefined if none is. */

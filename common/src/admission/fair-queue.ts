@@ -53,6 +53,8 @@ export class Flow {
   virtualMs = 0;
   /** Time used in this turn, divided by the weight. */
   turnMs = 0;
+  /** All time that was ever counted. */
+  totalMs = 0;
 
   constructor(queue: FairQueue) {
     this.queue = queue;
@@ -84,6 +86,7 @@ export class FairQueue {
   charge(flow: Flow, ms: number, costMs = ms): void {
     if (flow.turnMs === 0 && ms > 0) this.#charged.push(flow);
     this.#turnMs += ms;
+    flow.totalMs += ms;
     flow.turnMs += ms / flow.weight;
     const startMs = Math.max(flow.virtualMs, this.#virtualMs - MAX_LAG_MS.credit);
     flow.virtualMs = Math.min(startMs + costMs / flow.weight, this.#virtualMs + MAX_LAG_MS.debt);

@@ -44,6 +44,7 @@ export class Tenant {
   readonly #normal: Flow;
   readonly #lanes: Readonly<Record<LaneName, Lane>>;
   readonly #shedder = new LoadShedder();
+  #rejected = 0;
 
   constructor(id: Pick<Tenant, "kind" | "name" | "budgets">, clock: Clock, dispatcher: Dispatcher) {
     ({ kind: this.kind, name: this.name, budgets: this.budgets } = id);
@@ -67,6 +68,17 @@ export class Tenant {
     return this.#high.jobCount + this.#normal.jobCount;
   }
 
+  /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
+  get stats(): { readonly busyMs: number; readonly rejected: number } {
+    return { busyMs: this.#high.totalMs + this.#normal.totalMs, rejected: this.#rejected };
+  }
+
+  /** How long its oldest job has waited. */
+  queueDelayMs(): number {
+    const nowMs = this.#clock.monotonicMs();
+    return this.jobCount === 0 ? 0 : Math.max(...Object.values(this.#lanes).map((lane) => lane.delayMs(nowMs)));
+  }
+
   /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
   run(step: Step, lane: LaneName): void {
     this.#dispatcher.submit(this, this.#lanes[lane], step);
@@ -83,6 +95,9 @@ export class Tenant {
     const nowMs = this.#clock.monotonicMs();
     const { [lane]: first, started, long } = this.#lanes;
     const delayMs = Math.max(first.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs), nowMs - waitingSinceMs);
-    return this.#shedder.rejects(delayMs, nowMs);
+    if (!this.#shedder.rejects(delayMs, nowMs)) return false;
+    this.#rejected++;
+    this.#dispatcher.totals[this.kind].rejected++;
+    return true;
   }
 }

@@ -14,7 +14,8 @@ describe("the calls of all keyspaces on a store", function () {
       for (let count = 0; count < 1_000; count++) call.send({ createRequest: { key: "k".repeat(400) } });
       return [call];
     },
-    answers: (rig: Rig, name: string) => Array.from({ length: 60 }, () => rig.at(1, name).begin("Range", ALL, unread)),
+    responses: (rig: Rig, name: string) =>
+      Array.from({ length: 60 }, () => rig.at(1, name).begin("Range", ALL, unread)),
   };
 
   it("count a watch request until its watcher is made, and the keys of a lease as any list", async () => {
@@ -46,7 +47,7 @@ describe("the calls of all keyspaces on a store", function () {
     rig.log.isHeld = true;
     const call = rig.at(1).begin("Txn", { success });
     await rig.time.advance(10);
-    rig.peer(1).replica.tenant.budgets.requests.add(1 << 30);
+    rig.peer(1).replica.tenant.budgets.requests.reserve(1 << 30);
     rig.log.commit();
     assert.equal((await call.answer()).error, undefined);
   });
@@ -54,7 +55,7 @@ describe("the calls of all keyspaces on a store", function () {
   it("end a watch without room with the code after which Go's client resumes, also through another store", async () => {
     const rig = await Rig.start();
     const open = [await rig.at(1).watch({ key: "k" }), await rig.at(4).watch({ key: "k" })];
-    for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.tenant.budgets.requests.add(1 << 30);
+    for (const storeId of [1, 2, 3]) rig.peer(storeId).replica.tenant.budgets.requests.reserve(1 << 30);
     for (const call of open) call.send({ progressRequest: {} });
     const later = [1, 4].map((storeId) => rig.at(storeId).begin("Watch", { createRequest: { key: "k" } }));
     const login = rig.at(1).begin("Authenticate", {});
@@ -63,12 +64,12 @@ describe("the calls of all keyspaces on a store", function () {
     assert.equal((await rig.at(4).ask("Put", { key: "k" })).error, "8 etcdserver: too many requests");
   });
 
-  for (const kind of ["watchers", "answers"] as const) {
+  for (const kind of ["watchers", "responses"] as const) {
     it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
       const rig = await Rig.start();
       for (const [at, name] of NAMES.entries()) {
         await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name, id: 2 + at });
-        if (kind === "answers") await rig.at(1, name).fill(keysUpTo(1_000), "v".repeat(200));
+        if (kind === "responses") await rig.at(1, name).fill(keysUpTo(1_000), "v".repeat(200));
       }
       Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
       const lent = () =>

@@ -1,7 +1,7 @@
 /** The tenants of one store. */
 import type { Environment } from "../env.js";
 import { Dispatcher } from "./dispatcher.js";
-import { Pool, type TenantBudgets } from "./memory-budget.js";
+import { createStoreBudget, createTenantBudgets, type MemoryBudget } from "./memory-budget.js";
 import { Tenant } from "./tenant.js";
 
 interface Dependencies extends Pick<Environment, "clock" | "scheduler"> {
@@ -10,21 +10,22 @@ interface Dependencies extends Pick<Environment, "clock" | "scheduler"> {
 }
 
 export class AdmissionController {
+  /** The root of the memory budgets. */
+  readonly memory: MemoryBudget;
   readonly #dependencies: Dependencies;
   readonly #dispatcher: Dispatcher;
-  readonly #pool: Pool;
   /** Weak, because a client without TLS can name any keyspace. */
   readonly #tenants = new Map<string, WeakRef<Tenant>>();
-  readonly #collected = new FinalizationRegistry<{ key: string; budgets: TenantBudgets }>(({ key, budgets }) => {
+  readonly #collected = new FinalizationRegistry<{ key: string; memory: MemoryBudget }>(({ key, memory }) => {
     // Work that was still waiting when its replica closed has released nothing.
-    budgets.requests.add(-budgets.requests.usedBytes);
+    memory.release();
     if (this.#tenants.get(key)?.deref() === undefined) this.#tenants.delete(key);
   });
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
     this.#dispatcher = new Dispatcher(dependencies);
-    this.#pool = new Pool(dependencies);
+    this.memory = createStoreBudget(dependencies);
   }
 
   get totals(): Dispatcher["totals"] {
@@ -45,10 +46,10 @@ export class AdmissionController {
     const key = `${kind}/${name}`;
     let tenant = this.#tenants.get(key)?.deref();
     if (tenant === undefined) {
-      const budgets = this.#pool.open();
-      tenant = new Tenant({ kind, name, budgets }, this.#dependencies.clock, this.#dispatcher);
+      const { memory, budgets } = createTenantBudgets(this.memory);
+      tenant = new Tenant({ kind, name, memory, budgets }, this.#dependencies.clock, this.#dispatcher);
       this.#tenants.set(key, new WeakRef(tenant));
-      this.#collected.register(tenant, { key, budgets });
+      this.#collected.register(tenant, { key, memory });
     }
     return tenant;
   }

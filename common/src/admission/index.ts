@@ -3,6 +3,6 @@
  * them. Raft does not pass through here: it runs between the queue's turns. See docs/internals/admission.md.
  */
 export { AdmissionController } from "./controller.js";
-export { Reservation, type MemoryBudget, type TenantBudgets } from "./memory-budget.js";
+export type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 export { Queue } from "./queue.js";
 export type { LaneName, Tenant } from "./tenant.js";

@@ -1,89 +1,95 @@
-/** Memory that keyspaces' calls take on a store after the port has handed them on. A bound for each call is none, nor is one for each keyspace: there are hundreds. */
+/** The tree of memory budgets: a store, its tenants, each tenant's kinds of memory, and calls. Sizes are the callers' estimates. */
 
-/** For one keyspace. That is a hundred thousand watchers with short keys. */
-const MAX_BYTES = { requests: 256 << 20, answers: 256 << 20, watchers: 120 << 20 } as const;
-/** The part of the heap's limit for all keyspaces together. */
-const HEAP_RATIO = 1 / 3;
-/** A budget may have so much of the room that is left. So the largest stops first. */
-const SIZE_PER_ROOM = 1 / 2;
-/** And so much whatever the others have taken. */
-const SURE_BYTES = 256 << 10;
-
-export type TenantBudgets = Readonly<Record<keyof typeof MAX_BYTES, MemoryBudget>>;
-
-/** All budgets of one store. */
-export class Pool {
-  /** Invariant: the sum over its budgets. */
-  usedBytes = 0;
-  readonly #host: { readonly heapLimitBytes: number };
-
-  constructor(host: { readonly heapLimitBytes: number }) {
-    this.#host = host;
-  }
-
-  get roomBytes(): number {
-    return HEAP_RATIO * this.#host.heapLimitBytes - this.usedBytes;
-  }
-
-  /** For one keyspace. */
-  open(): TenantBudgets {
-    const of = (kind: keyof TenantBudgets) => new MemoryBudget(this, MAX_BYTES[kind]);
-    return { requests: of("requests"), answers: of("answers"), watchers: of("watchers") };
-  }
+interface Limits {
+  /** Default: no limit. */
+  readonly limitBytes?: number;
+  /** The budget may use this multiple of the root's free bytes, so the largest is refused first as the root fills. Default: no limit. */
+  readonly freeRatio?: number;
+  /** Granted even if the ancestors are full. Default: 0. */
+  readonly guaranteedBytes?: number;
 }
 
-/** One kind of one keyspace's memory. */
+const NO_LIMITS: Limits = {};
+
 export class MemoryBudget {
-  usedBytes = 0;
-  readonly #pool: Pool;
-  readonly #maxBytes: number;
+  readonly #limits: Limits;
+  readonly #parent: MemoryBudget | undefined;
+  readonly #root: MemoryBudget;
+  /** Invariant: its own reservations plus its children's `usedBytes`. */
+  #usedBytes = 0;
 
-  constructor(pool: Pool, maxBytes: number) {
-    this.#pool = pool;
-    this.#maxBytes = maxBytes;
+  constructor(limits: Limits, parent?: MemoryBudget) {
+    this.#limits = limits;
+    this.#parent = parent;
+    this.#root = parent === undefined ? this : parent.#root;
   }
 
-  fits(moreBytes: number): boolean {
-    const bytes = this.usedBytes + moreBytes;
-    return bytes <= SURE_BYTES || bytes <= Math.min(this.#maxBytes, SIZE_PER_ROOM * this.#pool.roomBytes);
+  get usedBytes(): number {
+    return this.#usedBytes;
   }
 
-  /** Below zero, it gives back. */
-  add(bytes: number): void {
-    this.usedBytes += bytes;
-    this.#pool.usedBytes += bytes;
-  }
-}
-
-/** What one call has of a budget. */
-export class Reservation {
-  readonly #budget: MemoryBudget;
-  #bytes = 0;
-
-  constructor(budget: MemoryBudget) {
-    this.#budget = budget;
+  get limitBytes(): number {
+    return this.#limits.limitBytes ?? Infinity;
   }
 
-  get bytes(): number {
-    return this.#bytes;
+  /** A budget within this one, usually for a call. A parent does not refer to its children: release a child before dropping it. */
+  child(limits = NO_LIMITS): MemoryBudget {
+    return new MemoryBudget(limits, this);
   }
 
-  /** False: there is no room, and nothing was taken. */
-  take(bytes: number): boolean {
-    if (!this.#budget.fits(bytes)) return false;
-    this.force(bytes);
+  /** Whether this budget and its ancestors allow `bytes` more. */
+  canReserve(bytes: number): boolean {
+    const { freeRatio, guaranteedBytes = 0 } = this.#limits;
+    const total = this.#usedBytes + bytes;
+    if (total <= guaranteedBytes) return true;
+    if (total > this.limitBytes) return false;
+    if (freeRatio !== undefined && total > freeRatio * (this.#root.limitBytes - this.#root.#usedBytes)) return false;
+    return this.#parent?.canReserve(bytes) ?? true;
+  }
+
+  /** Reserves all of `bytes`, or nothing. */
+  tryReserve(bytes: number): boolean {
+    if (!this.canReserve(bytes)) return false;
+    this.reserve(bytes);
     return true;
   }
 
-  /** For what can no longer be refused. */
-  force(bytes: number): void {
-    this.#budget.add(bytes);
-    this.#bytes += bytes;
+  /** Ignores the limits, for memory that can no longer be refused. */
+  reserve(bytes: number): void {
+    this.#usedBytes += bytes;
+    this.#parent?.reserve(bytes);
   }
 
-  /** By default, all. */
-  giveBack(bytes = this.#bytes): void {
-    this.#budget.add(-bytes);
-    this.#bytes -= bytes;
+  /** Releases everything by default, which is only right if no child is still in use. */
+  release(bytes = this.#usedBytes): void {
+    this.reserve(-bytes);
   }
 }
+
+/** The root: a third of the heap limit. */
+export function createStoreBudget(host: { readonly heapLimitBytes: number }): MemoryBudget {
+  return new MemoryBudget({
+    get limitBytes() {
+      return host.heapLimitBytes / 3;
+    },
+  });
+}
+
+/** Alone on a store, a tenant can fill half of the root, and each of its kinds a third, so that one kind cannot starve the others. */
+export function createTenantBudgets(store: MemoryBudget) {
+  const memory = store.child({ freeRatio: 1 });
+  const kind = (limitBytes: number) => memory.child({ limitBytes, freeRatio: 1 / 2, guaranteedBytes: 256 << 10 });
+  const budgets = {
+    /** Calls that are queued or running. */
+    requests: kind(256 << 20),
+    /** Responses that clients have not read yet. */
+    responses: kind(256 << 20),
+    /** Watchers and parked reads. The limit is 100,000 watchers with short keys. */
+    watchers: kind(120 << 20),
+    /** Lease renewals. */
+    leases: kind(256 << 20),
+  } as const;
+  return { memory, budgets };
+}
+
+export type TenantBudgets = ReturnType<typeof createTenantBudgets>["budgets"];

@@ -3,7 +3,7 @@ import type { Clock } from "../env.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { Flow, Lane, type Step } from "./fair-queue.js";
 import { LoadShedder } from "./load-shedder.js";
-import type { TenantBudgets } from "./memory-budget.js";
+import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 
 function createLanes(high: Flow, normal: Flow) {
   const long = new Lane(normal);
@@ -34,6 +34,8 @@ export type LaneName = keyof ReturnType<typeof createLanes>;
 export class Tenant {
   readonly kind: "user" | "keyspace";
   readonly name: string;
+  /** The parent of `budgets`. Keep a reference to the tenant while anything is reserved. */
+  readonly memory: MemoryBudget;
   readonly budgets: TenantBudgets;
   portLoad?: { readonly bytes: number; shrinkTo(maxBytes: number): void };
   /** It has just lost its calls for lack of memory. */
@@ -46,8 +48,8 @@ export class Tenant {
   readonly #shedder = new LoadShedder();
   #rejected = 0;
 
-  constructor(id: Pick<Tenant, "kind" | "name" | "budgets">, clock: Clock, dispatcher: Dispatcher) {
-    ({ kind: this.kind, name: this.name, budgets: this.budgets } = id);
+  constructor(id: Pick<Tenant, "kind" | "name" | "memory" | "budgets">, clock: Clock, dispatcher: Dispatcher) {
+    ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
     this.#high = new Flow(dispatcher.high);

@@ -1,6 +1,6 @@
 /** Calls that a store makes itself: for administrators, for pages, and for the renewals of a LeaseKeepAlive stream. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
-import { Queue, Reservation, type Tenant } from "@rhea/common/admission";
+import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { CALL_BYTES, PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
 import { SUCCESS } from "../handed.js";
 import { ERRORS, EtcdError } from "../status.js";
@@ -54,7 +54,7 @@ export class Renewals implements CallListener {
   readonly #call: Call;
   readonly #route: Route;
   readonly #tenant: Tenant;
-  readonly #reservation: Reservation;
+  readonly #reservation: MemoryBudget;
   readonly #onOver: () => void;
   /** One place for each unanswered request. */
   readonly #line = new Queue<Renewal>();
@@ -70,7 +70,7 @@ export class Renewals implements CallListener {
     this.#call = call;
     this.#route = route;
     this.#tenant = tenant;
-    this.#reservation = new Reservation(tenant.budgets.requests);
+    this.#reservation = tenant.budgets.requests.child();
     this.#onOver = onOver;
   }
 
@@ -78,7 +78,10 @@ export class Renewals implements CallListener {
     // A request has 22 bytes at most; the rest of a longer one would only be kept.
     const request = bytes.length > 64 ? "\xff" : toLatin1(bytes);
     const renewal = this.#waiting.get(request) ?? { requests: 0 };
-    if (this.#state === "over" || !this.#reservation.take(renewal.requests++ === 0 ? BYTES.renewal : BYTES.repeat)) {
+    if (
+      this.#state === "over" ||
+      !this.#reservation.tryReserve(renewal.requests++ === 0 ? BYTES.renewal : BYTES.repeat)
+    ) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
@@ -100,7 +103,7 @@ export class Renewals implements CallListener {
   onCancel(): void {
     this.#state = "over";
     // Those under way go on, and count until they end.
-    this.#reservation.giveBack(this.#reservation.bytes - CALL_BYTES * this.#underWay.size);
+    this.#reservation.release(this.#reservation.usedBytes - CALL_BYTES * this.#underWay.size);
     this.#line.clear();
     this.#waiting.clear();
     this.#onOver();
@@ -132,14 +135,14 @@ export class Renewals implements CallListener {
   #answer(): void {
     for (let { first } = this.#line; !this.#isBlocked && first?.response !== undefined; { first } = this.#line) {
       this.#line.shift();
-      this.#reservation.giveBack(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
+      this.#reservation.release(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
       this.#hasAnswered = true;
       this.#isBlocked = !this.#call.write(first.response);
     }
   }
 
   #renew(request: string, renewal: Renewal): void {
-    if (!this.#reservation.take(CALL_BYTES)) {
+    if (!this.#reservation.tryReserve(CALL_BYTES)) {
       this.end(ERRORS.tooManyRequests);
       return;
     }
@@ -147,7 +150,7 @@ export class Renewals implements CallListener {
     this.#underWay.add(request);
     const finish = (): boolean => {
       this.#underWay.delete(request);
-      this.#reservation.giveBack(CALL_BYTES);
+      this.#reservation.release(CALL_BYTES);
       this.#goOn();
       return false;
     };

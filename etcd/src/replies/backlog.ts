@@ -37,7 +37,7 @@ export class Backlog {
 
   /** False: it is not taken. */
   add(call: Waiting, weight: number): boolean {
-    if (!this.#budget.fits(0) && weight > WEIGHT.small) return false;
+    if (!this.#budget.canReserve(0) && weight > WEIGHT.small) return false;
     this.#hasRoom = this.#count(weight) && this.#hasRoom;
     this.#waiting.add(call);
     return true;
@@ -78,8 +78,8 @@ export class Backlog {
   /** Says whether there is room afterwards: lists and watches leave half of the budget to writes. */
   #count(weight: number): boolean {
     this.#weight += weight;
-    this.#budget.add(weight);
-    return this.#weight < WEIGHT.soft && this.#budget.fits(this.#weight);
+    this.#budget.reserve(weight);
+    return this.#weight < WEIGHT.soft && this.#budget.canReserve(this.#weight);
   }
 
   #letIn(): void {

@@ -66,7 +66,7 @@ describe("a keyspace's backlog", () => {
   it("lets lists wait while it is full, and gives up only on callers who read nothing, until there is room", async () => {
     const { clock, scheduler } = new VirtualTime();
     const backlog = new Backlog(
-      new AdmissionController({ clock, scheduler, heapLimitBytes: Infinity }).tenant("keyspace", "a").budgets.answers,
+      new AdmissionController({ clock, scheduler, heapLimitBytes: Infinity }).tenant("keyspace", "a").budgets.responses,
     );
     const [weight, lost] = [12 << 20, [] as string[]];
     const join = (name: string) => {

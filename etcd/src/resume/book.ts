@@ -1,6 +1,6 @@
 /** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It sends nothing itself. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
-import { Queue, Reservation, type TenantBudgets } from "@rhea/common/admission";
+import { Queue, type MemoryBudget, type TenantBudgets } from "@rhea/common/admission";
 import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
@@ -64,7 +64,7 @@ export class WatchBook {
   readonly #watchers = new IdMap<Creation>();
   readonly #budgets: TenantBudgets;
   /** A creation moves to `watchers` when it gets its `next`. */
-  readonly #reservations: { readonly requests: Reservation; readonly watchers: Reservation };
+  readonly #reservations: { readonly requests: MemoryBudget; readonly watchers: MemoryBudget };
   /** May be too many: a replica answers several as one. */
   #owedProgress = 0;
   #nextId = 0n;
@@ -73,7 +73,7 @@ export class WatchBook {
 
   constructor(budgets: TenantBudgets) {
     this.#budgets = budgets;
-    this.#reservations = { requests: new Reservation(budgets.requests), watchers: new Reservation(budgets.watchers) };
+    this.#reservations = { requests: budgets.requests.child(), watchers: budgets.watchers.child() };
   }
 
   get hasUnsent(): boolean {
@@ -89,7 +89,7 @@ export class WatchBook {
   add(request: WatchRequest): void {
     const entry = entryOf(request);
     if (entry === undefined) return;
-    if (!this.#reservations.requests.take(weightOf(entry))) throw ERRORS.tooManyRequests;
+    if (!this.#reservations.requests.tryReserve(weightOf(entry))) throw ERRORS.tooManyRequests;
     this.#unsent.push(entry);
   }
 
@@ -106,7 +106,7 @@ export class WatchBook {
         ? {
             nextId: this.#nextId,
             toldRevision: this.#toldRevision,
-            lacksRoom: !this.#budgets.watchers.fits(weightOf(entry)),
+            lacksRoom: !this.#budgets.watchers.canReserve(weightOf(entry)),
           }
         : { resumesAt: next, mendsTo: torn?.header?.revision };
     return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
@@ -134,7 +134,7 @@ export class WatchBook {
     if (first !== undefined) watchers.unshift(first);
     const again = watchers.filter((one) => one.isCancelled).map(({ watchId }): Entry => ({ kind: "cancel", watchId }));
     if (this.#owedProgress > 0) again.push({ kind: "progress" });
-    this.#reservations.requests.force(ENTRY_BYTES * again.length);
+    this.#reservations.requests.reserve(ENTRY_BYTES * again.length);
     for (const watcher of watchers) watcher.isCancelled = false;
     this.#owedProgress = 0;
     this.#watchers.clear();
@@ -143,16 +143,16 @@ export class WatchBook {
 
   close(): void {
     for (const entries of [this.#unsent, this.#sent, this.#watchers]) entries.clear();
-    for (const reservation of Object.values(this.#reservations)) reservation.giveBack();
+    for (const reservation of Object.values(this.#reservations)) reservation.release();
   }
 
   #onCreated({ watchId, canceled, isBookmark }: Head, revision: number): void {
     const entry = this.#sent.shift();
     // The replica has refused a watcher that the client has, or is too old to resume one.
     if (entry?.kind !== "create" || isBookmark !== (entry.next !== undefined)) throw ERRORS.replicaGone;
-    if (!isBookmark) this.#reservations.requests.giveBack(weightOf(entry));
+    if (!isBookmark) this.#reservations.requests.release(weightOf(entry));
     if (!isBookmark && !canceled) {
-      this.#reservations.watchers.force(weightOf(entry));
+      this.#reservations.watchers.reserve(weightOf(entry));
       if (entry.watchId === 0n) this.#nextId = watchId + 1n;
       entry.watchId = watchId;
       entry.next = entry.startRevision === 0 ? revision + 1 : entry.startRevision;
@@ -164,7 +164,7 @@ export class WatchBook {
   /** Notes the requests that wait for no creation: the replica follows them with the watchers that are known here. */
   #settle(): void {
     for (let entry; (entry = this.#sent.first) !== undefined && entry.kind !== "create"; this.#sent.shift()) {
-      this.#reservations.requests.giveBack(weightOf(entry));
+      this.#reservations.requests.release(weightOf(entry));
       const watcher = entry.kind === "cancel" ? this.#watchers.get(entry.watchId) : undefined;
       if (watcher !== undefined) watcher.isCancelled = true;
       if (entry.kind === "progress" && this.#watchers.size > 0) this.#owedProgress++;
@@ -173,7 +173,7 @@ export class WatchBook {
 
   #remove(watchId: bigint): void {
     const watcher = this.#watchers.get(watchId);
-    if (watcher !== undefined) this.#reservations.watchers.giveBack(weightOf(watcher));
+    if (watcher !== undefined) this.#reservations.watchers.release(weightOf(watcher));
     this.#watchers.delete(watchId);
   }
 }

@@ -1,6 +1,6 @@
 /** A call with one request, on the replica that serves it. */
 import { EMPTY_BYTES } from "@rhea/common";
-import { Reservation } from "@rhea/common/admission";
+import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, type CallListener } from "../call.js";
@@ -40,7 +40,7 @@ interface Extras {
 export class Exchange implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
-  readonly #reservation: Reservation;
+  readonly #reservation: MemoryBudget;
   readonly #queueing: Queueing;
   #service: Service | undefined;
 
@@ -48,7 +48,7 @@ export class Exchange implements CallListener {
     this.#queueing = queueing;
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
-    this.#reservation = new Reservation(replica.tenant.budgets.requests);
+    this.#reservation = replica.tenant.budgets.requests.child();
     this.#service = service;
   }
 
@@ -106,7 +106,7 @@ export class Exchange implements CallListener {
 
   /** Counts memory until the work has ended, which may be long after the call was cancelled. Throws `tooManyRequests`, but never at an administrator. */
   keep(bytes: number): void {
-    if (this.outbox.call.caller !== null && !this.#reservation.take(bytes)) throw ERRORS.tooManyRequests;
+    if (this.outbox.call.caller !== null && !this.#reservation.tryReserve(bytes)) throw ERRORS.tooManyRequests;
   }
 
   /** Has a command applied, and returns its response. */
@@ -128,9 +128,9 @@ export class Exchange implements CallListener {
   /** The log goes on making responses while this one waits for its lane. One that is no larger than its request was counted with that. */
   #counted(reply: Reply): Reply {
     if (
-      reply.weight > this.#reservation.bytes &&
+      reply.weight > this.#reservation.usedBytes &&
       this.outbox.call.caller !== null &&
-      !this.#reservation.take(reply.weight)
+      !this.#reservation.tryReserve(reply.weight)
     )
       throw ERRORS.answerTooLarge;
     return reply;
@@ -146,7 +146,7 @@ export class Exchange implements CallListener {
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();
     } finally {
-      this.#reservation.giveBack();
+      this.#reservation.release();
     }
   }
 }

@@ -95,7 +95,7 @@ export function unknownMethod(path: string): EtcdError {
 }
 
 const hasMemoryForCall = ({ tenant }: Replica): boolean =>
-  !tenant.isShed && tenant.budgets.requests.fits(CALL_BYTES * tenant.jobCount);
+  !tenant.isShed && tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
 
 /** Lets this store's replica take a call, or says that it cannot. */
 export function serveHere(replica: Replica | undefined, call: Handed): CallListener {

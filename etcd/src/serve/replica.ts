@@ -87,7 +87,7 @@ export class Replica implements Watched {
     this.group = group;
     ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = means);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
-    this.backlog = new Backlog(this.tenant.budgets.answers);
+    this.backlog = new Backlog(this.tenant.budgets.responses);
     this.followerRoom = new FollowerRoom(group, this.host.storeId, means.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));

@@ -110,7 +110,7 @@ export class WatchHub {
   }
 
   takes(span: Span): boolean {
-    return this.#means.tenant.budgets.watchers.fits(weightOf(span));
+    return this.#means.tenant.budgets.watchers.canReserve(weightOf(span));
   }
 
   add(watcher: Watcher): void {
@@ -120,7 +120,7 @@ export class WatchHub {
     const audience = (watcher.audience = audiences.get(name) ?? { name, span, watchers: new Set() });
     audiences.set(name, audience);
     audience.watchers.add(watcher);
-    this.#means.tenant.budgets.watchers.add(weightOf(span));
+    this.#means.tenant.budgets.watchers.reserve(weightOf(span));
     this.#feed ??= new Feed(this.#means.state.revision);
     this.#leaveBehind(watcher);
   }
@@ -132,7 +132,7 @@ export class WatchHub {
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
     if (listener.behind.size === 0) this.#lagging.delete(listener);
-    this.#means.tenant.budgets.watchers.add(-weightOf(span));
+    this.#means.tenant.budgets.watchers.release(weightOf(span));
     if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }
 

@@ -1,5 +1,5 @@
 /** One Watch call: its requests in order, its watchers, and what it is told of progress. */
-import { Queue, Reservation, type Tenant } from "@rhea/common/admission";
+import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import {
   FilterType,
@@ -67,7 +67,7 @@ export class WatchStream implements CallListener, Listener {
   readonly #replica: Watched;
   readonly #watchers = new IdMap<OwnWatcher>();
   readonly #requests = new Queue<Uint8Array>();
-  readonly #reservation: Reservation;
+  readonly #reservation: MemoryBudget;
   #requestBytes = 0;
   #nextId = 0n;
   #isReading = false;
@@ -82,7 +82,7 @@ export class WatchStream implements CallListener, Listener {
   constructor(call: Handed, replica: Watched) {
     this.#replica = replica;
     this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
-    this.#reservation = new Reservation(replica.tenant.budgets.requests);
+    this.#reservation = replica.tenant.budgets.requests.child();
     this.outbox = new Outbox(call, replica, true);
     this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
     replica.streams.add(this);
@@ -102,7 +102,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.outbox.isOver || !this.#reservation.take(weightOfRequest(request))) {
+    if (this.outbox.isOver || !this.#reservation.tryReserve(weightOfRequest(request))) {
       this.outbox.fail(ERRORS.tooManyRequests);
       return;
     }
@@ -238,14 +238,14 @@ export class WatchStream implements CallListener, Listener {
   *#readRequests(): Work<void> {
     for (let bytes; this.#mayAnswer && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
-      this.#reservation.giveBack(weightOfRequest(bytes));
+      this.#reservation.release(weightOfRequest(bytes));
       // It may wait for the leader, also after the call has ended.
-      const reservation = new Reservation(this.#replica.tenant.budgets.requests);
-      if (!reservation.take(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
+      const reservation = this.#replica.tenant.budgets.requests.child();
+      if (!reservation.tryReserve(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {
         yield* this.#follow(decode(WatchRequest, bytes));
       } finally {
-        reservation.giveBack();
+        reservation.release();
       }
     }
     this.#isReading = false;
@@ -365,6 +365,6 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.hub.forget(this);
     // The hub may hold this stream for a while yet.
     this.#requests.clear();
-    this.#reservation.giveBack();
+    this.#reservation.release();
   }
 }

@@ -116,6 +116,11 @@ export interface RaftConfig {
    */
   readonly readOnlyOption?: ReadOnlyOption;
   /**
+   * Makes a leader answer a follower's ReadIndex request without a heartbeat round if the two of them are a quorum, as among three voters.
+   * This does not depend on clocks: the follower drops the response if it has reached a higher term. Only the leader needs it. Default false.
+   */
+  readonly countReaderInQuorum?: boolean;
+  /**
    * This peer's election priority, a whole number; an entry for this peer in `RawNode.setPriorities` overrides it. Default -1: priorities
    * are ignored. With 0 the peer never campaigns on a timeout. Above 0 it campaigns on a timeout only if no voter is known to have a higher
    * priority; that bar drops with every second timeout that passes without a leader.
@@ -188,6 +193,7 @@ export function resolveRaftConfig(config: RaftConfig): ResolvedRaftConfig {
     checkQuorum: config.checkQuorum ?? false,
     preVote: config.preVote ?? false,
     readOnlyOption: config.readOnlyOption ?? "safe",
+    countReaderInQuorum: config.countReaderInQuorum ?? false,
     priority: config.priority ?? NO_PRIORITY,
     disableProposalForwarding: config.disableProposalForwarding ?? false,
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,

@@ -34,6 +34,7 @@ function settleWithout(group: Group, id: number): Message[] {
 
 const MODES: Record<string, GroupOptions> = {
   "reads by quorum": {},
+  "reads that count the reader": { countReaderInQuorum: true },
   "reads by lease": { checkQuorum: true, readOnlyOption: "leaseBased" },
   "asynchronous writes": { asyncStorageWrites: true },
 };
@@ -91,6 +92,17 @@ for (const [mode, options] of Object.entries(MODES)) {
         }
       });
     }
+
+    it("is announced without a response, except from a follower that lost the entry", () => {
+      const group = start();
+      const index = lazy(group);
+      settleWithout(group, 3);
+      const sent = listen(group);
+      group.raw(1).announceCommit(index);
+      group.settle();
+      assert.deepEqual(new Set(sent.map(({ from }) => from)), new Set([1, 3]));
+      for (const id of OTHERS) assert.equal(appliedAt(group, id), index);
+    });
 
     it("lets followers and learners read without a heartbeat, one after the other", () => {
       const group = start();

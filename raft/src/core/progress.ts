@@ -16,6 +16,8 @@ export class Progress {
   next: number;
   /** The highest commit index sent; it tells whether another message could move the follower's commit index. */
   sentCommit = 0;
+  /** The highest index that a read on this peer waits for. Like `Peer.urgentIndex`, but for this peer alone. */
+  readIndex = 0;
   /** The index of the snapshot in flight, while the state is "snapshot". */
   pendingSnapshot = 0;
   /** Whether the peer has been heard from since the last quorum check; always true on the leader's own progress. */
@@ -37,6 +39,7 @@ export class Progress {
     copy.state = this.state;
     copy.match = this.match;
     copy.sentCommit = this.sentCommit;
+    copy.readIndex = this.readIndex;
     copy.pendingSnapshot = this.pendingSnapshot;
     copy.recentActive = this.recentActive;
     copy.flowPaused = this.flowPaused;
@@ -49,6 +52,7 @@ export class Progress {
     this.match = match;
     this.next = next;
     this.sentCommit = 0;
+    this.readIndex = 0;
     this.recentActive = false;
   }
 

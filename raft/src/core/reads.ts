@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from "@rhea/common";
-import { announceCommit, broadcastHeartbeat } from "./replication.js";
-import { NO_PEER, type Message } from "./types.js";
+import { jointCommittedIndex } from "./quorum.js";
+import { announceCommitTo, broadcastHeartbeat } from "./replication.js";
+import { NO_PEER, type Message, type PeerId } from "./types.js";
 import type { Peer } from "./peer.js";
 
 /** Takes a read on the leader: at once where leadership is beyond doubt, else after a round of heartbeats (thesis 6.4). */
@@ -11,13 +12,25 @@ export function handleRead(r: Peer, m: Message): void {
     return;
   }
   const byLease = !r.leaseForfeited && r.lease?.isHeld(r.ticks) === true;
-  if (byLease || (r.tracker.isSingleton && r.tracker.conf.voters[0] === r.id)) {
+  if (byLease || (r.tracker.isSingleton && r.tracker.conf.voters[0] === r.id) || isQuorumWithReader(r, m.from)) {
     answerRead(r, m, r.log.committed);
     return;
   }
   const sequence = r.reads.add(r.log.committed, m);
   r.reads.ack(r.id, sequence);
   broadcastHeartbeat(r);
+}
+
+/**
+ * Whether the leader and the peer that asked are a quorum. The reader accepts the response only if its own term is no higher, which proves
+ * what its response to a heartbeat would: it had not voted in a later term when the read began. A peer that forwards the request does not count.
+ */
+function isQuorumWithReader(r: Peer, reader: PeerId): boolean {
+  if (!r.config.countReaderInQuorum || reader === NO_PEER) return false;
+  const { voters, votersOutgoing } = r.tracker.conf;
+  return (
+    jointCommittedIndex(voters, votersOutgoing, { ackedIndex: (id) => Number(id === r.id || id === reader) }) === 1
+  );
 }
 
 /** Serves the reads that waited for the first commit of the term. */
@@ -39,7 +52,7 @@ function answerRead(r: Peer, request: Message, index: number): void {
     r.readStates.push({ index, requestCtx: request.entries[0]?.data ?? EMPTY_BYTES });
   } else {
     // The follower has to apply so far before it answers.
-    announceCommit(r, index);
+    announceCommitTo(r, request.from, index);
     r.send({ type: "readIndexResp", to: request.from, index, entries: request.entries });
   }
 }

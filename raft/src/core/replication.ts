@@ -1,12 +1,12 @@
 import { InvariantError } from "@rhea/common";
 import { SnapshotTemporarilyUnavailableError } from "./errors.js";
 import { payloadSize } from "./entry-size.js";
-import { NO_ENTRIES } from "./message.js";
+import { COMMIT_ANNOUNCEMENT, NO_ENTRIES } from "./message.js";
 import { encodeReadSequence } from "./read-only.js";
 import type { Lease } from "./lease.js";
 import type { Progress } from "./progress.js";
 import type { Peer } from "./peer.js";
-import type { Entry, Snapshot } from "./types.js";
+import type { Entry, PeerId, Snapshot } from "./types.js";
 
 /** Sends an append to a peer unless its flow is paused: entries it lacks, or none, to tell it the commit index. */
 export function sendAppend(r: Peer, pr: Progress): void {
@@ -60,14 +60,39 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
 export function broadcastAppend(r: Peer, isForCommit = false): void {
   const sent: Sent = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members)
-    if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || pr.sentCommit < r.urgentIndex, sent);
+    if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || awaitsCommit(r, pr), sent);
 }
 
 /** Tells the peers that have not heard it that all up to `index` is committed. */
 export function announceCommit(r: Peer, index: number): void {
   if (index <= r.urgentIndex) return;
   r.urgentIndex = index;
-  broadcastAppend(r, true);
+  for (const pr of r.tracker.members) if (pr.id !== r.id) sendCommit(r, pr);
+}
+
+/** Like {@link announceCommit}, for the one peer whose read waits for `index`. */
+export function announceCommitTo(r: Peer, id: PeerId, index: number): void {
+  const pr = r.tracker.get(id);
+  if (pr === undefined || index <= Math.max(r.urgentIndex, pr.readIndex)) return;
+  pr.readIndex = index;
+  sendCommit(r, pr);
+}
+
+/** Whether a peer needs the commit index before the next append or heartbeat. */
+export function awaitsCommit(r: Peer, pr: Progress): boolean {
+  return pr.sentCommit < Math.max(r.urgentIndex, pr.readIndex);
+}
+
+function sendCommit(r: Peer, pr: Progress): void {
+  if (!awaitsCommit(r, pr)) return;
+  const { index, term } = r.log.last();
+  if (pr.state !== "replicate" || pr.isPaused || pr.next <= index) {
+    sendAppend(r, pr);
+    return;
+  }
+  // The peer has been sent the whole log and acknowledges those appends, so one more response would add nothing.
+  pr.sentCommit = r.log.committed;
+  r.send({ type: "app", to: pr.id, index, logTerm: term, commit: pr.sentCommit, context: COMMIT_ANNOUNCEMENT });
 }
 
 /** Sends heartbeats to all other peers; they carry the newest pending read, so that each renews the proof for all of them. */

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from "@rhea/common";
+import { isCommitAnnouncement } from "./message.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
@@ -53,7 +54,7 @@ export function handleAppend(r: Peer, m: Message): void {
   }
   const last = log.maybeAppend(m.index, m.logTerm, m.commit, m.entries);
   if (last >= 0) {
-    r.send({ type: "appResp", to: m.from, index: last });
+    if (!isCommitAnnouncement(m)) r.send({ type: "appResp", to: m.from, index: last });
     return;
   }
   r.emit?.({

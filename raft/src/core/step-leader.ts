@@ -2,7 +2,7 @@ import { EMPTY_BYTES, InvariantError } from "@rhea/common";
 import { confChangeOfEntry } from "./conf-change-codec.js";
 import { decodeReadSequence } from "./read-only.js";
 import { handleRead, releaseConfirmedReads, releasePostponedReads } from "./reads.js";
-import { broadcastAppend, broadcastHeartbeat, maybeSendAppend, sendAppend } from "./replication.js";
+import { awaitsCommit, broadcastAppend, broadcastHeartbeat, maybeSendAppend, sendAppend } from "./replication.js";
 import { isJoint } from "./tracker.js";
 import { NO_PEER, type ConfChangeV2, type Entry, type Message } from "./types.js";
 import type { Progress } from "./progress.js";
@@ -143,7 +143,7 @@ function handleAcknowledgement(r: Peer, pr: Progress, m: Message): void {
   if (r.maybeCommit()) {
     releasePostponedReads(r);
     broadcastAppend(r, true);
-  } else if (!isSelf && pr.sentCommit < r.urgentIndex && pr.canBumpCommit(r.log.committed)) {
+  } else if (!isSelf && awaitsCommit(r, pr) && pr.canBumpCommit(r.log.committed)) {
     sendAppend(r, pr);
   }
   if (!isSelf) {

@@ -50,6 +50,7 @@ export function coreConfig(owner: CoreOwner, storage: Storage, priority: number)
     disableProposalForwarding: true,
     stepDownOnRemoval: true,
     readOnlyOption: options.readOnly ?? "safe",
+    countReaderInQuorum: true,
     priority,
     random: (n) => rng.int(n),
     onEvent,

@@ -1,5 +1,6 @@
 /** The host: puts together the turn that serves all groups of a process, time, and the ways to other processes. */
 import { InvariantError, RheaError, seldomLogger, type Logger, type RpcServer } from "@rhea/common";
+import { isCommitAnnouncement } from "../core/message.js";
 import type { Message } from "../core/types.js";
 import { Admission, type ListedStore, type WaitingGroup } from "../admission/admission.js";
 import { IdentityBook } from "../transport/identity.js";
@@ -296,8 +297,8 @@ class Host implements RaftHost, GroupHost<Group> {
       group.onUnreachable(message.to);
       return;
     }
-    const outbox = this.#links.outboxOf(storeId);
-    this.#schedule();
+    const outbox = isCommitAnnouncement(message) ? this.#links.delayedOutboxOf(storeId) : this.#links.outboxOf(storeId);
+    if (!this.#turn.isCollecting) this.#schedule();
     const description = group.isInitial(message) ? this.#describe(groupId) : undefined;
     const sender = {
       groupId,
@@ -378,6 +379,7 @@ class Host implements RaftHost, GroupHost<Group> {
       maxInflightBytes: this.limits.maxInflightBytes,
       identities: this.#identities,
       resolve: this.#resolve,
+      schedule: () => this.#schedule(),
       onDropped: (groupId, toPeer) => this.#groups.get(groupId)?.onUnreachable(toPeer),
       onBroken: (id) => this.#onBroken(id),
       onGone: (id) => {

@@ -222,7 +222,7 @@ export interface RaftNode {
    * show is not applied here within ten.
    */
   readIndex(): Promise<void>;
-  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. Followers that have heard of them get no message. Does nothing on a follower. */
+  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to share a batch, and followers that have heard of them get none. Does nothing on a follower. */
   announceCommit(index: number): void;
   /**
    * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and stores entries, but is handed no

@@ -20,6 +20,7 @@ export class Turn {
   #dirty: Group[] = [];
   #count = 0;
   #hasPutOff = false;
+  #isCollecting = false;
 
   constructor(options: TurnOptions) {
     this.#options = options;
@@ -32,6 +33,11 @@ export class Turn {
 
   get hasWork(): boolean {
     return this.#dirty.length > 0;
+  }
+
+  /** Whether a turn is collecting from its groups, so that its flush is still to come. */
+  get isCollecting(): boolean {
+    return this.#isCollecting;
   }
 
   /** Puts a group on the list of the next turn. */
@@ -49,7 +55,9 @@ export class Turn {
     this.#dirty = [];
     for (const group of groups) group.isDirty = false;
     const output: TurnOutput<Group> = { records: [], awaited: [] };
+    this.#isCollecting = true;
     for (const group of groups) group.collect(output);
+    this.#isCollecting = false;
     // Nothing of the embedder has run since the records were collected.
     this.#options.write(output);
     this.#options.flush();

@@ -105,12 +105,11 @@ describe("a region that holds a keyspace", () => {
     assert.equal(await get(subject), `three@${2 ** 40 + 4}`);
   });
 
-  it("tells its followers of the last commit within 4 ms, and then leaves them alone", async () => {
+  it("tells its followers of each commit, and then leaves them alone", async () => {
     const subject = await withValue("one");
     const told: number[] = [];
     subject.internal.requireNode().announceCommit = (index) => void told.push(index);
     await put(subject, "two");
-    await subject.env.time.advance(4);
     assert.equal(told.splice(0).at(-1), subject.internal.appliedIndex);
     await subject.env.time.advance(1_000);
     assert.deepEqual(told, []);

@@ -40,7 +40,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
     if (this.#hosted.get(region)?.name === name) return;
     this.forget(region);
     if (name === undefined) return;
-    const group = new RegionGroup(region, this.all.host.scheduler);
+    const group = new RegionGroup(region);
     this.#hosted.set(region, { name, group, replica: this.all.open(name, group) });
   }
 
@@ -71,7 +71,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
       if (region.state === "destroyed") return;
       group.publish(replica.state);
       region.advance(entry.index, entry.term);
-      group.announceSoon();
+      group.announceCommit();
     });
   }
 

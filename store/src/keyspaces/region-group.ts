@@ -1,5 +1,5 @@
 /** A region as its keyspace sees it. */
-import { RheaError, type Scheduler } from "@rhea/common";
+import { RheaError } from "@rhea/common";
 import type { Group, GroupMember, Proposer, RowWalk, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../format/keys.js";
@@ -9,8 +9,6 @@ import type { ReplySink } from "../region/reply-sink.js";
 import { EntryRows } from "./entry-rows.js";
 
 const SLICE_ROWS = 128;
-/** Followers have watchers, so they cannot wait for a heartbeat to hear of a commit. They wait so long for the next entry, which tells them for nothing. */
-const ANNOUNCE_MS = 2;
 
 /** Stands for a proposer in the region's queue. A keyspace answers its commands itself. */
 export class ProposerSink implements ReplySink {
@@ -39,11 +37,8 @@ export class RegionGroup implements Group, Rows {
   readonly #region: Region;
   readonly #prefix: string;
   #pending: EntryRows;
-  readonly #scheduler: Scheduler;
-  #isAnnouncing = false;
 
-  constructor(region: Region, scheduler: Scheduler) {
-    this.#scheduler = scheduler;
+  constructor(region: Region) {
     this.#region = region;
     this.regionId = region.regionId;
     this.#prefix = KEYSPACES + region.descriptor.start;
@@ -151,16 +146,9 @@ export class RegionGroup implements Group, Rows {
     };
   }
 
-  /** Call it when an entry has been applied. */
-  announceSoon(): void {
-    if (this.#isAnnouncing || !this.isLeader) return;
-    const index = this.appliedIndex;
-    this.#isAnnouncing = true;
-    this.#scheduler.setTimer(ANNOUNCE_MS, () => {
-      this.#isAnnouncing = false;
-      this.#region.node?.announceCommit(index);
-      if (this.appliedIndex > index) this.announceSoon();
-    });
+  /** Call it when an entry has been applied. Followers have watchers, so they cannot wait for a heartbeat to learn of the commit. */
+  announceCommit(): void {
+    if (this.isLeader) this.#region.node?.announceCommit(this.appliedIndex);
   }
 
   /** Gives the engine the rows of an entry, as the region's next revision. `size`: what the keyspace has with them. */

@@ -1,5 +1,5 @@
 /** The ways to other stores: one link each, made at the first message; what a turn puts into them leaves at its end. */
-import type { RheaError } from "@rhea/common";
+import type { RheaError, TimerHandle } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
 import type { IdentityBook } from "../../transport/identity.js";
@@ -13,6 +13,8 @@ const NO_GROUPS = new Uint8Array(0);
  * it, one message each: so a group that loses a message to a full outbox has nothing in it that would be sent again.
  */
 const QUEUED_WINDOWS = 8;
+/** The longest that a delayed message waits to share a batch. It adds to the latency of watches on followers of an otherwise idle store. */
+const BATCH_DELAY_MS = 4;
 
 /** What the links need, and whom they tell. */
 export interface LinksOptions {
@@ -22,6 +24,8 @@ export interface LinksOptions {
   readonly identities: IdentityBook;
   /** Where a store is reached. */
   readonly resolve: (storeId: number) => string | undefined;
+  /** Asks for a turn, which ends with {@link Links.flush}. */
+  readonly schedule: () => void;
   /** A message of this group to this peer could not be sent. */
   readonly onDropped: (groupId: number, toPeer: PeerId) => void;
   /** A stream broke: what was sent lately may be lost. */
@@ -39,6 +43,7 @@ export class Links {
   readonly #links = new Map<number, PeerLink>();
   readonly #touched = new Set<PeerLink>();
   readonly #awaitingBeat = new Set<PeerLink>();
+  readonly #flushTimers = new Map<PeerLink, TimerHandle>();
   #messagesSent = 0;
   #condition: ProcessConditionInit | undefined;
 
@@ -68,6 +73,18 @@ export class Links {
     return link.outbox;
   }
 
+  /** Like {@link laterOutboxOf}, but what is put into it waits for `BATCH_DELAY_MS` at most. */
+  delayedOutboxOf(storeId: number): Outbox {
+    const link = this.#links.get(storeId) ?? this.#open(storeId);
+    if (this.#touched.has(link) || this.#flushTimers.has(link)) return link.outbox;
+    const timer = this.#options.host.scheduler.setTimer(BATCH_DELAY_MS, () => {
+      this.#touched.add(link);
+      this.#options.schedule();
+    });
+    this.#flushTimers.set(link, timer);
+    return link.outbox;
+  }
+
   onBeat(): void {
     for (const link of this.#awaitingBeat) this.#touched.add(link);
     this.#awaitingBeat.clear();
@@ -80,7 +97,11 @@ export class Links {
   /** Sends what was put into outboxes since the last flush. */
   flush(): void {
     if (this.#touched.size === 0) return;
-    for (const link of this.#touched) link.flush();
+    for (const link of this.#touched) {
+      this.#flushTimers.get(link)?.cancel();
+      this.#flushTimers.delete(link);
+      link.flush();
+    }
     this.#touched.clear();
   }
 
@@ -114,6 +135,7 @@ export class Links {
   }
 
   close(): void {
+    for (const timer of this.#flushTimers.values()) timer.cancel();
     for (const link of this.#links.values()) link.close();
   }
 

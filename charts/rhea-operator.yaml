@@ -1966,6 +1966,12 @@ spec:
                       minLength: 1
                       pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    weight:
+                      description: Share of a busy store's time, relative to other
+                        keyspaces and users. Defaults to 1.
+                      maximum: 100
+                      minimum: 1
+                      type: integer
                   required:
                   - name
                   - grants
@@ -2675,6 +2681,12 @@ spec:
                 maxLength: 253
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                 type: string
+              weight:
+                description: Share of a busy store's time, relative to other keyspaces
+                  and users. Defaults to 1.
+                maximum: 100
+                minimum: 1
+                type: integer
             required:
             - clusterName
             type: object
@@ -3248,4 +3260,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 7fa3dde1590bb90dfee660685beb715acc4d6b7fb358f9ccbaa31ee603af05e3
+# checksum: 86ca3ecc22284eaba69aea5664b25923b7015e44cd17851e80dabaeb2311e966

@@ -705,6 +705,11 @@ spec:
                         pattern: "^[a-z]([-a-z0-9]*[a-z0-9])?$"
                         minLength: 1
                         maxLength: 40
+                      weight:
+                        description: Share of a busy store's time, relative to other keyspaces and users. Defaults to 1.
+                        type: integer
+                        minimum: 1
+                        maximum: 100
                       grants:
                         description: Keys the user can read or write.
                         type: array

@@ -142,15 +142,21 @@ describe("rhea", function () {
     const admin = connectAdmin({ pd: [`127.0.0.1:${base}`] });
     const settings = async () => {
       const info = await admin.keyspaces.describe("tenant-a");
-      return [info?.settings?.quotaBytes, info?.settings?.historyMs];
+      return [info?.settings?.quotaBytes, info?.settings?.historyMs, info?.settings?.weight];
     };
     try {
-      assert.deepEqual(await settings(), [2 * 2 ** 30, 3_600_000]);
-      writeFileSync(file, EXAMPLE.replace("2Gi", "64Mi").replace("1h", "0s").replace("Retain", "Delete"));
+      assert.deepEqual(await settings(), [2 * 2 ** 30, 3_600_000, 1]);
+      writeFileSync(
+        file,
+        EXAMPLE.replace("2Gi", "64Mi")
+          .replace("1h", "0s")
+          .replace("weight: 1", "weight: 3")
+          .replace("Retain", "Delete"),
+      );
       await launcher.says(/keyspace tenant-a: settings updated/);
       writeFileSync(file, EXAMPLE.slice(0, EXAMPLE.indexOf("---")));
       await launcher.says(/its data is kept.*keyspace delete tenant-a/s);
-      assert.deepEqual(await settings(), [64 * 2 ** 20, 0]);
+      assert.deepEqual(await settings(), [64 * 2 ** 20, 0, 3]);
     } finally {
       admin.close();
     }

@@ -6,6 +6,7 @@ function withSettings(command: Command, isNew = true): Command {
   const byDefault = (value: string): string => (isNew ? `; default: ${value}` : "");
   return command
     .option("--quota <size>", `how much it may hold, 1Mi to 16Gi${byDefault("2Gi")}`)
+    .option("--weight <n>", `its share of a busy store, relative to other tenants, 1 to 100${byDefault("1")}`)
     .option("--history <time>", `compact older revisions, 0: only when a client asks${byDefault("1h")}`)
     .option("--progress-interval <time>", `between progress notifications to watches${byDefault("10m")}`)
     .option("--client-ca <file>", "with TLS: its clients' CAs; each CA's common name is the keyspace's name");

@@ -93,6 +93,8 @@ export interface Host extends Omit<Environment, "disk"> {
   readonly heapLimitBytes: number;
   /** Default: computed on the store's own thread. */
   readonly bcrypt?: Bcrypt | undefined;
+  /** The feature level in force, as this store knows it. */
+  featureLevel(): number;
   /** All that are known, this one too. */
   stores(): readonly KnownStore[];
   /** Resolves to true only if this store can prove that a keyspace has no region now. */

@@ -128,6 +128,7 @@ spec:
     leafValidDays: 90
   users:
     - name: billing
+      weight: 2 # defaults to 1
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }

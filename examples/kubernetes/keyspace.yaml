@@ -17,5 +17,6 @@ spec:
   clusterName: demo
   quota: 2Gi
   history: 1h
+  weight: 1 # its share of a busy store, up to 100
   secretName: tenant-a-etcd # the default
   deletionPolicy: Retain # Delete removes the data together with this object

@@ -253,12 +253,14 @@ export interface KeyspaceSettings {
   historyMs: number | null;
   progressMs: number | null;
   clientCas: ClientCas | null;
+  weight: number | null;
 }
 export interface KeyspaceSettingsInit {
   readonly quotaBytes?: number | null | undefined;
   readonly historyMs?: number | null | undefined;
   readonly progressMs?: number | null | undefined;
   readonly clientCas?: ClientCasInit | null | undefined;
+  readonly weight?: number | null | undefined;
 }
 export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
 export interface ClientCas {
@@ -1368,10 +1370,12 @@ export declare const Users: MessageCodec<Users, UsersInit>;
 export interface User {
   name: string;
   grants: Grant[];
+  weight: number | null;
 }
 export interface UserInit {
   readonly name?: string | undefined;
   readonly grants?: readonly GrantInit[] | undefined;
+  readonly weight?: number | null | undefined;
 }
 export declare const User: MessageCodec<User, UserInit>;
 export interface Grant {

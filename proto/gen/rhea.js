@@ -478,6 +478,7 @@ function readKeyspaceSettings(r) {
   let $historyMs = null;
   let $progressMs = null;
   let $clientCas = null;
+  let $weight = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -485,16 +486,18 @@ function readKeyspaceSettings(r) {
       case 16: $historyMs = r.uint64(); break;
       case 24: $progressMs = r.uint64(); break;
       case 34: { const end = r.enter(); $clientCas = readClientCas(r); r.leave(end); break; }
+      case 40: $weight = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas };
+  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight };
 }
-function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas }, w = new Writer()) {
+function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight }, w = new Writer()) {
   if ($quotaBytes != null) w.uint32(8).uint64($quotaBytes);
   if ($historyMs != null) w.uint32(16).uint64($historyMs);
   if ($progressMs != null) w.uint32(24).uint64($progressMs);
   if ($clientCas != null) writeClientCas($clientCas, w.uint32(34).fork()).ldelim();
+  if ($weight != null) w.uint32(40).uint32($weight);
   return w;
 }
 export const KeyspaceSettings = { encode: writeKeyspaceSettings, decode: (bytes) => readKeyspaceSettings(readerOf(bytes)) };
@@ -2530,19 +2533,22 @@ export const Users = { encode: writeUsers, decode: (bytes) => readUsers(readerOf
 function readUser(r) {
   let $name = "";
   let $grants = [];
+  let $weight = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $name = r.stringVerify(); break;
       case 18: { const end = r.enter(); $grants.push(readGrant(r)); r.leave(end); break; }
+      case 24: $weight = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { name: $name, grants: $grants };
+  return { name: $name, grants: $grants, weight: $weight };
 }
-function writeUser({ name: $name, grants: $grants }, w = new Writer()) {
+function writeUser({ name: $name, grants: $grants, weight: $weight }, w = new Writer()) {
   if ($name != null && $name !== "") w.uint32(10).string($name);
   if ($grants != null) for (let i = 0; i < $grants.length; i++) writeGrant($grants[i], w.uint32(18).fork()).ldelim();
+  if ($weight != null) w.uint32(24).uint32($weight);
   return w;
 }
 export const User = { encode: writeUser, decode: (bytes) => readUser(readerOf(bytes)) };

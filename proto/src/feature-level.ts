@@ -23,3 +23,5 @@ export const KEYSPACES_LEVEL = 7;
 export const KEYSPACE_AUTH_LEVEL = 8;
 /** From this level on counters can be raised, and a cluster can be closed for a restore. */
 export const RAISE_LEVEL = 8;
+/** From this level on users and keyspaces can have weights. Older members would drop them from replicated records. */
+export const WEIGHTS_LEVEL = 8;

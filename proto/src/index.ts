@@ -23,7 +23,9 @@ export {
   MERGE_LEVEL,
   RAISE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
+  WEIGHTS_LEVEL,
 } from "./feature-level.js";
+export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";
 export {
   ALL_KEYSPACES,
   DEFAULT_KEYSPACE,

@@ -68,9 +68,9 @@ export async function cluster(context: CommandContext, options: { readonly set?:
       `${name} (${memberId}) ${address}${leader ? " leader" : ""}`,
     ]),
     ...config.map(([name, value]): [string, string] => [name, String(value)]),
-    ...users.map(({ name, grants }): [string, string] => [
+    ...users.map(({ name, grants, weight }): [string, string] => [
       "user",
-      `${name}: ${grants.map(({ access, prefix }) => `${access} ${JSON.stringify(prefix)}`).join(", ")}`,
+      `${name}: ${grants.map(({ access, prefix }) => `${access} ${JSON.stringify(prefix)}`).join(", ")}${weight ? ` (weight ${weight})` : ""}`,
     ]),
   ];
   await print(context, { ...info, config: Object.fromEntries(config), users }, ["KEY", "VALUE"], rows);

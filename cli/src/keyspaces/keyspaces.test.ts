@@ -70,10 +70,10 @@ describe("rheactl keyspace", () => {
     writeFileSync(at("ca.crt"), CA);
     writeFileSync(at("ca.key"), `${CA}-----BEGIN PRIVATE KEY-----`);
     const { out } = await run(
-      `create a --quota 1.5Gi --history 0 --progress-interval 5s --client-ca ${at("ca.crt")} -o json`,
+      `create a --quota 1.5Gi --weight 7 --history 0 --progress-interval 5s --client-ca ${at("ca.crt")} -o json`,
     );
     const { state, settings } = JSON.parse(out) as { state: string; settings: { clientCas: string[] } };
-    const expected = { quotaBytes: 1.5 * 2 ** 30, historyMs: 0, progressMs: 5_000, clientCas: 1 };
+    const expected = { quotaBytes: 1.5 * 2 ** 30, weight: 7, historyMs: 0, progressMs: 5_000, clientCas: 1 };
     assert.deepEqual([state, { ...settings, clientCas: settings.clientCas.length }], ["serving", expected]);
     for (const [line, why] of [
       ["create B", /cannot name a keyspace/],
@@ -81,6 +81,8 @@ describe("rheactl keyspace", () => {
       ["create b --quota much", /--quota: "much"/],
       [`create b --client-ca ${at("ca.crt")}`, /must be the keyspace's name, b/],
       [`create b --client-ca ${at("ca.key")}`, /private key/],
+      ["create b --weight 101", /--weight.*100/],
+      ["create b --weight 1.5", /--weight.*whole number/],
       ["set a", /give --quota/],
       ["set b --quota 1Gi", /NOT_FOUND/],
       ["import b --from nowhere", /expected http:/],
@@ -95,7 +97,7 @@ describe("rheactl keyspace", () => {
     for (const name of ["a", "b"]) await run(`create ${name} --quota 2Gi`);
     const describe = (name: string) => (name === "a" ? away() : keyspaces.describe(name));
     const { code, out } = await run("list", {}, { describe });
-    assert.match(out, /\na +unknown\nb +serving +1 +0 +0 B of 2.0 GiB +4\n$/);
+    assert.match(out, /\na +unknown\nb +serving +1 +0 +0 B of 2.0 GiB +4 +1\n$/);
     assert.equal(code, 4);
   });
 

@@ -2,13 +2,13 @@
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
+import { KeyspaceState, weightOf, type KeyspaceInfo } from "@rhea/proto";
 import { ask, print, type CommandContext } from "../commands/context.js";
 import { warn } from "../notes.js";
 import { bytesText } from "../output.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
-const HEADERS = ["NAME", "STATE", "REVISION", "KEYS", "SIZE", "LEADER", "ALARM"];
+const HEADERS = ["NAME", "STATE", "REVISION", "KEYS", "SIZE", "LEADER", "WEIGHT", "ALARM"];
 const STATES = {
   [KeyspaceState.KEYSPACE_ABSENT]: "absent",
   [KeyspaceState.KEYSPACE_SERVING]: "serving",
@@ -27,7 +27,7 @@ export function recordOf(info: KeyspaceInfo) {
 
 function rowOf({ name, state, revision, keys, bytes, settings, leaderStoreId, isOutOfSpace }: KeyspaceInfo) {
   const size = `${bytesText(bytes)} of ${bytesText(settings?.quotaBytes ?? 0)}`;
-  return [name, STATES[state], revision, keys, size, leaderStoreId, isOutOfSpace ? "NOSPACE" : ""];
+  return [name, STATES[state], revision, keys, size, leaderStoreId, weightOf(settings), isOutOfSpace ? "NOSPACE" : ""];
 }
 
 /** Throws NOT_FOUND. */
@@ -72,7 +72,7 @@ export async function listKeyspaces(context: CommandContext): Promise<void> {
     if (answer instanceof RheaError) {
       failure ??= new RheaError(answer.code, `keyspace ${name} did not answer: ${answer.message}`, { cause: answer });
       records.push({ name, state: "unknown", problem: answer.message });
-      rows.push([name, "unknown", "", "", "", "", ""]);
+      rows.push([name, "unknown", "", "", "", "", "", ""]);
     } else if (answer !== undefined) {
       records.push(recordOf(answer));
       rows.push(rowOf(answer));
@@ -85,7 +85,7 @@ export async function listKeyspaces(context: CommandContext): Promise<void> {
 export async function setKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
   const settings = settingsOf(context.cli.cwd, name, options);
   if (Object.values(settings).every((value) => value === undefined))
-    throw new RheaError("INVALID_ARGUMENT", "give --quota, --history, --progress-interval or --client-ca");
+    throw new RheaError("INVALID_ARGUMENT", "give --quota, --weight, --history, --progress-interval or --client-ca");
   const { keyspaces } = await context.admin();
   const info = await keyspaces.configure(await existing(keyspaces, name), settings);
   const { owner } = info;

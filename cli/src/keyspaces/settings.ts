@@ -4,12 +4,14 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { RheaError, decodeText } from "@rhea/common";
 import { readPlainCertificate } from "@rhea/common/env-node";
-import { KEYSPACE_SETTINGS, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
+import { KEYSPACE_SETTINGS, TENANT_WEIGHT, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
+import { numberWithin } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { sizeBytes } from "../commands/size.js";
 
 export interface SettingsOptions {
   readonly quota?: string;
+  readonly weight?: string;
   readonly history?: string;
   readonly progressInterval?: string;
   readonly clientCa?: string;
@@ -19,11 +21,12 @@ export interface SettingsOptions {
 export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
   const flaw = flawOfKeyspaceName(name);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
-  const { quota, history, progressInterval, clientCa } = options;
+  const { quota, weight, history, progressInterval, clientCa } = options;
   const time = (text: string | undefined, flag: string, { min, max }: { min: number; max: number }) =>
     text === undefined ? undefined : durationMs(text, flag, { minMs: min, maxMs: max });
   return {
     quotaBytes: quota === undefined ? undefined : sizeBytes(quota, "--quota", KEYSPACE_SETTINGS.quotaBytes),
+    weight: weight === undefined ? undefined : numberWithin(weight, "--weight", TENANT_WEIGHT.min, TENANT_WEIGHT.max),
     historyMs: time(history, "--history", KEYSPACE_SETTINGS.historyMs),
     progressMs: time(progressInterval, "--progress-interval", KEYSPACE_SETTINGS.progressMs),
     clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa, name) },

@@ -28,6 +28,7 @@ import { compareRegion, type RegionComparison } from "./compare-region.js";
 import { guestCalls, type GuestAdmin } from "./guests.js";
 import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
+import { checkWeights } from "./weights.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
 import { createStoreKept, type StoreKept } from "./store-kept.js";
 
@@ -251,6 +252,8 @@ export function createAdminCalls(
     async setClusterConfig(config, options) {
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
+      const users = (config.users?.list ?? []).map((user) => [`user ${user.name ?? ""}`, user] as const);
+      await checkWeights(pd, users, within(options));
       const answer = await pd.call(PdMethods.SetClusterConfig, { header, config }, within(options));
       return present(answer.config, PdMethods.SetClusterConfig.path);
     },

@@ -16,6 +16,7 @@ import {
 } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import type { PdClient } from "./pd-client.js";
+import { checkWeights } from "./weights.js";
 
 /** Names a keyspace, and no later one of the same name. A {@link KeyspaceInfo} will do. */
 export interface KeyspaceRef {
@@ -124,6 +125,7 @@ async function askAnyStore(
   const flaw = flawOfKeyspaceName(request.name ?? "");
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
   const endMs = clock.monotonicMs() + options.timeoutMs;
+  await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
   const all = stores.flatMap(({ store }) => store ?? []);
   const up = all.filter(({ state }) => state === StoreState.STORE_UP);

@@ -39,7 +39,7 @@ const CLUSTER_CONFIG = shape(
     ),
     replicas: [number, "maxReplicas replicationFactor"],
     logLevel: string,
-    users: shape({ list: arrayOf(shape({ name: string, grants: [arrayOf(GRANT), "grant"] })) }),
+    users: shape({ list: arrayOf(shape({ name: string, grants: [arrayOf(GRANT), "grant"], weight: number })) }),
   },
   [
     ...MISPLACED,
@@ -146,6 +146,7 @@ const SETTINGS = {
   quotaBytes: [quantity, "quotaBackend"],
   historyMs: [quantity, "retention autoCompactionRetention"],
   progressMs: quantity,
+  weight: number,
   clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
 } as const satisfies Record<keyof KeyspaceSettings, Field>;
 const NEW_KEYSPACE = shape({ settings: [shape(SETTINGS), "setting"], owner: string, forLoading: [flag, "loading"] }, [

@@ -47,7 +47,7 @@ export class Management {
     const flaw = flawOfKeyspaceName(name);
     if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
     try {
-      checkManagement(request);
+      checkManagement(request, this.#host.featureLevel());
       if (action === KeyspaceAction.KEYSPACE_CREATE) await this.#place(name);
       return KeyspaceInfo.decode(await askOnce(this.#routeTo(name), KeyspaceMethods.Manage.path, bytes));
     } catch (error) {

@@ -6,7 +6,9 @@ import {
   KeyspaceAction,
   KeyspaceInfo,
   ManageKeyspaceRequest,
+  WEIGHTS_LEVEL,
   toBytes,
+  weightOf,
 } from "@rhea/proto";
 import {
   AlarmAction,
@@ -252,7 +254,7 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
   const { state, group, name } = replica;
   const request = decode(ManageKeyspaceRequest, bytes);
   if (outbox.call.caller !== null || request.name !== name) throw ERRORS.permissionDenied;
-  checkManagement(request);
+  checkManagement(request, group.featureLevel);
   if (request.action === KeyspaceAction.KEYSPACE_LOAD && group.isShortOfSpace)
     throw new EtcdError(CODE.failedPrecondition, `keyspace ${name}: its stores have too little free disk space`);
   if (request.action === KeyspaceAction.KEYSPACE_LOAD && !replica.heap.mayGrow(replica))
@@ -272,5 +274,8 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
   else yield* exchange.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
-  return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), name, regionId, leaderStoreId }));
+  const stored = state.record.settings;
+  const settings =
+    stored !== null && group.featureLevel >= WEIGHTS_LEVEL ? { ...stored, weight: weightOf(stored) } : stored;
+  return new Reply().raw(toBytes(KeyspaceInfo, { ...describe(state), settings, name, regionId, leaderStoreId }));
 }

@@ -1,7 +1,7 @@
 /** One keyspace on one store. It is made anew whenever its rows are replaced, and holds nothing that they do not tell. */
 import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
 import type { LaneName, Tenant } from "@rhea/common/admission";
-import { KeyspaceCommand } from "@rhea/proto";
+import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { Handed } from "../handed.js";
 import type { Committed, Group, Host, Row, RowWalk } from "../host.js";
@@ -249,6 +249,7 @@ export class Replica implements Watched {
 
   close(): void {
     if (!this.#isClosed && !this.standing.hasCaughtUp) this.group.setLoading(false);
+    if (!this.#isClosed) this.tenant.weight = TENANT_WEIGHT.default;
     this.#isClosed = true;
     this.#giveCallsBack();
   }
@@ -304,7 +305,12 @@ export class Replica implements Watched {
       await walk.close();
     }
     this.#loading = undefined;
+    this.#applyWeight();
     void this.standing.probe();
+  }
+
+  #applyWeight(): void {
+    if (!this.#isClosed) this.tenant.weight = weightOf(this.state.record.settings);
   }
 
   *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {
@@ -332,6 +338,7 @@ export class Replica implements Watched {
     publish();
     this.isApplying = false;
     this.hub.handOut(state.takeChanges());
+    if (state.record !== before) this.#applyWeight();
     if (state.record !== before) this.#upkeep.sweep();
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
     this.#endWaits();

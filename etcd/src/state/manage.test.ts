@@ -27,6 +27,47 @@ describe("a keyspace's owner", () => {
   });
 });
 
+describe("a keyspace's weight", () => {
+  const action = KeyspaceAction.KEYSPACE_CONFIGURE;
+  const weights = async (rig: Rig) => {
+    await rig.rest();
+    return [1, 2, 3].map((storeId) => rig.peer(storeId).replica.tenant.weight);
+  };
+
+  it("reaches every replica's tenant, survives other changes and a reload, and ends with the keyspace", async () => {
+    const rig = await Rig.start({ weight: 5 });
+    assert.deepEqual(await weights(rig), [5, 5, 5]);
+    await rig.manage({ action, settings: { weight: 100 } });
+    assert.equal((await rig.manage({ action, settings: { historyMs: 0 } })).settings?.weight, 100);
+    await rig.rest();
+    rig.rebuild(2);
+    assert.deepEqual(await weights(rig), [100, 100, 100]);
+    await rig.manage({ action: DELETE });
+    await rig.time.until("it is gone", () => rig.peer(1).replica.state.record.id === 0);
+    assert.deepEqual(await weights(rig), [1, 1, 1]);
+  });
+
+  it("is reported but not stored while it is the default", async () => {
+    const rig = await Rig.start({ weight: 5 });
+    assert.equal((await rig.manage({ action, settings: { weight: 1 } })).settings?.weight, 1);
+    assert.equal(rig.peer(1).replica.state.record.settings?.weight, null);
+    assert.deepEqual(await weights(rig), [1, 1, 1]);
+  });
+
+  it("is refused out of range, and by a receiving store or a leader below feature level 8", async () => {
+    const rig = await Rig.start();
+    const set = (weight: number) => rig.manage({ action, settings: { weight } });
+    for (const weight of [0, 101]) await assert.rejects(set(weight), { code: "INVALID_ARGUMENT", message: /1 to 100/ });
+    const unsupported = { code: "VERSION_UNSUPPORTED", message: /needs feature level 8, and the cluster is at 7/ };
+    rig.featureLevel = 7;
+    await assert.rejects(set(2), unsupported);
+    rig.featureLevel = 8;
+    rig.peer(1).featureLevel = 7;
+    await assert.rejects(set(2), unsupported);
+    assert.equal((await set(1)).settings?.weight, null);
+  });
+});
+
 describe("a keyspace that is deleted", () => {
   it("ends its calls, leaves no row, and shows nothing in the next of its name", async () => {
     const rig = await Rig.start();

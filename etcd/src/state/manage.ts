@@ -7,6 +7,9 @@ import {
   KeyspaceAction,
   KeyspaceState as Phase,
   ManageKeyspaceRequest,
+  TENANT_WEIGHT,
+  weightOf,
+  weightProblem,
   type KeyspaceInfoInit,
   type KeyspaceSettings,
 } from "@rhea/proto";
@@ -28,8 +31,8 @@ const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
 const refused = ({ name }: ManageKeyspaceRequest, why: string) =>
   new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
 
-/** Checks the form, before the log. */
-export function checkManagement(request: ManageKeyspaceRequest): void {
+/** Checks the form, before the log. The receiving store checks too, because an older leader would propose fields that it does not know. */
+export function checkManagement(request: ManageKeyspaceRequest, featureLevel: number): void {
   const { name, action, id, settings, owner, keys, leases, revision } = request;
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
   if (action !== KeyspaceAction.KEYSPACE_DESCRIBE && (id < 1 || !Number.isSafeInteger(id)))
@@ -43,6 +46,9 @@ export function checkManagement(request: ManageKeyspaceRequest): void {
     if (value !== null && (value < min || value > max))
       throw invalid(request, `${setting} is ${value}; allowed: ${min} to ${max}`);
   }
+  const problem = weightProblem(settings, featureLevel);
+  if (problem?.code === "INVALID_ARGUMENT") throw invalid(request, problem.message);
+  if (problem !== undefined) throw new EtcdError(CODE.unimplemented, `keyspace ${name}: ${problem.message}`);
   const cas = settings?.clientCas?.certificates ?? [];
   if (cas.length > MOST.cas || cas.some(({ length }) => length > MOST.caBytes))
     throw invalid(request, `it may have ${MOST.cas} client CAs of ${MOST.caBytes} bytes`);
@@ -95,7 +101,10 @@ function create(state: KeyspaceState, { name, id, owner, settings, forLoading }:
 function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null): KeyspaceSettings {
   const of = (key: (typeof NUMBERS)[number]) => change?.[key] ?? before?.[key] ?? KEYSPACE_SETTINGS[key].default;
   const clientCas = change?.clientCas ?? before?.clientCas ?? { certificates: [] };
-  return { quotaBytes: of("quotaBytes"), historyMs: of("historyMs"), progressMs: of("progressMs"), clientCas };
+  const wanted = change?.weight ?? weightOf(before);
+  // The default is omitted, so that older replicas write the same bytes.
+  const weight = wanted === TENANT_WEIGHT.default ? null : wanted;
+  return { quotaBytes: of("quotaBytes"), historyMs: of("historyMs"), progressMs: of("progressMs"), clientCas, weight };
 }
 
 function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {

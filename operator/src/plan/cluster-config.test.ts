@@ -23,6 +23,29 @@ describe("users in the plan", () => {
     assert.deepEqual(actionsOf(pdHas(bob, ada), wanted({ users: [ada, bob] })), []);
   });
 
+  it("get their weights, and the default when the field is removed", () => {
+    const sent = (known: PdUser, user: typeof ada) => {
+      const config = { ...view().config, users: { list: [known] } };
+      const [action] = plan(
+        observed({ view: view({ config, featureLevel: 8 }) }),
+        wanted({ users: [user] }),
+        NOW,
+      ).actions;
+      return action?.kind === "setClusterConfig" ? action.config.users?.list : undefined;
+    };
+    const heavy = { ...ada, weight: 5 };
+    assert.deepEqual([sent(ada, heavy), sent(heavy, ada)], [[heavy], [ada]]);
+    assert.deepEqual([sent(heavy, heavy), sent({ ...ada, weight: 1 }, ada)], [undefined, undefined]);
+  });
+
+  it("get their grants once, and no weights, in a cluster that is too old for weights", () => {
+    const spec = wanted({ users: [{ ...ada, weight: 5 }] });
+    const [action] = plan(pdHas(), spec, NOW).actions;
+    assert.deepEqual(action?.kind === "setClusterConfig" && action.config.users, { list: [ada] });
+    assert.deepEqual(actionsOf(pdHas(ada), spec), []);
+    assert.match(blockedOf(pdHas(ada), spec), /does not support weights/);
+  });
+
   it("are not told again and again to a PD that knows none: the cluster is blocked", () => {
     assert.deepEqual(actionsOf(observed(), wanted({ users: [ada] })), []);
     assert.match(blockedOf(observed(), wanted({ users: [ada] })), /does not support users/);

@@ -1,3 +1,4 @@
+import { TENANT_WEIGHT, WEIGHTS_LEVEL, weightOf } from "@rhea/proto";
 import { clusterSettings } from "../api/index.js";
 import { NOTHING, type PlanPart } from "./action.js";
 import type { Context } from "./judge.js";
@@ -10,11 +11,15 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // untold, every process logs at info
   // A setting that PD does not know yet would be sent again and again.
   const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
+  // Grants must not wait for an upgrade that only the weights need.
+  const dropsWeights =
+    (view.featureLevel ?? 0) < WEIGHTS_LEVEL && desired.users.some((user) => weightOf(user) !== TENANT_WEIGHT.default);
+  const users = dropsWeights ? desired.users.map(({ name, grants }) => ({ name, grants })) : desired.users;
   const changes = [
     ...keys
       .filter((key) => wanted[key] !== known[key])
       .map((key) => `${key} is ${String(known[key]) || "empty"}, wanted ${String(wanted[key]) || "empty"}`),
-    ...(known.users === undefined ? [] : userChanges(known.users.list, desired.users)),
+    ...(known.users === undefined ? [] : userChanges(known.users.list, users)),
   ];
   const unsupported = (what: string, field: string) => ({
     object: desired.name,
@@ -22,6 +27,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   });
   const blocked = [
     ...(known.users === undefined && desired.users.length > 0 ? [unsupported("users", "spec.users")] : []),
+    ...(dropsWeights && view.isBootstrapped ? [unsupported("weights", "spec.users[].weight")] : []),
     ...(known.learners === undefined && wanted.learners > 0 ? [unsupported("learners", "spec.regions.learners")] : []),
     ...(known.isolationLevel === undefined && wanted.isolationLevel !== ""
       ? [unsupported("an isolation level", "spec.regions.isolationLevel")]
@@ -32,7 +38,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
     actions: [
       {
         kind: "setClusterConfig",
-        config: known.users === undefined ? wanted : { ...wanted, users: { list: desired.users } },
+        config: known.users === undefined ? wanted : { ...wanted, users: { list: users } },
         reason: changes.join("; "),
         proof: "PD applies it to new operations only",
         undo: "revert the spec",
@@ -48,7 +54,10 @@ const SHOWN_USERS = 5;
 function userChanges(known: readonly PdUser[], wanted: readonly PdUser[]): readonly string[] {
   const byName = (users: readonly PdUser[]) =>
     new Map(
-      users.map(({ name, grants }) => [name, JSON.stringify(grants.map(({ prefix, access }) => [prefix, access]))]),
+      users.map((user) => [
+        user.name,
+        JSON.stringify([weightOf(user), user.grants.map(({ prefix, access }) => [prefix, access])]),
+      ]),
     );
   const [before, after] = [byName(known), byName(wanted)];
   const names = [...new Set([...before.keys(), ...after.keys()])].filter(

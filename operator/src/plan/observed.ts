@@ -193,6 +193,7 @@ export interface PdConfig extends Partial<PdSettings> {
 
 export interface PdUser {
   readonly name: string;
+  readonly weight?: number | null;
   readonly grants: readonly { readonly prefix: string; readonly access: string }[];
 }
 
@@ -200,6 +201,8 @@ export interface PdUser {
 export interface PdView {
   readonly ageMs: number;
   readonly isBootstrapped: boolean;
+  /** The feature level in force. */
+  readonly featureLevel?: number;
   /** The cluster refuses clients until a restore has finished: `closed` since its creation, or by a `manual` restore. */
   readonly restoreGate?: "closed" | "manual";
   /** The point of the last restore, if that finished. */

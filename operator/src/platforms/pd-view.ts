@@ -51,6 +51,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
   return {
     ageMs: 0,
     isBootstrapped: info.bootstrapped,
+    featureLevel: info.featureLevel,
     ...(info.restoredFrom ? { restoredFrom: info.restoredFrom } : {}),
     ...(info.restore ? { restoreGate: info.restore.atBootstrap ? ("closed" as const) : ("manual" as const) } : {}),
     ...(recordsLost === undefined ? {} : { recordsLost }),

@@ -1,14 +1,15 @@
 /** Cluster, bootstrap, ids and configuration through the API. */
 import { RheaError } from "@rhea/common";
-import type {
-  AllocIdRequest,
-  AllocIdResponseInit,
-  BootstrapRequest,
-  BootstrapResponseInit,
-  PutStoreRequest,
-  PutStoreResponseInit,
-  SetClusterConfigRequest,
-  SetClusterConfigResponseInit,
+import {
+  weightProblem,
+  type AllocIdRequest,
+  type AllocIdResponseInit,
+  type BootstrapRequest,
+  type BootstrapResponseInit,
+  type PutStoreRequest,
+  type PutStoreResponseInit,
+  type SetClusterConfigRequest,
+  type SetClusterConfigResponseInit,
 } from "@rhea/proto";
 import {
   identityFromProto,
@@ -109,6 +110,14 @@ export async function setClusterConfig(
   coordinator: Coordinator,
   request: SetClusterConfigRequest,
 ): Promise<SetClusterConfigResponseInit> {
+  for (const user of request.config?.users?.list ?? []) {
+    const problem = weightProblem(user, coordinator.featureLevel());
+    if (problem !== undefined)
+      throw new RheaError(
+        problem.code,
+        `cluster config: user ${JSON.stringify(user.name.slice(0, 50))}: ${problem.message}`,
+      );
+  }
   if (request.config !== null) await coordinator.setConfig(request.config);
   return { config: settingsToProto(coordinator.cluster.settings) };
 }

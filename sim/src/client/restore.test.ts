@@ -87,7 +87,11 @@ async function start(repository: Repository, lateMs = 0) {
 /** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
 async function createKeyspace(kv: RheaClient, name: string, { content = "k", hasAuth = false } = {}): Promise<void> {
   const { keyspaces } = kv.admin;
-  const made = await keyspaces.create(name, { forLoading: true, owner: "me", settings: { quotaBytes: 1 << 20 } });
+  const made = await keyspaces.create(name, {
+    forLoading: true,
+    owner: "me",
+    settings: { quotaBytes: 1 << 20, weight: 4 },
+  });
   const keys = content.split(" ").map((word, index) => {
     const [key = "", value = "", lease = "0"] = word.split("=");
     const revisions = { createRevision: 2, modRevision: 2 + index, version: 1 };
@@ -158,8 +162,8 @@ describe("a restore", function () {
       assert.equal(await kv.getLatestSequence("ids"), 12);
       const { id, state, keys, owner, settings } = (await kv.admin.keyspaces.describe("a")) ?? {};
       assert.deepEqual(
-        [id === earlier?.id, state, keys, owner, settings?.quotaBytes],
-        [false, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20],
+        [id === earlier?.id, state, keys, owner, settings?.quotaBytes, settings?.weight],
+        [false, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20, 4],
       );
       const { config } = await kv.admin.clusterInfo();
       assert.deepEqual([config?.mergeLimit, config?.learners], [3, 0]);

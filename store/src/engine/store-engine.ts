@@ -136,7 +136,10 @@ export class StoreEngineCore implements StoreEngine {
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
-    this.keyspaces = new HostedKeyspaces(options, this.#ranges, this.admission, () => this.restoreGate.isClosed);
+    this.keyspaces = new HostedKeyspaces(options, this.#ranges, this.admission, {
+      isRestoring: () => this.restoreGate.isClosed,
+      featureLevel: () => this.featureLevel,
+    });
     this.#context = this.#createContext();
     this.#cuts = new CutService(options, this.#context, this.#regions, this.restoreGate);
     this.comparisons = new Comparisons({

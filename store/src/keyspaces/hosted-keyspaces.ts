@@ -26,10 +26,10 @@ export class HostedKeyspaces implements RegionKeyspaces {
     options: StoreEngineOptions,
     ranges: RangeIndex<Region>,
     admission: AdmissionController,
-    isRestoring: () => boolean,
+    cluster: Pick<Host, "isRestoring" | "featureLevel">,
   ) {
     const onCallEnded = this.calls.count.bind(this.calls);
-    this.all = new Keyspaces({ ...hostOf(options, ranges), isRestoring, onCallEnded }, admission);
+    this.all = new Keyspaces({ ...hostOf(options, ranges), ...cluster, onCallEnded }, admission);
   }
 
   /** Call it when a region has begun, ended or changed. */
@@ -95,7 +95,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 }
 
-function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Host {
+function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<Host, "featureLevel"> {
   const { env, clusterId, storeId, storeBook, placeKeyspace, bcrypt, heapLimitBytes = Infinity } = options;
   const { clock, scheduler, rng, net, logger } = env;
   const stores = (): KnownStore[] =>

@@ -1,6 +1,7 @@
-/** What each user may reach, as PD said last; kept on disk so that users are served after a restart with PD down. */
+/** Each user's grants and weight, as PD said last; kept on disk so that users are served after a restart with PD down. */
 import type { Disk, Logger } from "@rhea/common";
-import type { User } from "@rhea/proto";
+import type { AdmissionController, Tenant } from "@rhea/common/admission";
+import { TENANT_WEIGHT, weightOf, type User } from "@rhea/proto";
 import { reachOf, type Reach } from "../service/grants.js";
 import { SavedWord } from "./saved-word.js";
 
@@ -8,6 +9,9 @@ import { SavedWord } from "./saved-word.js";
 export class UserBook {
   readonly #file: SavedWord;
   #reaches = new Map<string, Reach>();
+  #users: readonly User[] = [];
+  #admission: AdmissionController | undefined;
+  #tenants: readonly Tenant[] = [];
   /** Without users, now or before, there is no file. */
   #hasFile = false;
 
@@ -18,6 +22,22 @@ export class UserBook {
   /** Reads what an earlier process kept. */
   load(): Promise<void> {
     return this.#file.load((users) => this.#take(users as User[]));
+  }
+
+  /** The users' tenants. The controller holds tenants weakly, so this keeps their weights and counters between connections. */
+  get tenants(): readonly Tenant[] {
+    return this.#tenants;
+  }
+
+  /** Sets the users' weights in `admission`, now and after every update. */
+  applyWeightsTo(admission: AdmissionController): void {
+    this.#admission = admission;
+    for (const tenant of this.#tenants) tenant.weight = TENANT_WEIGHT.default;
+    this.#tenants = this.#users.map((user) => {
+      const tenant = admission.tenant("user", user.name);
+      tenant.weight = weightOf(user);
+      return tenant;
+    });
   }
 
   /** Undefined for who is no user. */
@@ -34,5 +54,7 @@ export class UserBook {
   #take(users: readonly User[]): void {
     this.#reaches = new Map(users.map(({ name, grants }) => [name, reachOf(grants)]));
     this.#hasFile ||= users.length > 0;
+    this.#users = users;
+    if (this.#admission !== undefined) this.applyWeightsTo(this.#admission);
   }
 }

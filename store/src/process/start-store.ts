@@ -82,6 +82,7 @@ export interface RunningStore {
   readonly usedSize: () => number;
   /** Where its identity is. */
   readonly places: IdentityDirectories;
+  readonly users: Pick<UserBook, "tenants">;
   /** Whether PD (or the fake) has accepted the store. */
   readonly hasJoined: () => boolean;
   /** Stops taking part at once and releases the directories: for a store that was refused. */
@@ -111,6 +112,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     closers.add(() => pd?.close());
     const claimed = await claim(config, dependencies, places, kv, pd, replaces);
     const { identity } = claimed;
+    const { clusterId, storeId } = identity;
     const watch = closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, dependencies.onFatal));
     const books = await loadBooks(dependencies, dataDirectory);
     closers.add(() => books.addresses.flush());
@@ -127,17 +129,16 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       ...(marker && ISOLATED),
     });
     closers.keep(engine);
+    books.users.applyWeightsTo(engine.admission);
     if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
     const recovery = new RecoveryService({ ...dependencies, ...claimed, ...books, engine, marker, hasJoined });
-    const parts = { storeId: identity.storeId, identity, engine, recovery, ...files, places, hasJoined };
+    const parts = { storeId, identity, engine, recovery, ...files, places, hasJoined, users: books.users };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
     books.addresses.update([fullStore(store)]);
-
     onPhase?.("registering with PD");
-    const { clusterId } = identity;
     client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, ...files });
     closers.add(() => client?.close());
     const joined = client?.start();

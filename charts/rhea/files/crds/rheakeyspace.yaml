@@ -106,6 +106,11 @@ spec:
                   x-kubernetes-validations:
                     - rule: "quantity(self).compareTo(quantity('1Mi')) >= 0 && quantity(self).compareTo(quantity('16Gi')) <= 0"
                       message: "quota must be between 1Mi and 16Gi: spread more data over several keyspaces"
+                weight:
+                  description: Share of a busy store's time, relative to other keyspaces and users. Defaults to 1.
+                  type: integer
+                  minimum: 1
+                  maximum: 100
                 history:
                   description: How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h.
                   type: string

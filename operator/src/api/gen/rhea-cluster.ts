@@ -303,6 +303,8 @@ export interface GrantSpec {
 export interface UserSpec {
   /** Name of the user. */
   readonly name: string;
+  /** Share of a busy store's time, relative to other keyspaces and users. Defaults to 1. */
+  readonly weight?: number;
   /** Keys the user can read or write. */
   readonly grants: readonly GrantSpec[];
 }
@@ -2324,6 +2326,12 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                 "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$",
                 "minLength": 1,
                 "maxLength": 40
+              },
+              "weight": {
+                "description": "Share of a busy store's time, relative to other keyspaces and users. Defaults to 1.",
+                "type": "integer",
+                "minimum": 1,
+                "maximum": 100
               },
               "grants": {
                 "description": "Keys the user can read or write.",

@@ -21,6 +21,8 @@ export interface RheaKeyspaceSpec {
   readonly clusterNamespace?: string;
   /** Size, history included, above which the keyspace refuses writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota it has; a new one gets 2Gi. */
   readonly quota?: string;
+  /** Share of a busy store's time, relative to other keyspaces and users. Defaults to 1. */
+  readonly weight?: number;
   /** How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h. */
   readonly history?: string;
   /** Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd. */
@@ -213,6 +215,12 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
               "message": "quota must be between 1Mi and 16Gi: spread more data over several keyspaces"
             }
           ]
+        },
+        "weight": {
+          "description": "Share of a busy store's time, relative to other keyspaces and users. Defaults to 1.",
+          "type": "integer",
+          "minimum": 1,
+          "maximum": 100
         },
         "history": {
           "description": "How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h.",

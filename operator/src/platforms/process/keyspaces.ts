@@ -1,5 +1,6 @@
 import { KeyspaceState, type KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
+import { weightOf } from "@rhea/proto";
 import { keyspaceNameOf, type RheaKeyspace } from "../../api/index.js";
 import { keyspaceRestoreJob, problemOf } from "../../backup/index.js";
 import { keyspaceSettings } from "../keyspace-settings.js";
@@ -109,7 +110,7 @@ export class LocalKeyspaces {
 /** Returns what it changed, if anything. */
 async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<string | undefined> {
   const name = keyspaceNameOf(document);
-  const settings = keyspaceSettings(document.spec);
+  const settings = { ...keyspaceSettings(document.spec), weight: weightOf(document.spec) };
   const info = await admin.describe(name);
   if (info === undefined) {
     await admin.create(name, { settings });
@@ -120,7 +121,7 @@ async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<stri
   if (info.state === KeyspaceState.KEYSPACE_LOADING)
     throw new RheaError("UNAVAILABLE", "its import or restore has not ended");
   const differs = (key: keyof typeof settings) => key in settings && settings[key] !== info.settings?.[key];
-  if (!differs("quotaBytes") && !differs("historyMs")) return undefined;
+  if (!differs("quotaBytes") && !differs("historyMs") && settings.weight === weightOf(info.settings)) return undefined;
   await admin.configure(info, settings);
   return "settings updated";
 }

@@ -94,6 +94,7 @@ export const REASONS = {
   SecretConflict: "stalled",
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
+  WeightUnsupported: "stalled",
   RestoreNotAllowed: "stalled",
   RestoreFailed: "stalled",
 } as const;

@@ -1,5 +1,6 @@
 /** Decides the next step for one RheaKeyspace. Pure. */
 import { KeyspaceState, type KeyspaceChange, type KeyspaceInfo } from "@rhea/client";
+import { weightOf } from "@rhea/proto";
 import { clusterNamespaceOf, namespaceProblem, reservedNameProblem } from "../../../api/index.js";
 import { defined } from "../../../defined.js";
 import { KEYSPACE_FINALIZER, KEYSPACE_ID_ANNOTATION } from "../../../specs/index.js";
@@ -83,7 +84,7 @@ function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step
     return verdict("Loading", "the keyspace is adopted when its import or restore has ended");
   if (object.status?.id !== info.id) return obstacleOf(seen) ?? hold ?? { kind: "record", info };
   if (hold !== undefined || noted === undefined) return { kind: "hold", id: info.id };
-  return planSettings(seen, info) ?? planSecrets(seen, cluster) ?? judge(info, cluster);
+  return planSettings(seen, info) ?? planSecrets(seen, cluster) ?? planWeight(object, info) ?? judge(info, cluster);
 }
 
 /** On this verdict, restore.ts runs the restore pod. */
@@ -131,6 +132,17 @@ function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefi
     clientCas: cas === undefined || text(cas) === text(casOf(info)) ? undefined : { certificates: cas },
   });
   return Object.keys(change).length === 0 ? undefined : { kind: "configure", keyspace: info, change };
+}
+
+/** Planned last, so that a cluster without weights still gets the other settings and the certificates. Such a cluster reports no weight. */
+function planWeight({ spec }: RheaKeyspaceObject, info: KeyspaceInfo): Step | Verdict | undefined {
+  const weight = weightOf(spec);
+  if (weight === weightOf(info.settings)) return undefined;
+  if (typeof info.settings?.weight === "number") return { kind: "configure", keyspace: info, change: { weight } };
+  return verdict(
+    "WeightUnsupported",
+    `the version of RheaCluster ${spec.clusterName} does not support weights: upgrade it, or remove spec.weight`,
+  );
 }
 
 function casOf({ settings }: KeyspaceInfo): readonly Uint8Array[] {

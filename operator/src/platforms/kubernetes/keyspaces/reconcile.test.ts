@@ -85,6 +85,19 @@ describe("a RheaKeyspace", () => {
     assert.equal(world.connects, 1);
   });
 
+  it("gets its weight once the cluster supports weights, and the default when the field is removed", async () => {
+    const world = await start({ weight: 5 });
+    assert.equal(await world.pass(), "WeightUnsupported");
+    assert.ok(opens(world, world.secret()["tls.crt"]));
+    world.writes.length = 0;
+    await world.pass();
+    assert.equal(world.writes.length, 0);
+    world.info = infoOf({ ...world.info, settings: { ...world.info?.settings, weight: 1 } });
+    assert.deepEqual([await world.pass(), world.info.settings?.weight], ["Ready", 5]);
+    world.api.edit(KEYSPACES, "a", { spec: { weight: null } });
+    assert.deepEqual([await world.pass(), world.info.settings?.weight], ["Ready", 1]);
+  });
+
   it("waits for one that is loading, then adopts it with the settings it has", async () => {
     const world = await start();
     world.info = infoOf({

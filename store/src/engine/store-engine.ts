@@ -53,7 +53,6 @@ const SHORT_OF_SPACE = 2;
 /** The engine. Made by `openStoreEngine`, which also gives it its host. */
 export class StoreEngineCore implements StoreEngine {
   readonly #parts: EngineParts;
-  readonly writers = new Map<number, number>();
   readonly #regions = new Map<number, Region>();
   readonly #handles = new WeakMap<Region, RegionHandle>();
   /** Groups that do not run and have no records here. */
@@ -542,7 +541,6 @@ export class StoreEngineCore implements StoreEngine {
       },
       onFault: (region, error) => this.#onFault(region, error),
       condemn: (region, reason) => this.#condemn(region, reason),
-      onWriteElsewhere: (user) => this.writers.set(user, options.env.clock.monotonicMs()),
       onApplied: (commands) => {
         this.counters.entriesApplied++;
         this.counters.commandsApplied += commands;

@@ -124,8 +124,6 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
     region.advance(entry.index, entry.term);
     return;
   }
-  if (proposed === undefined && first !== undefined && first.command.clientId.length > 0)
-    region.context.onWriteElsewhere(first.user);
   if (first !== undefined && isOfKeyspace(first.command) && epoch.version === region.descriptor.epoch.version) {
     region.context.onApplied(applications.length);
     return region.context.keyspaces.apply(region, entry, applications);

@@ -108,8 +108,6 @@ export interface RegionContext extends StoreView {
   /** Commands applied, errors answered: for metrics. */
   onApplied(commands: number): void;
   onSnapshotApplied(): void;
-  /** An entry of a user is applied that was not proposed here. */
-  onWriteElsewhere(user: number): void;
 }
 
 /** A region's peer. Changed only by applied entries, membership changes and snapshots, all on the event loop. */

@@ -4,7 +4,7 @@ import { KvResponses, type KvResponsesInit } from "@rhea/proto";
 import { TurnQueue } from "../engine/turn-queue.js";
 import { open } from "../testing/test-engine.js";
 import { Answers } from "./answers.js";
-import { UserShares } from "./user-share.js";
+import { Users } from "./users.js";
 
 describe("the answers for a client that takes none", () => {
   it("keep 64 MiB of the regions that errors name, and the errors without them from there on", async () => {
@@ -26,8 +26,8 @@ describe("the answers for a client that takes none", () => {
         return false;
       },
     };
-    const share = new UserShares(env).of();
-    const answers = new Answers(wire, share, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
+    const user = new Users(engine.admission).of();
+    const answers = new Answers(wire, user, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
     for (let id = 0; id < 10_000; id++) answers.error(id, error);
     await env.time.settle();
     assert.deepEqual([codes.length, new Set(codes)], [10_000, new Set(["EPOCH_NOT_MATCH"])]);
@@ -52,8 +52,8 @@ describe("the answers for a client that takes none", () => {
         return false;
       };
       const wire = { remote: "mallory", queuedBytes: 0, listen: idle, close: idle, send };
-      const share = new UserShares(env).of();
-      const answers = new Answers(wire, share, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
+      const user = new Users(engine.admission).of();
+      const answers = new Answers(wire, user, new TurnQueue(env.scheduler), engine.counters, env.scheduler);
       for (let id = 0; id < 100; id++) answers.read(id, read);
       await env.time.settle();
       assert.ok(wire.queuedBytes < 66 << 20 && largest < 2 << 20, `${wire.queuedBytes} bytes, ${largest} in one`);

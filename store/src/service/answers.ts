@@ -3,7 +3,7 @@ import { LONG_STEP_BYTES, RheaError, errorToWire, inOwnTurn, type RpcStream, typ
 import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
 import type { EngineCounters } from "../engine/counters.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
-import type { UserShare } from "./user-share.js";
+import type { User } from "./users.js";
 
 /** Bytes of results in one message, roughly; one result may be larger. */
 const MESSAGE_BYTES = 256 << 10;
@@ -26,7 +26,7 @@ function bytesIn(part: unknown): number {
 
 export class Answers implements TurnTask {
   readonly #stream: RpcStream<unknown, KvResponsesInit>;
-  readonly #share: UserShare;
+  readonly #user: User;
   readonly #replies: TurnQueue;
   readonly #counters: EngineCounters;
   readonly #scheduler: Scheduler;
@@ -37,14 +37,14 @@ export class Answers implements TurnTask {
 
   constructor(
     stream: RpcStream<unknown, KvResponsesInit>,
-    share: UserShare,
+    user: User,
     replies: TurnQueue,
     counters: EngineCounters,
     scheduler: Scheduler,
   ) {
     this.#scheduler = scheduler;
     this.#stream = stream;
-    this.#share = share;
+    this.#user = user;
     this.#replies = replies;
     this.#counters = counters;
   }
@@ -56,7 +56,7 @@ export class Answers implements TurnTask {
 
   /** Whether work may be done that brings more of them. */
   get hasRoom(): boolean {
-    return this.unsentBytes <= LITTLE_BYTES || (this.#share.unsentWith(this) <= USER_BYTES && !this.#isFull);
+    return this.unsentBytes <= LITTLE_BYTES || (this.#user.unsentWith(this) <= USER_BYTES && !this.#isFull);
   }
 
   command(id: number, result: Uint8Array): void {
@@ -105,7 +105,7 @@ export class Answers implements TurnTask {
   /** Whether a large answer finds over so many times {@link USER_BYTES} waiting for this user. */
   #isTooMuch(bytes: number, times: number): boolean {
     const isMuch = bytes > 1_024 && this.unsentBytes + bytes > LITTLE_BYTES;
-    return isMuch && this.#share.unsentWith(this) > times * USER_BYTES;
+    return isMuch && this.#user.unsentWith(this) > times * USER_BYTES;
   }
 
   #push(result: KvResultInit & { readonly id: number }, bytes: number): void {

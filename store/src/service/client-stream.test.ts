@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AdmissionController } from "@rhea/common/admission";
 import {
   Command,
   CommandKind,
@@ -10,34 +11,35 @@ import {
 } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
-import { encodeEntry } from "../format/entry.js";
 import { REGION, bytes, execute, openAtLevel, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
-import { FairTurns } from "./fair-turns.js";
-import { UserShares } from "./user-share.js";
+import { Users } from "./users.js";
 
 const MIB = 1 << 20;
 const many = (count: number, operation: KvOperationInit) =>
   Array.from({ length: count }, (_, id) => ({ ...operation, id }));
 const gets = (count: number, key: string) => many(count, { read: { kind: ReadKind.READ_GET, key: bytes(key) } });
+const commands = (count: number, kind: CommandKind) =>
+  many(count, { command: Command.encode({ kind, key: bytes("k") }).finish() });
+const deletes = (count: number) => commands(count, CommandKind.CMD_DELETE);
 
-/** A store on which each step of a stream takes 0.1 ms. */
-async function openStore() {
+/** A store on which each step of a stream takes at least `stepMs`. */
+async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
   const subject = await openAtLevel(FEATURE_LEVEL);
   await put(subject, "large", "x".repeat(MIB));
   const { env, engine } = subject;
   let looks = 0;
-  const turns = new FairTurns({ ...env, clock: { ...env.clock, monotonicMs: () => 0.1 * looks++ } });
+  const clock = { ...env.clock, monotonicMs: () => env.clock.monotonicMs() + stepMs * looks++ };
+  const admission = new AdmissionController({ ...env, clock, heapLimitBytes });
   const options = { env, clusterId: 1, storeId: 1, incarnation: 1 } as unknown as StoreEngineOptions;
   const store = {
     engine,
     options,
-    turns,
     replies: new TurnQueue(env.scheduler),
-    shares: new UserShares(env, engine.writers),
+    users: new Users(admission),
   };
   /** Who was answered, in order. */
-  const order: string[] = [];
+  const order: object[] = [];
   const ask = (name: string, operations: readonly KvOperationInit[], isDeaf = false) => {
     const wire = {
       remote: name,
@@ -53,7 +55,7 @@ async function openStore() {
         for (const { read, error } of results) {
           if (wire.isDeaf) wire.queuedBytes += read?.value?.length ?? 0;
           if (error === undefined) wire.answers++;
-          order.push(name);
+          order.push(wire);
         }
         return wire.queuedBytes <= 4 * MIB;
       },
@@ -67,19 +69,21 @@ async function openStore() {
     return { wire, stream, send };
   };
   const pass = (ms: number) => env.time.settle().then(() => env.time.advance(ms));
-  return { subject, ask, order, pass, turns, shares: store.shares };
+  const tenantOf = (name: string) => store.users.of({ role: "admin", name }).tenant;
+  return { subject, tenantOf, admission, ask, order, pass, users: store.users };
 }
 
 describe("clients' streams", () => {
   it("let one user's merges rewrite 2 MiB at a time, and any number of small values", async () => {
-    const { ask, pass } = await openStore();
+    const { subject, ask, pass } = await openStore();
     const merges = (count: number, key: string) =>
       many(count, {
         command: Command.encode({ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("") }).finish(),
       });
-    const { wire, send } = ask("greedy", merges(5, "large"));
+    const resume = subject.internal.context.writeWaves.pause();
+    const { wire, send } = ask("greedy", [...merges(100, "small"), ...merges(5, "large")]);
     await pass(1);
-    send([...merges(1, "large"), ...merges(100, "small")]);
+    resume();
     await pass(5_000);
     assert.equal(wire.answers, 2 + 100);
     send(merges(1, "large"));
@@ -88,20 +92,22 @@ describe("clients' streams", () => {
   });
 
   it("ask for one turn for all reads of a wave", async () => {
-    const { ask, pass, turns } = await openStore();
-    const offer = turns.offer.bind(turns);
-    let offers = 0;
+    const { ask, pass, tenantOf } = await openStore();
+    const tenant = tenantOf("reader");
+    const run = tenant.run.bind(tenant);
+    let jobs = 0;
     const { wire } = ask("reader", gets(30, "k"));
-    turns.offer = (worker) => {
-      offers++;
-      offer(worker);
+    tenant.run = (...job) => {
+      jobs++;
+      run(...job);
     };
     await pass(1);
-    assert.deepEqual([wire.answers, offers], [30, 1]);
+    assert.deepEqual([wire.answers, jobs], [30, 1]);
   });
 
   it("count a large value against merges before it is applied", async () => {
-    const { ask, pass } = await openStore();
+    const { subject, ask, pass } = await openStore();
+    const resume = subject.internal.context.writeWaves.pause();
     const command = (kind: CommandKind, length: number) => ({
       command: Command.encode({ kind, key: bytes("k"), value: Buffer.alloc(length) }).finish(),
     });
@@ -109,18 +115,37 @@ describe("clients' streams", () => {
       command(CommandKind.CMD_PUT, MIB / 2),
       ...many(6, command(CommandKind.CMD_MERGE, 0)),
     ]);
+    await pass(1);
+    resume();
     await pass(5_000);
     assert.equal(wire.answers, 1 + 4);
   });
 
-  it("answer one request beside 3,000 of another client long before those, whose network waits meanwhile", async () => {
-    const { ask, order, pass } = await openStore();
-    const { wire } = ask("heavy", gets(3_000, "k"));
-    ask("light", gets(1, "k"));
-    assert.ok(wire.isHeld);
-    await pass(5_000);
-    assert.deepEqual([order.length, wire.isHeld], [3_001, false]);
-    assert.ok(order.indexOf("light") < 100);
+  for (const name of ["heavy", "another user"]) {
+    it(`answer one request of ${name} long before 3,000 on an earlier stream of heavy`, async () => {
+      const { ask, order, pass } = await openStore({ stepMs: 0.02 });
+      ask("heavy", gets(3_000, "k"));
+      const { wire } = ask(name, gets(1, "k"));
+      await pass(0);
+      assert.equal(order.length, 3_001);
+      assert.ok(order.indexOf(wire) < 300, `position ${order.indexOf(wire)}`);
+    });
+  }
+
+  it("share time by their users' weights, however many streams each user has", async () => {
+    const { ask, order, pass, tenantOf } = await openStore({ stepMs: 0.02 });
+    tenantOf("one").weight = 2;
+    for (let i = 0; i < 8; i++) ask("many", deletes(250));
+    const { wire } = ask("one", deletes(2_000));
+    await pass(100);
+    const ratio = order.slice(0, 2_000).filter((other) => other === wire).length / 2_000;
+    assert.ok(ratio > 0.58 && ratio < 0.75, `${ratio}`);
+  });
+
+  it("run as the tenant with a client's name, which other roles do not share", async () => {
+    const { users, admission } = await openStore();
+    assert.equal(users.of({ role: "client", name: "a" }).tenant, admission.tenant("user", "a"));
+    assert.notEqual(users.of({ role: "admin", name: "a" }).tenant, admission.tenant("user", "a"));
   });
 
   it("read for a client only as fast as it takes its answers", async () => {
@@ -135,7 +160,7 @@ describe("clients' streams", () => {
   });
 
   it("keep 64 MiB for a user with 100 clients that take nothing, serve another, and keep nothing when they are gone", async () => {
-    const { ask, pass, shares } = await openStore();
+    const { ask, pass, users } = await openStore();
     const deaf = Array.from({ length: 100 }, () => ask("mallory", gets(2, "large"), true));
     await pass(500);
     const { wire } = ask("alice", gets(2, "large"));
@@ -143,10 +168,10 @@ describe("clients' streams", () => {
     assert.ok(deaf.reduce((sum, one) => sum + one.wire.queuedBytes, 0) <= 66 * MIB);
     assert.equal(wire.answers, 2);
     for (const { stream } of deaf) stream.onClose();
-    const share = shares.of(deaf[0]?.wire.caller);
-    assert.ok(share.unsentWith({ unsentBytes: 0 }) > 32 * MIB, "closed on one side, their answers still wait");
+    const user = users.of(deaf[0]?.wire.caller);
+    assert.ok(user.unsentWith({ unsentBytes: 0 }) > 32 * MIB, "closed on one side, their answers still wait");
     for (const one of deaf) one.wire.queuedBytes = 0;
-    assert.deepEqual([share.open, share.unsentWith({ unsentBytes: 0 })], [0, 0]);
+    assert.deepEqual([user.open, user.unsentWith({ unsentBytes: 0 })], [0, 0]);
   });
 
   it("serve all large messages and scans that wait in line, also behind a client that leaves", async () => {
@@ -167,54 +192,18 @@ describe("clients' streams", () => {
   });
 
   it("count the whole message of a small command until it is applied, also when its client has left", async () => {
-    const { ask, pass, shares } = await openStore();
+    const { ask, pass, users } = await openStore();
     const command = Command.encode({ kind: CommandKind.CMD_DELETE, key: bytes("k") }).finish();
     const { wire, stream } = ask("a", [
       { id: 1, command },
       { id: 2, command: Buffer.alloc(500_000) },
     ]);
     stream.onClose();
-    const share = shares.of(wire.caller);
-    assert.deepEqual([share.open, share.openBytes > 500_000], [1, true]);
+    const user = users.of(wire.caller);
+    assert.deepEqual([user.open, user.openBytes > 500_000], [1, true]);
     await pass(0);
-    assert.deepEqual([share.open, share.openBytes], [0, 0]);
+    assert.deepEqual([user.open, user.openBytes], [0, 0]);
   });
-
-  for (const other of ["another user", "a"]) {
-    it(`have all of user a's large reads rest together beside a light client of ${other}`, async () => {
-      const { ask, pass } = await openStore();
-      ask(other, gets(1, "k"));
-      await pass(0);
-      const heavy = Array.from({ length: 4 }, () => ask("a", gets(5, "large")).wire);
-      const answered = () => heavy.reduce((sum, { answers }) => sum + answers, 0);
-      await pass(20);
-      assert.ok(answered() < 2 * heavy.length, `${answered()} answers`);
-      const { wire } = ask(other, gets(1, "k"));
-      await pass(0);
-      assert.equal(wire.answers, 1);
-      await pass(2_000);
-      assert.equal(answered(), 20);
-    });
-  }
-
-  for (const [other, atMost] of [
-    ["another user", 25],
-    ["a", 100],
-  ] as const) {
-    it(`serve ${atMost} of 100 large reads at once beside ${other}, if user a opens a new one for each`, async () => {
-      const { ask, pass } = await openStore();
-      const wires = [];
-      for (let i = 0; i < 100; i++) {
-        ask(other, gets(1, "k"));
-        wires.push(ask("a", gets(1, "large")).wire);
-        await pass(0);
-      }
-      const answered = wires.filter(({ answers }) => answers === 1).length;
-      assert.ok(answered <= atMost && answered > atMost - 10, `${answered} answers`);
-      await pass(5_000);
-      assert.ok(wires.every(({ answers }) => answers === 1));
-    });
-  }
 
   const key = bytes("large");
   for (const [what, operation] of Object.entries({
@@ -225,22 +214,16 @@ describe("clients' streams", () => {
       command: Command.encode({ kind: CommandKind.CMD_COMPARE_AND_PUT, key, value: key }).finish(),
     },
   })) {
-    it(`rest for the large value behind the short answer of ${what}`, async () => {
-      const { ask, pass } = await openStore();
-      ask("light", gets(1, "k"));
-      const { wire, send } = ask("heavy", []);
-      for (let i = 0; i < 10; i++) {
-        await pass(0);
-        send(many(1, operation));
-      }
-      assert.equal(wire.answers, 2);
-      await pass(1_000);
-      assert.equal(wire.answers, 10);
+    it(`charge for the large value behind the short answer of ${what}`, async () => {
+      const { ask, pass, tenantOf } = await openStore();
+      ask("a", many(1, operation));
+      await pass(0);
+      assert.ok(tenantOf("a").stats.busyMs > 5);
     });
   }
 
-  it("rest for the large value that was read for a repeated command", async () => {
-    const { subject, ask, pass } = await openStore();
+  it("charge for the large value that was read for a repeated command", async () => {
+    const { subject, ask, pass, tenantOf } = await openStore();
     const session = { clientId: Buffer.alloc(16), seq: 1, lowestOutstanding: 1, issuedAt: subject.env.clock.wallMs() };
     const compare = { ...session, kind: CommandKind.CMD_COMPARE_AND_PUT, key, value: key };
     await execute(subject, compare);
@@ -248,93 +231,23 @@ describe("clients' streams", () => {
       id,
       command: Command.encode(one).finish(),
     }));
-    ask("light", gets(1, "k"));
-    const { wire, send } = ask("heavy", []);
-    for (let i = 0; i < 10; i++) {
-      await pass(0);
-      send(pair);
-    }
-    assert.equal(wire.answers, 4);
+    ask("a", pair);
+    await pass(0);
+    assert.ok(tenantOf("a").stats.busyMs > 5);
   });
 
-  it("list the keys of many small values in one page, and without a rest", async () => {
-    const { subject, ask, pass } = await openStore();
+  it("list the keys of many small values in one page", async () => {
+    const { subject } = await openStore();
     for (let i = 0; i < 30; i++) await put(subject, `small/${i}`, "x".repeat(100_000));
     const read = { kind: ReadKind.READ_SCAN, key: bytes("small/"), keysOnly: true };
     assert.equal((await settled(subject.env, subject.region.read(read))).entries.length, 30);
-    ask("light", gets(1, "k"));
-    const { wire, send } = ask("lister", []);
-    for (let i = 0; i < 10; i++) {
-      send(many(1, { read }));
-      await pass(0);
-    }
-    assert.equal(wire.answers, 10);
   });
 
-  it("do not rest for their own earlier small calls", async () => {
+  it("never pause large reads or many writes beside another user", async () => {
     const { ask, pass } = await openStore();
-    const { wire, send } = ask("alone", gets(1, "k"));
-    await pass(0);
-    send(gets(20, "large"));
-    await pass(0);
-    assert.equal(wire.answers, 21);
-  });
-
-  for (const [other, tookMs, inBurstMs, laterMs] of [
-    ["another user", 200, 1_000, 1_800],
-    ["another user", 1_500, 1_000, 4_000],
-    ["a", 200, 600, 600],
-  ] as const) {
-    it(`have user a's large messages of ${tookMs} ms rest ${inBurstMs} ms beside ${other}, the seventh ${laterMs}`, async () => {
-      const { ask, pass, shares } = await openStore();
-      const share = shares.of({ role: "admin", name: "a" });
-      const wake = () => undefined;
-      for (let nth = 1; nth <= 7; nth++) {
-        assert.ok(share.largeMessages.take(2 * MIB, wake));
-        const done = share.workOnLarge(2 * MIB, 0);
-        ask(other, gets(1, "k"));
-        await pass(tookMs);
-        done();
-        await pass((nth < 7 ? inBurstMs : laterMs) - 1);
-        assert.ok(!share.largeMessages.take(2 * MIB, wake));
-        await pass(1);
-      }
-      assert.ok(share.largeMessages.take(2 * MIB, wake));
-    });
-  }
-
-  it("let 1,000 small writes at a time go without a rest, whoever else is at work", async () => {
-    const { ask, pass } = await openStore();
-    const command = Command.encode({ kind: CommandKind.CMD_DELETE, key: bytes("k") }).finish();
     ask("light", gets(1, "k"));
-    const { wire } = ask("busy", many(1_000, { command }));
+    const { wire } = ask("busy", [...gets(20, "large"), ...deletes(2_000)]);
     await pass(0);
-    assert.equal(wire.answers, 1_000);
-  });
-
-  for (const [user, restMs] of [
-    [7, 300],
-    [0, 0],
-  ] as const) {
-    it(`have 100 ms of user 0's heavy work rest ${restMs} ms while user ${user} writes through another leader`, async () => {
-      const { subject, ask, pass, shares } = await openStore();
-      const share = shares.of(ask("heavy", []).wire.caller);
-      const session = { clientId: Buffer.alloc(16), seq: 1, issuedAt: subject.env.clock.wallMs() };
-      const commands = [Command.encode({ ...session, kind: CommandKind.CMD_DELETE, key }).finish()];
-      const data = encodeEntry({ ...subject.region.descriptor.epoch, featureLevel: 1, commands, user });
-      subject.internal.requireNode().apply({ data });
-      await pass(0);
-      assert.equal(share.restAfter(100), restMs);
-    });
-  }
-
-  it("have heavy work rest only while another user is at work", async () => {
-    const { ask, pass, shares } = await openStore();
-    const share = shares.of(ask("heavy", []).wire.caller);
-    assert.equal(share.restAfter(100), 0);
-    ask("light", []);
-    assert.ok(share.restAfter(100) > 200);
-    await pass(1_000);
-    assert.equal(share.restAfter(100), 0);
+    assert.equal(wire.answers, 2_020);
   });
 });

@@ -11,14 +11,15 @@ import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply
 import { admitCommand, answerHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
 import { Answers } from "./answers.js";
 import { admitCopy } from "./copies.js";
-import type { FairTurns, Worker } from "./fair-turns.js";
 import { ParkedReads } from "./parked-reads.js";
 import { RequestTimes } from "./request-times.js";
 import type { ServedEngine } from "./served-engine.js";
-import type { UserShare, UserShares } from "./user-share.js";
+import type { User, Users } from "./users.js";
 
-/** A longer message waits for its user's allowance. */
+/** A longer message waits for its user's semaphore. */
 const LARGE_BYTES = 1 << 20;
+/** A large message for an unavailable region holds the semaphore for at most this long. */
+const LARGE_TIMEOUT_MS = 1_000;
 /** Operations without an answer: from so many of a stream it waits, from so many of a user they are refused. */
 const STREAM_OPEN = 10_000;
 const USER_OPEN = 131_072;
@@ -30,18 +31,21 @@ const FEW_OPEN = 2;
 const KEY_BYTES = 160;
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
-/** A stream is heavy with more open operations, with a large message or read, or when one step of several takes so many ms; and for a while after. */
-const HEAVY = { open: 1_024, readBytes: 256 << 10, workedMs: 20, forMs: 1_000 } as const;
-/** Work beside the steps, in ms: moving a byte of a large value; replicating and applying a command, or a key of a list. */
-const LATER_MS = { byte: 6 / 2 ** 20, command: 0.02, key: 0.005 } as const;
+/** Estimated time outside the stream's steps: in raft, apply, the engine and the network. */
+const COST_MS = {
+  message: 0.05,
+  command: 0.015,
+  key: 0.005,
+  byteWritten: 10 / 2 ** 20,
+  byteRead: 6 / 2 ** 20,
+} as const;
 
 /** What the streams of a store share. */
 interface Store {
   readonly engine: ServedEngine;
   readonly options: StoreEngineOptions;
   readonly replies: TurnQueue;
-  readonly turns: FairTurns;
-  readonly shares: UserShares;
+  readonly users: Users;
 }
 
 /** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
@@ -51,10 +55,10 @@ interface CountingSink extends Required<ReplySink> {
   readonly grow: ((bytes: number) => void) | undefined;
 }
 
-export class ClientStream implements Worker {
+export class ClientStream {
   readonly #stream: RpcStream<Uint8Array, KvResponsesInit>;
   readonly #store: Store;
-  readonly #share: UserShare;
+  readonly #user: User;
   readonly #answers: Answers;
   readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
@@ -70,49 +74,47 @@ export class ClientStream implements Worker {
   #served = 0;
   /** Its part of the user's open operations. */
   #open = 0;
-  /** When it was last seen to be heavy; undefined: it is light. */
-  #heavyAtMs: number | undefined;
-  /** Heavy work that its user has not been charged yet. */
-  #owedMs = 0;
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
-  readonly #wake = (): void => this.#store.turns.offer(this);
+  /** A stream has at most one job. A long job moves to another lane, so the user's other streams overtake it. */
+  #hasJob = false;
+  readonly #job = (): boolean => (this.#hasJob = this.#step());
+  readonly #wake = (): void => {
+    if (this.#hasJob) return;
+    this.#hasJob = true;
+    this.#user.tenant.run(this.#job, "writes");
+  };
   #isRestoreClient = false;
   #isWakeDue = false;
   readonly #wakeAsDue = (): void => {
     this.#isWakeDue = false;
     this.#wake();
   };
-  readonly #onValuesRead = (bytes: number): void => {
-    if (bytes > HEAVY.readBytes) this.#charge(bytes * LATER_MS.byte);
-  };
-  readonly #onSlowWork = (ms: number): void => this.#charge(ms);
+  readonly #charge = (ms: number): void => this.#user.tenant.charge(ms);
+  readonly #onValuesRead = (bytes: number): void => this.#charge(bytes * COST_MS.byteRead);
 
   constructor(stream: RpcStream<Uint8Array, KvResponsesInit>, store: Store) {
     this.#stream = stream;
     this.#store = store;
-    this.#share = store.shares.of(stream.caller);
-    this.#answers = new Answers(stream, this.#share, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#user = store.users.of(stream.caller);
+    this.#answers = new Answers(stream, this.#user, store.replies, store.engine.counters, store.options.env.scheduler);
     this.#times = new RequestTimes(store.options.env.clock, store.replies);
     this.#parked = new ParkedReads(
       { read: (id, result) => this.#answers.read(id, result), resume: (id, read) => this.#resume(id, read) },
-      this.#share,
-      store.shares,
+      this.#user,
+      store.users,
     );
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
-      this.#share.open += change;
+      this.#user.open += change;
     });
     store.engine.counters.clientStreams++;
   }
 
   onMessage(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
-    const nowMs = (this.#share.heardMs = this.#store.options.env.clock.monotonicMs());
-    if (bytes.length > LARGE_BYTES) this.#turnHeavy();
-    else if (nowMs - (this.#heavyAtMs ?? nowMs) > HEAVY.forMs) this.#heavyAtMs = undefined;
     this.#messages.push(bytes);
-    this.#arrivalsMs.push(nowMs);
+    this.#arrivalsMs.push(this.#store.options.env.clock.monotonicMs());
     this.#wake();
     if (this.#current !== undefined || this.#messages.length > 0) this.#stream.hold?.(true);
   }
@@ -127,18 +129,16 @@ export class ClientStream implements Worker {
     this.#store.engine.counters.clientStreams--;
   }
 
-  step(): boolean {
+  #step(): boolean {
     const read = this.#reads[this.#served]?.read;
     const isTaken = this.#current === undefined && this.#messages.length === 0;
     if (isTaken) this.#stream.hold?.(false);
     if (isTaken && read === undefined) return false;
     // A place in a line that this stream cannot use now would hold up those behind it.
     const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
-    if (!hasRoom) this.#share.longReads.leave(this.#wake);
-    if (!hasRoom || read?.mayTakeLong === true) this.#share.largeMessages.leave(this.#wake);
-    const mayWork =
-      hasRoom && !(this.#heavyAtMs === undefined ? this.#share.isOverdrawn : this.#share.rests(this.#wake));
-    if (mayWork && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
+    if (!hasRoom) this.#user.longReads.cancel(this.#wake);
+    if (!hasRoom || read?.mayTakeLong === true) this.#user.largeMessages.cancel(this.#wake);
+    if (hasRoom && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
     this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
       if (this.#state === "open" && this.#answers.unsentBytes === 0) this.#answers.send({});
@@ -147,35 +147,17 @@ export class ClientStream implements Worker {
     return false;
   }
 
-  onWorked(ms: number): void {
-    // One operation that took long may have met a pause of the process.
-    if (this.#open > (ms >= HEAVY.workedMs ? FEW_OPEN : HEAVY.open)) this.#charge(ms);
-  }
-
-  /** Has its user rest for heavy work, a millisecond at a time. */
-  #charge(ms: number): void {
-    if ((this.#owedMs += ms) < 1) return;
-    this.#turnHeavy();
-    this.#share.charge(this.#owedMs);
-    this.#owedMs = 0;
-  }
-
-  #turnHeavy(): void {
-    this.#heavyAtMs = this.#store.options.env.clock.monotonicMs();
-    this.#share.light.delete(this);
-  }
-
   #serve(read: ReadyRead): boolean {
-    const { longReads } = this.#share;
-    if (read.mayTakeLong && !longReads.take(1, this.#wake)) return false;
+    const { longReads } = this.#user;
+    if (read.mayTakeLong && !longReads.tryAcquire(1, this.#wake)) return false;
     if (2 * ++this.#served >= this.#reads.length) {
       this.#reads.splice(0, this.#served);
       this.#served = 0;
     }
     const done = read.serve();
     if (!read.mayTakeLong) return true;
-    if (done === undefined) longReads.give(1);
-    else void done.then(() => longReads.give(1));
+    if (done === undefined) longReads.release(1);
+    else void done.then(() => longReads.release(1));
     return true;
   }
 
@@ -203,12 +185,13 @@ export class ClientStream implements Worker {
     const [bytes] = this.#messages;
     if (bytes === undefined) return undefined;
     const isLarge = bytes.length > LARGE_BYTES;
-    if (isLarge && !this.#share.largeMessages.take(bytes.length, this.#wake)) return undefined;
+    if (isLarge && !this.#user.largeMessages.tryAcquire(bytes.length, this.#wake)) return undefined;
     this.#messages.shift();
     this.#arrivedMs = this.#arrivalsMs.shift() ?? 0;
     const sink =
       bytes.length > SHORT_BYTES || this.#open > FEW_OPEN ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
     sink.count(1);
+    this.#charge(COST_MS.message);
     return { parts: requestParts(bytes), sink };
   }
 
@@ -261,12 +244,11 @@ export class ClientStream implements Worker {
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
     sink.grow?.(KEY_BYTES * command.entries.length);
-    const keys = command.entries.length;
-    if (this.#open + keys > HEAVY.open) this.#charge(LATER_MS.command + keys * LATER_MS.key);
-    const counted = admitCopy(region, command, this.#share, sink);
+    this.#charge(COST_MS.command + command.entries.length * COST_MS.key + bytes.length * COST_MS.byteWritten);
+    const counted = admitCopy(region, command, this.#user, sink);
     if (counted instanceof RheaError) return counted;
     const timed = this.#times.timed(writeTimes.get(command.kind), this.#arrivedMs, counted);
-    region.proposals.submit({ id, sink: timed, command, bytes: asBuffer(bytes), user: this.#share.user }, epoch);
+    region.proposals.submit({ id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id }, epoch);
     return undefined;
   }
 
@@ -286,11 +268,8 @@ export class ClientStream implements Worker {
       const why = "the cluster is being restored from a backup: retry when the restore has finished";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
     }
-    if (
-      this.#share.open > USER_OPEN ||
-      (this.#share.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)
-    ) {
-      const why = `store ${engine.storeId}: ${this.#share.open} operations of this user with ${this.#share.openBytes} bytes are outstanding; retry later`;
+    if (this.#user.open > USER_OPEN || (this.#user.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)) {
+      const why = `store ${engine.storeId}: ${this.#user.open} operations of this user with ${this.#user.openBytes} bytes are outstanding; retry later`;
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
     }
     const region = engine.internal(regionId);
@@ -300,11 +279,11 @@ export class ClientStream implements Worker {
   }
 
   #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {
-    const onDone = isLarge ? this.#share.workOnLarge(bytes, bytes * LATER_MS.byte) : undefined;
+    const onDone = isLarge ? this.#releaserOfLarge(bytes) : undefined;
     let [open, held] = [0, 0];
     const grow = (more: number): void => {
       held += more;
-      this.#share.openBytes += more;
+      this.#user.openBytes += more;
     };
     grow(bytes);
     const count = (change: 1 | -1): void => {
@@ -316,12 +295,22 @@ export class ClientStream implements Worker {
     return this.#sinkFor(count, grow);
   }
 
+  /** The returned function releases in a later turn, because responses are produced in the middle of applying an entry. */
+  #releaserOfLarge(bytes: number): () => void {
+    const { scheduler } = this.#store.options.env;
+    let isHeld = true;
+    const release = (): void => {
+      if (!isHeld) return;
+      isHeld = false;
+      timeout.cancel();
+      this.#user.largeMessages.release(bytes);
+    };
+    const timeout = scheduler.setTimer(LARGE_TIMEOUT_MS, release);
+    return () => scheduler.nextTurn(release);
+  }
+
   #sinkFor(count: CountingSink["count"], grow?: CountingSink["grow"]): CountingSink {
-    const { command, read, error } = afterEachAnswer(this.#answers, () => {
-      count(-1);
-      if (this.#open === 0 && this.#heavyAtMs === undefined && this.#state === "open")
-        this.#share.light.set(this, this.#store.options.env.clock.monotonicMs());
-    });
+    const { command, read, error } = afterEachAnswer(this.#answers, () => count(-1));
     const whenReady = (ready: ReadyRead): void => {
       if (this.#state === "closed") count(-1);
       else this.#reads.push({ read: ready, sink });
@@ -330,7 +319,7 @@ export class ClientStream implements Worker {
       this.#isWakeDue = true;
       void Promise.resolve().then(this.#wakeAsDue);
     };
-    const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#onSlowWork];
+    const [onValuesRead, onSlowWork] = [this.#onValuesRead, this.#charge];
     const park: CountingSink["park"] = (id, bytes, onGone) => {
       const parked = this.#parked.add(id, bytes, onGone);
       count(-1);
@@ -357,9 +346,8 @@ export class ClientStream implements Worker {
     this.#retry?.cancel();
     this.#parked.close();
     this.#answers.close();
-    this.#share.light.delete(this);
     this.#stream.hold?.(false);
-    this.#share.longReads.leave(this.#wake);
-    this.#share.largeMessages.leave(this.#wake);
+    this.#user.longReads.cancel(this.#wake);
+    this.#user.largeMessages.cancel(this.#wake);
   }
 }

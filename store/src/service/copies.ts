@@ -4,31 +4,24 @@ import type { Command } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReplySink } from "../region/reply-sink.js";
-import type { UserShare } from "./user-share.js";
+import type { User } from "./users.js";
 
 /** What one user's open commands may copy, over all regions. Who finds some left gets all that it needs. Small copies do not wait behind large ones. */
 const MOST_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
 /** So much that is not applied yet may make any value of the region large before the merge gets to it. */
 const UNAPPLIED_BYTES = 256 << 10;
-/** A large copy counts on after its answer, for about as long as the engine takes to write it. */
-const LINGER_MS_PER_BYTE = 16 / 2 ** 20;
 const RETRY_MS = 25;
 
 /** Counts what the command will copy. Returns the sink for its answer, or SERVER_BUSY. */
-export function admitCopy<S extends ReplySink>(
-  region: Region,
-  command: Command,
-  share: UserShare,
-  sink: S,
-): S | RheaError {
+export function admitCopy<S extends ReplySink>(region: Region, command: Command, user: User, sink: S): S | RheaError {
   if (ruleOf(command).copies !== true || !region.isLeader) return sink;
   const stored = storedBytes(region, command);
   sink.onValuesRead?.(stored);
   const { unappliedBytes } = region.proposals;
   const bytes = stored + (unappliedBytes > UNAPPLIED_BYTES ? unappliedBytes : 0);
   const size = bytes > SMALL_BYTES ? "large" : "small";
-  const { copiedBytes } = share;
+  const { copiedBytes } = user;
   if (copiedBytes[size] >= MOST_BYTES[size]) {
     const why = `merges of this user are rewriting up to ${copiedBytes[size]} bytes of values; retry later`;
     return new RheaError("SERVER_BUSY", `store ${region.context.storeId}: ${why}`, {
@@ -37,9 +30,7 @@ export function admitCopy<S extends ReplySink>(
   }
   copiedBytes[size] += bytes;
   const giveBack = (): void => void (copiedBytes[size] -= bytes);
-  const lingerMs = Math.floor(stored * LINGER_MS_PER_BYTE);
-  const onAnswer = lingerMs === 0 ? giveBack : () => void region.context.env.scheduler.setTimer(lingerMs, giveBack);
-  return { ...sink, ...afterEachAnswer(sink, onAnswer) };
+  return { ...sink, ...afterEachAnswer(sink, giveBack) };
 }
 
 function storedBytes({ context }: Region, command: Command): number {

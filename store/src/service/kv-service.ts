@@ -4,10 +4,9 @@ import { KvMethods } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
 import { ClientStream } from "./client-stream.js";
-import { FairTurns } from "./fair-turns.js";
 import { listRoutes } from "./routes.js";
 import type { ServedEngine } from "./served-engine.js";
-import { UserShares } from "./user-share.js";
+import { Users } from "./users.js";
 
 /** Makes the Kv service of a store; the function registers it on a server. */
 export function createKvService(
@@ -15,13 +14,7 @@ export function createKvService(
   options: StoreEngineOptions,
   replies: TurnQueue,
 ): (server: RpcServer) => void {
-  const store = {
-    engine,
-    options,
-    replies,
-    turns: new FairTurns(options.env),
-    shares: new UserShares(options.env, engine.writers),
-  };
+  const store = { engine, options, replies, users: new Users(engine.admission) };
   // A stream decodes its messages itself, bit by bit.
   const operations = { ...KvMethods.Operations, decodeRequest: (bytes: Uint8Array) => bytes };
   return (server) => {

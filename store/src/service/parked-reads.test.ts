@@ -14,11 +14,11 @@ const waits = (count: number) => Array.from({ length: count }, () => wait());
 /** A store on which lock "x" is held for 3 s. Its users may write the keys that begin with "x". */
 async function openStore() {
   const subject = await openAtLevel(4);
-  const { ask, shares } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
+  const { ask, users } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
   const command = (kind: CommandKind, claim = 1) =>
     execute(subject, { kind, key, lock: { acquirer: Buffer.alloc(16), claim, leaseMs: 3_000 } });
   await command(CommandKind.CMD_LOCK);
-  return { ...subject, ask, command, shares, time: subject.env.time };
+  return { ...subject, ask, command, users, time: subject.env.time };
 }
 
 describe("a read of a lock's owner", () => {
@@ -92,14 +92,14 @@ describe("reads that wait for a lock", () => {
   });
 
   it("are bounded for each user and store, hold nothing else up, and leave with their stream", async () => {
-    const { ask, command, shares } = await openStore();
-    const { heard, stream, share } = await ask([...waits(4_097), { kind: ReadKind.READ_GET, key }]);
+    const { ask, command, users } = await openStore();
+    const { heard, stream, user } = await ask([...waits(4_097), { kind: ReadKind.READ_GET, key }]);
     assert.deepEqual(heard, ["4096 SERVER_BUSY", "4097 free"]);
-    assert.deepEqual([share.open, share.openBytes], [0, 0]);
+    assert.deepEqual([user.open, user.openBytes], [0, 0]);
     const others = [await ask(waits(4_096), "b"), await ask(waits(4_096), "c"), await ask(waits(4_096), "d")];
     assert.deepEqual((await ask([wait()], "e")).heard, ["0 SERVER_BUSY"]);
     for (const one of [stream, ...others.map((other) => other.stream)]) one.onClose();
-    assert.deepEqual([share.parkedBytes, shares.parkedBytes], [0, 0]);
+    assert.deepEqual([user.parkedBytes, users.parkedBytes], [0, 0]);
     const last = await ask([wait()]);
     await command(CommandKind.CMD_UNLOCK);
     assert.deepEqual(last.heard, ["0 free"]);

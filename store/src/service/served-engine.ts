@@ -1,5 +1,6 @@
 /** What the service for clients uses of the store's engine. */
 import type { RheaError } from "@rhea/common";
+import type { AdmissionController } from "@rhea/common/admission";
 import type { StoreEngine } from "../engine/api.js";
 import type { EngineCounters } from "../engine/counters.js";
 import type { Region } from "../region/region.js";
@@ -7,8 +8,7 @@ import type { Region } from "../region/region.js";
 /** The engine as streams and routes see it. */
 export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "regions"> {
   readonly counters: EngineCounters;
-  /** By user, when a write of its was applied last that another store had taken in; monotonic ms. */
-  readonly writers: ReadonlyMap<number, number>;
+  readonly admission: AdmissionController;
   readonly isClosing: boolean;
   readonly restoreGate: { readonly isClosed: boolean };
   /** `errorFor`: what to answer for a region that was merged away, if this store knows its heirs. */

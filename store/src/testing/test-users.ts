@@ -3,17 +3,16 @@ import { KvRequests, type Grant, type KvResponsesInit, type KvResultInit, type R
 import type { StoreEngineOptions } from "../engine/api.js";
 import { TurnQueue } from "../engine/turn-queue.js";
 import { ClientStream } from "../service/client-stream.js";
-import { FairTurns } from "../service/fair-turns.js";
 import { reachOf } from "../service/grants.js";
-import { UserShares } from "../service/user-share.js";
+import { Users } from "../service/users.js";
 import { REGION, type Subject } from "./test-engine.js";
 
 /** All users have `grants`: at first, to write the keys that begin with "x". `show` puts an answer that is no error into words. */
 export function serveUsers({ env, engine, region }: Subject, show: (result: KvResultInit) => string) {
   const grants: Grant[] = [{ prefix: "x", access: "write" }];
   const options = { env, clusterId: 1, storeId: 1, reachOf: () => reachOf(grants) } as unknown as StoreEngineOptions;
-  const shares = new UserShares(env, engine.writers);
-  const store = { engine, options, shares, turns: new FairTurns(env), replies: new TurnQueue(env.scheduler) };
+  const users = new Users(engine.admission);
+  const store = { engine, options, users, replies: new TurnQueue(env.scheduler) };
   /** Opens a stream with these reads; `heard` has what they are answered, in order. */
   const ask = async (reads: readonly ReadInit[], name = "ada") => {
     const heard: string[] = [];
@@ -28,7 +27,7 @@ export function serveUsers({ env, engine, region }: Subject, show: (result: KvRe
     const regions = [{ regionId: REGION, ...region.descriptor.epoch, operations }];
     stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
     await env.time.settle();
-    return { heard, stream, share: shares.of(caller) };
+    return { heard, stream, user: users.of(caller) };
   };
-  return { ask, grants, shares };
+  return { ask, grants, users };
 }

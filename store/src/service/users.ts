@@ -1,0 +1,62 @@
+/** The limits that all streams of one native user share, so that more connections get no more of the store. */
+import { crc32 } from "@rhea/common";
+import type { AdmissionController, Tenant } from "@rhea/common/admission";
+import { Semaphore } from "./semaphore.js";
+
+/** Bytes of large messages in progress. Other users' writes wait for the same fsync. */
+const LARGE_BYTES = 1.5 * 2 ** 20;
+/** Concurrent scans and multi-gets: fewer than the engine has threads. */
+const LONG_READS = 8;
+
+export class User {
+  /** Identifies the user in the log. Administrators have 0. */
+  readonly id: number;
+  readonly tenant: Tenant;
+  readonly largeMessages = new Semaphore(LARGE_BYTES);
+  readonly longReads = new Semaphore(LONG_READS);
+  /** Operations without an answer, and the bytes of their messages. */
+  open = 0;
+  openBytes = 0;
+  /** Of the stored values that its merges are rewriting (`copies.ts`). */
+  readonly copiedBytes = { small: 0, large: 0 };
+  /** Of its reads that wait for a lock or a change. */
+  parkedBytes = 0;
+  readonly #behind = new Set<{ readonly unsentBytes: number }>();
+
+  constructor(id: number, tenant: Tenant) {
+    this.id = id;
+    this.tenant = tenant;
+  }
+
+  /** Bytes of answers that wait in all streams which have asked this: those that hold more than a little. */
+  unsentWith(stream: { readonly unsentBytes: number }): number {
+    let sum = 0;
+    for (const other of this.#behind) {
+      if (other.unsentBytes === 0) this.#behind.delete(other);
+      else if (other !== stream) sum += other.unsentBytes;
+    }
+    this.#behind.add(stream);
+    return sum + stream.unsentBytes;
+  }
+}
+
+/** The users of one store, by the name in the certificate. Without TLS all callers are one user. */
+export class Users {
+  /** Of the reads of all users that wait for a lock or a change. */
+  parkedBytes = 0;
+  readonly #users = new Map<string, User>();
+  readonly #admission: AdmissionController;
+
+  constructor(admission: AdmissionController) {
+    this.#admission = admission;
+  }
+
+  of({ role, name } = { role: "system", name: "anonymous" }): User {
+    // Weights are looked up by a client's bare name, which cannot contain a slash.
+    const key = role === "client" ? name : `${role}/${name}`;
+    const id = role === "client" ? crc32(Buffer.from(name)) : 0;
+    const user = this.#users.get(key) ?? new User(id, this.#admission.tenant("user", key));
+    this.#users.set(key, user);
+    return user;
+  }
+}

@@ -64,6 +64,30 @@ describe("the calls of all keyspaces on a store", function () {
     assert.equal((await rig.at(4).ask("Put", { key: "k" })).error, "8 etcdserver: too many requests");
   });
 
+  it("renew leases while queued writes fill the request budget", async () => {
+    const rig = await Rig.start();
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    Object.assign(rig.store(1).host, { heapLimitBytes: HEAP_BYTES });
+    rig.log.isHeld = true;
+    const puts = keysUpTo(200).map((key) => rig.at(1).begin("Put", { key }));
+    const renewals = [1, 4].map((storeId) => rig.at(storeId).begin("LeaseKeepAlive", { id: 1n }));
+    await rig.time.advance(10);
+    assert.equal(puts.at(-1)?.status?.code, 8);
+    rig.log.commit();
+    await rig.time.advance(100);
+    for (const { responses } of renewals) assert.equal(responses[0]?.ttl, 60);
+  });
+
+  it("admit 100 concurrent puts of 1 MiB on a heap of 2 GiB", async () => {
+    const [rig, value] = [await Rig.start(), "v".repeat(1 << 20)];
+    Object.assign(rig.store(1).host, { heapLimitBytes: 2 ** 31 });
+    rig.log.isHeld = true;
+    const puts = keysUpTo(100).map((key) => rig.at(1).begin("Put", { key, value }));
+    await rig.time.advance(10);
+    for (const { status } of puts) assert.equal(status, undefined);
+    assert.ok(rig.peer(1).replica.tenant.memory.usedBytes > 100 << 20);
+  });
+
   for (const kind of ["watchers", "responses"] as const) {
     it(`keep their ${kind} within a third of its heap, leave room for a small one, and give all back`, async () => {
       const rig = await Rig.start();

@@ -91,13 +91,15 @@ export interface ClientCertificate {
 
 /** One connection's way into its keyspace. */
 export interface Entrance {
+  /** Lets the store measure and close the keyspace's connections under memory pressure. */
+  onConnected?(load: PortLoad): void;
   /** For metrics: the port has refused a call instead of serving it. */
   onRefused?(path: string, status: Status): void;
   readonly keyspace: string;
   /** Of the store that has the connection. */
   readonly storeId: number;
   /** All that the port does for the connection runs on it. */
-  readonly tenant: Pick<Tenant, "run" | "portLoad">;
+  readonly tenant: Pick<Tenant, "run">;
   /** Takes a call whose headers have come. May end it at once. Never throws. */
   serve(call: Call): CallListener;
 }

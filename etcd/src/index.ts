@@ -4,5 +4,5 @@ export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, Ro
 export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./serve/replica.js";
 export { ROW } from "./state/rows.js";
-export type { LiveMemory } from "./shedding.js";
+export type { LiveMemory } from "./memory-pressure.js";
 export { SLAB_BYTES } from "./unpooled.js";

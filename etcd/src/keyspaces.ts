@@ -7,7 +7,7 @@ import {
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
 } from "@rhea/proto";
-import { CALL_BYTES, KEEP_ALIVE_PATH, WATCH_PATH } from "./call.js";
+import { KEEP_ALIVE_PATH, WATCH_PATH, type PortLoad } from "./call.js";
 import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
@@ -17,12 +17,12 @@ import { RelayService } from "./front/relay-service.js";
 import { Routed, type Front, type Origin } from "./front/routed.js";
 import { DEAF, outcomeOf, type Handed } from "./handed.js";
 import type { Group, Host } from "./host.js";
+import { MemoryPressure, type LiveMemory } from "./memory-pressure.js";
 import { WatchCall } from "./resume/watch-call.js";
 import { HeapGuard } from "./serve/heap-guard.js";
 import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
-import { SHED_MS, SHED_REST_BYTES, chooseShed, type LiveMemory } from "./shedding.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
@@ -38,6 +38,7 @@ export class Keyspaces implements Door, Front {
   readonly #admission: AdmissionController;
   readonly #passwords: Passwords;
   readonly #heap: HeapGuard;
+  readonly #pressure: MemoryPressure;
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #calls = new Set<Routed>();
@@ -56,6 +57,7 @@ export class Keyspaces implements Door, Front {
     this.#admission = admission;
     this.#passwords = new Passwords(host.rng, host.bcrypt);
     this.#heap = new HeapGuard(host);
+    this.#pressure = new MemoryPressure(host);
     this.#management = new Management(
       host,
       (keyspace) => (call) => new Routed(this, call, { keyspace, caller: null }, MANAGE),
@@ -149,15 +151,11 @@ export class Keyspaces implements Door, Front {
 
   /** Call it after each full garbage collection. */
   onMeasured(live: LiveMemory): void {
-    const { heapLimitBytes, logger } = this.host;
-    for (const [keyspace, countedBytes] of chooseShed(live, heapLimitBytes, () => this.#weigh())) {
-      logger.log(
-        "warn",
-        "memory is short, so a keyspace loses its calls here for 5 s: lower its load, or give the stores more memory",
-        { keyspace, countedBytes, ...live, heapLimitBytes },
-      );
+    for (const tenant of this.#pressure.relieve(live, () => this.#countCalls())) {
       this.#heap.actions.shed_calls++;
-      this.#shed(keyspace);
+      for (const call of this.#calls) if (call.origin.tenant === tenant) call.end(ERRORS.shed);
+      for (const [stream, owner] of this.#streams) if (owner === tenant) stream.end(ERRORS.shed);
+      this.#replicas.get(tenant.name)?.endCalls(ERRORS.shed);
     }
   }
 
@@ -173,7 +171,8 @@ export class Keyspaces implements Door, Front {
 
   serveHere(call: Handed): CallListener {
     // The call may have entered before the restore began, or at a store that has not heard of it.
-    if (call.caller === null || !this.#isRestoring) return serveHere(this.#replicas.get(call.keyspace), call);
+    if (call.caller === null || !this.#isRestoring)
+      return serveHere(this.#replicas.get(call.keyspace), call, this.#pressure);
     call.end(outcomeOf(ERRORS.restoring));
     return DEAF;
   }
@@ -196,32 +195,12 @@ export class Keyspaces implements Door, Front {
     return this.host.isRestoring?.() === true;
   }
 
-  /** What each keyspace has to lose, in bytes: its calls, and once those are shed, its connections. */
-  *#weigh(): Iterable<[string, number]> {
-    const keyspaces = this.#admission.tenants().filter(({ kind }) => kind === "keyspace");
-    const calls = new Map(keyspaces.map(({ name }) => [name, this.#replicas.get(name)?.calls.size ?? 0]));
-    for (const { origin } of this.#calls) calls.set(origin.keyspace, (calls.get(origin.keyspace) ?? 0) + 1);
-    for (const [name, count] of calls) {
-      const { isShed, budgets, jobCount, portLoad } = this.#admission.tenant("keyspace", name);
-      const reserved = Object.values(budgets).reduce((sum, { usedBytes }) => sum + usedBytes, 0);
-      yield [name, (portLoad?.bytes ?? 0) + (isShed ? 0 : reserved + CALL_BYTES * (jobCount + count))];
-    }
-  }
-
-  #shed(keyspace: string): void {
-    const tenant = this.#admission.tenant("keyspace", keyspace);
-    if (tenant.isShed) {
-      tenant.portLoad?.shrinkTo(0);
-      return;
-    }
-    tenant.isShed = true;
-    const { scheduler } = this.host;
-    scheduler.setTimer(SHED_MS, () => (tenant.isShed = false));
-    for (let ms = TICK_MS; ms < SHED_MS; ms += TICK_MS)
-      scheduler.setTimer(ms, () => tenant.portLoad?.shrinkTo(SHED_REST_BYTES));
-    for (const call of this.#calls) if (call.origin.tenant === tenant) call.end(ERRORS.shed);
-    for (const [stream, owner] of this.#streams) if (owner === tenant) stream.end(ERRORS.shed);
-    this.#replicas.get(keyspace)?.endCalls(ERRORS.shed);
+  #countCalls(): Map<Tenant, number> {
+    const counts = new Map(this.#admission.tenants().map((tenant) => [tenant, 0]));
+    for (const { tenant, calls } of this.#replicas.values()) counts.set(tenant, calls.size);
+    for (const { origin } of this.#calls)
+      if (origin.tenant !== undefined) counts.set(origin.tenant, (counts.get(origin.tenant) ?? 0) + 1);
+    return counts;
   }
 
   /** Among a keyspace's client CAs. The replica here may not have the newest. */
@@ -248,13 +227,14 @@ export class Keyspaces implements Door, Front {
       const origin = token === "" ? withoutToken : { keyspace, tenant, caller: { user, authority, token } };
       return isStream ? this.#openStream(call, origin, method) : new Routed(this, call, origin, method);
     };
-    return { keyspace, storeId: this.host.storeId, tenant, serve, onRefused };
+    const onConnected = (load: PortLoad): void => void this.#pressure.portLoads.set(tenant, load);
+    return { keyspace, storeId: this.host.storeId, tenant, serve, onConnected, onRefused };
   }
 
   #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {
     if (isWatch && (this.#left !== undefined || this.#isClosed)) return ERRORS.stopped;
     if (this.#isRestoring) return ERRORS.restoring;
-    return tenant.isShed ? ERRORS.shed : undefined;
+    return this.#pressure.isSuspended(tenant) ? ERRORS.shed : undefined;
   }
 
   #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {

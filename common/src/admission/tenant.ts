@@ -37,9 +37,6 @@ export class Tenant {
   /** The parent of `budgets`. Keep a reference to the tenant while anything is reserved. */
   readonly memory: MemoryBudget;
   readonly budgets: TenantBudgets;
-  portLoad?: { readonly bytes: number; shrinkTo(maxBytes: number): void };
-  /** It has just lost its calls for lack of memory. */
-  isShed = false;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
   readonly #high: Flow;

@@ -12,6 +12,6 @@ describe("renewals that wait on their streams", () => {
     streams[0]?.readOn();
     for (const stream of streams) stream.cancel();
     await rig.time.advance(100);
-    assert.equal(rig.peer(1).replica.tenant.budgets.requests.usedBytes, 0);
+    assert.equal(rig.peer(1).replica.tenant.memory.usedBytes, 0);
   });
 });

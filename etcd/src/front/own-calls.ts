@@ -70,7 +70,7 @@ export class Renewals implements CallListener {
     this.#call = call;
     this.#route = route;
     this.#tenant = tenant;
-    this.#reservation = tenant.budgets.requests.child();
+    this.#reservation = tenant.budgets.leases.child();
     this.#onOver = onOver;
   }
 

@@ -93,7 +93,8 @@ export class Connection implements StreamHost {
     this.#link = link;
     this.#entrance = entrance;
     this.#pages = pages;
-    this.#load = entrance.tenant.portLoad = load;
+    this.#load = load;
+    entrance.onConnected?.(load);
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
     this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);

@@ -20,7 +20,6 @@ export class Backlog {
   onRoom: () => void = () => undefined;
   readonly #waiting = new Set<Waiting>();
   readonly #line = new Queue<Deferred>();
-  #weight = 0;
   #lists = 0;
   #lookedMs = 0;
   /** As of its own last change, so that room never comes back untold. */
@@ -28,7 +27,7 @@ export class Backlog {
   readonly #budget: MemoryBudget;
 
   constructor(budget: MemoryBudget) {
-    this.#budget = budget;
+    this.#budget = budget.child();
   }
 
   get hasRoom(): boolean {
@@ -38,14 +37,16 @@ export class Backlog {
   /** False: it is not taken. */
   add(call: Waiting, weight: number): boolean {
     if (!this.#budget.canReserve(0) && weight > WEIGHT.small) return false;
-    this.#hasRoom = this.#count(weight) && this.#hasRoom;
+    this.#budget.reserve(weight);
+    this.#hasRoom &&= this.#isBelowSoftLimit();
     this.#waiting.add(call);
     return true;
   }
 
   remove(call: Waiting, weight: number, isEmpty: boolean): void {
     const hadRoom = this.#hasRoom;
-    this.#hasRoom = this.#count(-weight);
+    this.#budget.release(weight);
+    this.#hasRoom = this.#isBelowSoftLimit();
     if (isEmpty) this.#waiting.delete(call);
     if (hadRoom || !this.hasRoom) return;
     this.#letIn();
@@ -75,11 +76,10 @@ export class Backlog {
     for (const call of stalled) if (!this.hasRoom) call.giveUp();
   }
 
-  /** Says whether there is room afterwards: lists and watches leave half of the budget to writes. */
-  #count(weight: number): boolean {
-    this.#weight += weight;
-    this.#budget.reserve(weight);
-    return this.#weight < WEIGHT.soft && this.#budget.canReserve(this.#weight);
+  /** Lists and watches leave half of the budget to writes. */
+  #isBelowSoftLimit(): boolean {
+    const { usedBytes } = this.#budget;
+    return usedBytes < WEIGHT.soft && this.#budget.canReserve(usedBytes);
   }
 
   #letIn(): void {

@@ -380,10 +380,10 @@ describe("a watch whose replica is lost", function () {
   it("waits for a replica that has too many calls", async () => {
     const call = await rig.at(4).watch(ALL);
     const { tenant } = rig.peer(3).replica;
-    tenant.isShed = true;
+    tenant.budgets.requests.reserve(1 << 30);
     kill();
     await rig.time.advance(1_000);
-    tenant.isShed = false;
+    tenant.budgets.requests.release(1 << 30);
     await put("k");
     await rig.time.until("the event", () => eventsOf(call).length === 1);
   });

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
-import { CALL_BYTES, type CallListener } from "../call.js";
+import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
 import { requireFewFields } from "../few-fields.js";
 import type { Handed } from "../handed.js";
 import { firstLane, laterLane } from "../lanes.js";
@@ -48,7 +48,7 @@ export class Exchange implements CallListener {
     this.#queueing = queueing;
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
-    this.#reservation = replica.tenant.budgets.requests.child();
+    this.#reservation = replica.tenant.budgets[call.path === KEEP_ALIVE_PATH ? "leases" : "requests"].child();
     this.#service = service;
   }
 

@@ -4,7 +4,7 @@ import type { Group, Host } from "../host.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import type { Work } from "../work.js";
 
-/** The indexes' part of the heap's limit. Calls have another (budget.ts). */
+/** The indexes' part of the heap's limit. Calls have another (`admission.memory`). */
 const HEAP_RATIO = 1 / 3;
 /** An index may take so much of the room that the others leave. So the largest stops first, and leaves room for the others. */
 const ROOM_RATIO = 0.8;

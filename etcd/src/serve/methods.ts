@@ -1,7 +1,8 @@
 /** Every call that a keyspace takes, with where it has to go and whether it may be sent twice. */
 import { KeyspaceMethods } from "@rhea/proto";
-import { CALL_BYTES, type CallListener } from "../call.js";
+import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
+import type { MemoryPressure } from "../memory-pressure.js";
 import type { Action } from "../state/commands.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { WatchStream } from "../watch/stream.js";
@@ -94,11 +95,12 @@ export function unknownMethod(path: string): EtcdError {
   return new EtcdError(CODE.unimplemented, `rhea: unknown method ${path.slice(0, 100)}: ${why}`);
 }
 
-const hasMemoryForCall = ({ tenant }: Replica): boolean =>
-  !tenant.isShed && tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
+/** Queued jobs hold memory even after their calls are cancelled. Lease renewals have their own budget. */
+const hasMemoryFor = ({ path }: Handed, { tenant }: Replica): boolean =>
+  path === KEEP_ALIVE_PATH || tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
 
 /** Lets this store's replica take a call, or says that it cannot. */
-export function serveHere(replica: Replica | undefined, call: Handed): CallListener {
+export function serveHere(replica: Replica | undefined, call: Handed, pressure: MemoryPressure): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
   else if (
@@ -107,7 +109,7 @@ export function serveHere(replica: Replica | undefined, call: Handed): CallListe
     (method.needsLeader && !replica.group.isLeader)
   )
     call.end(outcomeOf(ERRORS.misdirected, replica?.leaderStoreId));
-  else if (call.caller !== null && !hasMemoryForCall(replica))
+  else if (call.caller !== null && (pressure.isSuspended(replica.tenant) || !hasMemoryFor(call, replica)))
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
     return method.service === undefined

@@ -9,7 +9,8 @@ import { ERRORS, type EtcdError } from "../status.js";
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 /** In a price, it makes an operation of a transaction count as a command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
-const WAITING = { commands: 16_384, bytes: 256 << 20 } as const;
+/** Their bytes count against their calls' memory budgets. */
+const MAX_WAITING_COMMANDS = 16_384;
 /** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
 /** About what a former leader may have left in the log. */
@@ -70,7 +71,6 @@ export class Proposals {
   readonly #tenant: Tenant;
   readonly #clock: Clock;
   readonly #waiting = new Queue<{ readonly proposal: Proposal; readonly queuedAtMs: number }>();
-  #waitingBytes = 0;
   #underWay = 0;
   #underWayBytes = 0;
   #isFeeding = false;
@@ -105,8 +105,7 @@ export class Proposals {
 
   /** Resolves to the command's response. Rejects with an EtcdError. */
   submit(init: KeyspaceCommandInit, price = PLAIN, asker?: Asker): Promise<Reply> {
-    if (this.#waiting.length >= WAITING.commands || this.#waitingBytes >= WAITING.bytes)
-      return Promise.reject(ERRORS.tooManyRequests);
+    if (this.#waiting.length >= MAX_WAITING_COMMANDS) return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
     const bytes = command.length + price.bytes;
     const units = price.puts === 0 ? 0 : price.puts + (command.length >> 8);
@@ -131,7 +130,6 @@ export class Proposals {
         proposal: new Proposal(command, bytes, asker, settle),
         queuedAtMs: this.#clock.monotonicMs(),
       });
-      this.#waitingBytes += command.length;
       this.#feed();
     });
   }
@@ -146,7 +144,6 @@ export class Proposals {
     const proposal = this.#underWayRatio < 1 ? this.#waiting.shift()?.proposal : undefined;
     if (proposal !== undefined) {
       const { length } = proposal.command;
-      this.#waitingBytes -= length;
       this.#underWay++;
       this.#underWayBytes += proposal.bytes;
       // Or an overload would last long after its callers have given up.

@@ -101,10 +101,7 @@ describe("a lease", () => {
     };
     for (const id of ids) renewals.send({ id });
     await rig.time.advance(100);
-    assert.deepEqual(
-      [proposals, tenant.budgets.requests.usedBytes, renewals.responses.map(({ id }) => id)],
-      [4, 0, ids],
-    );
+    assert.deepEqual([proposals, tenant.memory.usedBytes, renewals.responses.map(({ id }) => id)], [4, 0, ids]);
   });
 
   it("is renewed with 255 others of its stream in one commit", async () => {

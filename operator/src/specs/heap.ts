@@ -8,7 +8,7 @@ const MIN_HEAP_MIB = 64;
 /** The most that Node chooses by itself. */
 const NODE_MAX_HEAP_MIB = 4096;
 
-/** Returns Node's flags for the heap. It gets at most half of the memory, which load shedding assumes (etcd/src/shedding.ts). */
+/** Returns Node's flags for the heap. It gets at most half of the memory, which etcd/src/memory-pressure.ts assumes. */
 export function heapFlags(resources: Container["resources"]): readonly string[] {
   const limit = mibOf(resources?.limits?.["memory"]);
   const request = mibOf(resources?.requests?.["memory"]);

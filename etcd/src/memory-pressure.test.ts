@@ -1,26 +1,35 @@
 import assert from "node:assert/strict";
+import { AdmissionController } from "@rhea/common/admission";
 import { KeyspaceAction } from "@rhea/proto";
 import { Load } from "./http2/load.js";
-import { SHED_MS, chooseShed, type LiveMemory } from "./shedding.js";
+import { MemoryPressure, SUSPENSION_MS, type LiveMemory } from "./memory-pressure.js";
 import { ERRORS } from "./status.js";
 import { Rig } from "./testing/rig.js";
 
 const NOTHING: LiveMemory = { heapBytes: 0, pageBytes: 0, bufferBytes: 0 };
 
 describe("a store that measures its memory", () => {
-  for (const [what, live, names] of [
+  for (const [what, live, names, userBytes = 4] of [
     ["nobody while there is room", { heapBytes: 690, pageBytes: 800, bufferBytes: 350 }, []],
     ["the heaviest for its heap", { heapBytes: 700 }, ["heaviest"]],
     ["the heaviest for half-empty pages", { heapBytes: 410, pageBytes: 820 }, ["heaviest"]],
     ["the heaviest for its buffers", { heapBytes: 100, bufferBytes: 1_000 }, ["heaviest"]],
-    ["all but the light ones near the end", { heapBytes: 850 }, ["heavy", "heaviest"]],
+    ["all but the light ones near the end", { heapBytes: 850 }, ["heaviest", "heavy"], 6],
+    ["nobody if a native user is the heaviest", { heapBytes: 700 }, [], 6],
   ] as const) {
-    it(`sheds ${what}`, () => {
-      const chosen = chooseShed({ ...NOTHING, ...live }, 1_000, () =>
-        Object.entries({ light: 3, heavy: 4, heaviest: 5 }),
+    it(`suspends ${what}`, async () => {
+      const host = { ...(await Rig.start()).store(1).host, heapLimitBytes: 1_000 };
+      const admission = new AdmissionController(host);
+      const calls = new Map(
+        Object.entries({ light: 3, heavy: 4, heaviest: 5, user: userBytes }).map(([name, bytes]) => {
+          const tenant = admission.tenant(name === "user" ? "user" : "keyspace", name);
+          tenant.budgets.requests.reserve(bytes);
+          return [tenant, 0] as const;
+        }),
       );
+      const chosen = new MemoryPressure(host).relieve({ ...NOTHING, ...live }, () => calls);
       assert.deepEqual(
-        chosen.map(([name]) => name),
+        chosen.map(({ name }) => name),
         names,
       );
     });
@@ -28,9 +37,9 @@ describe("a store that measures its memory", () => {
 
   it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
     const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
-    const { tenant } = rig.store(4).enter("b");
+    const entrance = rig.store(4).enter("b");
     const connection = { destroy: () => load.note(connection, 0) };
-    tenant.portLoad = load;
+    entrance.onConnected?.(load);
     load.note(connection, 4 << 20);
     const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
@@ -39,7 +48,7 @@ describe("a store that measures its memory", () => {
     assert.equal(rig.store(4).heapStats().actions["shed_calls"], 2);
     load.note(connection, 4 << 20);
     await rig.time.advance(500);
-    assert.deepEqual([tenant.portLoad.bytes, neighbours[0]?.status], [0, undefined]);
+    assert.deepEqual([load.bytes, neighbours[0]?.status], [0, undefined]);
   });
 
   for (const [where, storeId, through] of [
@@ -68,7 +77,7 @@ describe("a store that measures its memory", () => {
       await rig.time.until("the neighbour's event", () => light.responses.length === 2);
       await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE });
 
-      await rig.time.advance(SHED_MS);
+      await rig.time.advance(SUSPENSION_MS);
       assert.equal((await rig.at(through).must("Put", { key: "k" })).header?.revision, 3);
     });
   }

@@ -3260,4 +3260,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 86ca3ecc22284eaba69aea5664b25923b7015e44cd17851e80dabaeb2311e966
+# checksum: 2dc2db50951a377ce63bdc76e30b1e922c4ce133733c7a943bd54ad9889d50fd

@@ -108,6 +108,28 @@ describe("monitoring a cluster", function () {
     for (const name of [...moved, "keys_read_total", "written_bytes_total"]) assert.ok(figure(name) > 0, name);
   });
 
+  it("a store's tenants follow the weights of users and keyspaces", async () => {
+    const { admin } = kv ?? assert.fail("not connected");
+    const shows = (name: string, kind: string, value: string) => {
+      const line = new RegExp(`^rhea_store_tenant_${name}\\{kind="${kind}",tenant="ada"\\} ${value}$`, "m");
+      return until(String(line), async () => line.test(await page(store.status)), 30_000);
+    };
+    const setUser = (weight?: number) => admin.setClusterConfig({ users: { list: [{ name: "ada", weight }] } });
+    await setUser(3);
+    const keyspace = await admin.keyspaces.create("ada", { settings: { weight: 7 } });
+    await shows("weight", "user", "3");
+    await shows("weight", "keyspace", "7");
+    await shows("busy_seconds_total", "keyspace", ".*[1-9].*");
+    for (const weight of [0, 1.5, 101, 2 ** 32 + 2]) {
+      const message = new RegExp(`ada: weight is ${weight}; allowed: an integer from 1 to 100`);
+      await assert.rejects(setUser(weight), { code: "INVALID_ARGUMENT", message });
+      await assert.rejects(admin.keyspaces.configure(keyspace, { weight }), { code: "INVALID_ARGUMENT", message });
+    }
+    await setUser();
+    await admin.keyspaces.configure(keyspace, { weight: 1 });
+    for (const kind of ["user", "keyspace"]) await shows("weight", kind, "1");
+  });
+
   it("traffic shows in rheactl's --stats and in PD's metrics", async () => {
     const rheactl = async (...args: string[]) =>
       (await run(PROGRAMS.rheactl, ["--pd", pd.address, ...args, "--stats"], { timeoutMs: 60_000 })).out;

@@ -41,7 +41,7 @@ describe("users of a cluster", function () {
 
   /** Makes this the only user, and connects as it when all stores have that on disk. */
   const onlyUser = async (name: string) => {
-    await root.admin.setClusterConfig({ users: { list: [{ name, grants }] } });
+    await root.admin.setClusterConfig({ users: { list: [{ name, grants, weight: 2 }] } });
     await cluster.untilKnown(name);
     return cluster.connect("client", name);
   };
@@ -83,6 +83,8 @@ describe("users of a cluster", function () {
     await cluster.start(STORES);
     assert.equal((await eve.get("own/1"))?.toString(), "kept");
     await assert.rejects(eve.get("secret/1"), DENIED);
+    const metrics = await fetch(`http://${cluster.address(STORES[0] ?? "", "status")}/metrics`);
+    assert.match(await metrics.text(), /^rhea_store_tenant_weight\{kind="user",tenant="eve"\} 2$/m);
     await cluster.start([PD]);
     assert.equal((await root.admin.clusterInfo()).config?.users?.list[0]?.name, "eve");
   });

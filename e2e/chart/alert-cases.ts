@@ -83,6 +83,11 @@ export const ALERT_CASES: Readonly<Record<string, Cases>> = {
   RheaHeapGuardActive: threshold(store("rhea_store_heap_guard_total", 'action="refused_write"'), "0+0x65 1+0x5", 9),
   RheaDiskSlow: { firing: [latency("log_sync", 20)], quiet: [latency("log_sync", 5)] },
   RheaEventLoopLags: { firing: [latency("event_loop_lag", 20)], quiet: [latency("event_loop_lag", 5)] },
+  RheaStoreOverloaded: threshold(
+    store("rhea_store_admission_rejected_total", 'kind="keyspace"'),
+    "0+60",
+    "0+0x66 900+0x4",
+  ),
   RheaDiskFilling: threshold(store("rhea_store_data_free_bytes"), 14, 16, {
     [store("rhea_store_data_capacity_bytes")]: 100,
   }),

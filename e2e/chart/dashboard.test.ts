@@ -20,7 +20,7 @@ const VARIABLES: Readonly<Record<string, string>> = {
   $__rate_interval: "1m",
 };
 /** Panels on which the load must show as more than zero. */
-const LOADED = /^(Operations|Errors|Keyspace index)|latency/i;
+const LOADED = /^(Operations|Errors|Keyspace index|Busiest)|latency/i;
 
 const { panels, templating } = JSON.parse(readFileSync(join(CHART, "files/dashboard.json"), "utf8")) as {
   panels: { title: string; targets?: { expr: string }[] }[];

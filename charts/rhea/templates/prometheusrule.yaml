@@ -138,6 +138,12 @@ spec:
           labels: { severity: warning }
           annotations:
             summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} stands still for {{ $value | humanizeDuration }} at times. Give it more CPU, or add stores." | quote }}
+        - alert: RheaStoreOverloaded
+          expr: rate(rhea_store_admission_rejected_total[5m]) > 0
+          for: 10m
+          labels: { severity: warning }
+          annotations:
+            summary: {{ "Store {{ $labels.pod }} in {{ $labels.namespace }} is overloaded and keeps rejecting {{ $labels.kind }} calls. rhea_store_tenant_busy_seconds_total shows who uses its time." | quote }}
         - alert: RheaDiskFilling
           expr: rhea_store_data_free_bytes / rhea_store_data_capacity_bytes < 0.15
           for: 15m

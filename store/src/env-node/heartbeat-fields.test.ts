@@ -287,7 +287,7 @@ for (const kind of ["leveldb", "memory"] as const) {
     it("the metrics count the log's fsyncs and their time", async () => {
       const { put } = await start();
       await put("k", "1");
-      const store = { engine: cluster.engine(1), dataDirectory: "/kv", usedSize: () => 0 };
+      const store = { engine: cluster.engine(1), dataDirectory: "/kv", usedSize: () => 0, users: { tenants: [] } };
       const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
       const text = await createStoreMetrics(store, createVirtualEnv(), 0, figures)();
       const { syncs, syncSeconds } = store.engine.logStats();

@@ -513,7 +513,7 @@ describe("a merge", function () {
     await stores.time.until("the answer", () => heard.length > 0);
     const { code, details } = errorFromWire(heard[0]!.error!);
     assert.deepEqual([code, details.currentRegions?.map(({ regionId }) => regionId)], ["EPOCH_NOT_MATCH", [1, 3]]);
-    const store = { engine: stores.engine(2), dataDirectory: "/kv", usedSize: () => 0 };
+    const store = { engine: stores.engine(2), dataDirectory: "/kv", usedSize: () => 0, users: { tenants: [] } };
     const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
     const metrics = await createStoreMetrics(store, createVirtualEnv(), 0, figures)();
     assert.match(metrics, /merges_total{outcome="merged"} 1\n.*"taken_back"} 0/);

@@ -1,6 +1,7 @@
 /** Prometheus metrics of a store: `rhea_store_*`, base units, bounded labels. Values are taken from the engine when they are asked for. */
 import { Counter, Gauge, Registry } from "prom-client";
 import type { Clock, Disk } from "@rhea/common";
+import type { Tenant } from "@rhea/common/admission";
 import type { HostStats } from "@rhea/raft";
 import type { Durations } from "../engine/durations.js";
 import { READ_NAMES, WRITE_NAMES } from "../engine/operation-names.js";
@@ -22,12 +23,14 @@ export interface ProcessFigures {
 /** What one scrape reads from. */
 interface Source extends ProcessFigures, Pick<RunningStore, "engine" | "usedSize"> {
   readonly host: HostStats;
+  /** Those with series of their own. Clients can make up any number of others. */
+  readonly tenants: readonly Tenant[];
   readonly space: Awaited<ReturnType<Disk["space"]>>;
   readonly uptimeMs: number;
 }
 
-/** A figure; of a metric with a label, one for each of its values. */
-type Reading = number | Iterable<readonly [string, number]>;
+/** A figure; of a metric with labels, one for each combination of their values. */
+type Reading = number | Iterable<readonly [string | readonly string[], number]>;
 
 const metricOf =
   <Type extends string, Value>(type: Type) =>
@@ -41,6 +44,17 @@ const metricOf =
 const gauge = metricOf<"gauge", Reading>("gauge");
 const counter = metricOf<"counter", Reading>("counter");
 const histogram = metricOf<"histogram", Parameters<typeof histogramText>[2]>("histogram");
+
+function perTenant(
+  metric: typeof gauge | typeof counter,
+  name: string,
+  help: string,
+  read: (tenant: Tenant) => number,
+) {
+  const readAll = ({ tenants }: Source): Reading =>
+    tenants.map((tenant) => [[tenant.kind, tenant.name], read(tenant)] as const);
+  return metric(`tenant_${name}`, help, readAll, "kind", "tenant");
+}
 
 /** Every metric of a store. */
 export const STORE_METRICS = [
@@ -167,6 +181,47 @@ export const STORE_METRICS = [
     ({ engine }) => Object.entries(engine.keyspaces.all.heapStats().actions),
     "action",
   ),
+  gauge(
+    "admission_queue_delay_seconds",
+    "How long the oldest queued work of any tenant has waited",
+    ({ engine }) => engine.admission.queueDelayMs() / 1_000,
+  ),
+  counter(
+    "admission_rejected_total",
+    "Calls rejected by the load shedder, by kind of tenant: user or keyspace",
+    ({ engine }) => Object.entries(engine.admission.totals).map(([kind, { rejected }]) => [kind, rejected] as const),
+    "kind",
+  ),
+  gauge(
+    "admission_memory_bytes",
+    "Estimated memory of all tenants' requests, responses and watchers",
+    ({ engine }) => engine.admission.memory.usedBytes,
+  ),
+  gauge(
+    "admission_memory_limit_bytes",
+    "The memory budget of all tenants together",
+    ({ engine }) => engine.admission.memory.limitBytes,
+  ),
+  perTenant(gauge, "weight", "Weight of a declared user, or of a keyspace with a replica here", ({ weight }) => weight),
+  perTenant(
+    counter,
+    "busy_seconds_total",
+    "Time of the store's thread that a tenant has used, partly estimated",
+    ({ stats }) => stats.busyMs / 1_000,
+  ),
+  perTenant(
+    gauge,
+    "queue_delay_seconds",
+    "How long a tenant's oldest queued work has waited",
+    (tenant) => tenant.queueDelayMs() / 1_000,
+  ),
+  perTenant(counter, "rejected_total", "A tenant's calls rejected by the load shedder", ({ stats }) => stats.rejected),
+  perTenant(
+    gauge,
+    "memory_bytes",
+    "Estimated memory of a tenant's requests, responses and watchers",
+    ({ memory }) => memory.usedBytes,
+  ),
   counter("turns_total", "Turns of the raft host", ({ host }) => host.turns),
   counter("raft_messages_sent_total", "Raft messages sent", ({ host }) => host.messagesSent),
   counter("raft_messages_received_total", "Raft messages received", ({ host }) => host.messagesReceived),
@@ -217,7 +272,7 @@ export const STORE_METRICS = [
 
 /** Makes the function that writes one store's metrics as text. `startedMs`: when its process began, on `clock`. */
 export function createStoreMetrics(
-  { engine, dataDirectory, usedSize }: Pick<RunningStore, "engine" | "dataDirectory" | "usedSize">,
+  { engine, dataDirectory, usedSize, users }: Pick<RunningStore, "engine" | "dataDirectory" | "usedSize" | "users">,
   { clock, disk }: { readonly clock: Clock; readonly disk: Disk },
   startedMs: number,
   figures: ProcessFigures,
@@ -225,7 +280,9 @@ export function createStoreMetrics(
   return async () => {
     const space = await disk.space(dataDirectory);
     const uptimeMs = clock.monotonicMs() - startedMs;
-    const source = { ...figures, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
+    const keyspaces = hostedKeyspaces(engine).map(({ name = "" }) => engine.admission.tenant("keyspace", name));
+    const tenants = [...users.tenants, ...keyspaces];
+    const source = { ...figures, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
     const registry = new Registry();
     let histograms = "";
     for (const { type, name, help, labels, read } of STORE_METRICS) {
@@ -237,7 +294,7 @@ export function createStoreMetrics(
       const metric = new Kind({ name, help, labelNames: labels, registers: [registry] });
       const reading = read(source);
       if (typeof reading === "number") metric.inc(reading);
-      else for (const [value, count] of reading) metric.labels(value).inc(count);
+      else for (const [value, count] of reading) metric.labels(...[value].flat()).inc(count);
     }
     return (await registry.metrics()) + histograms;
   };

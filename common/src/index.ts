@@ -49,6 +49,7 @@ export { MEMBER_ENVIRONMENT, memberEnvironmentOn } from "./member-environment.js
 export { MEMBER_CONFIG, RAFT_PORT_OFFSET, openMemberPorts } from "./member-ports.js";
 export type { MemberPorts, PortsConfig } from "./member-ports.js";
 export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
+export { RangeTree } from "./range-tree.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
 export { seldomLogger } from "./seldom-logger.js";

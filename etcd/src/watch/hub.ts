@@ -3,6 +3,7 @@
  * Progress names the revision of the last round that has ended, so it cannot overtake an event.
  */
 import { createHash } from "node:crypto";
+import { RangeTree } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import type { Group, Host } from "../host.js";
 import type { Backlog } from "../replies/backlog.js";
@@ -40,9 +41,8 @@ export interface Watcher extends Taste {
 }
 
 /** Those with the same keys. */
-interface Audience {
+interface Audience extends Span {
   readonly name: string;
-  readonly span: Span;
   readonly watchers: Set<Watcher>;
 }
 
@@ -63,7 +63,7 @@ function hashable(name: string): string {
 const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? start : `${start}\u0100${end}`);
 
 interface Means {
-  readonly host: Pick<Host, "heapLimitBytes">;
+  readonly host: Pick<Host, "rng" | "heapLimitBytes">;
   readonly state: KeyspaceState;
   readonly tenant: Tenant;
   readonly backlog: Backlog;
@@ -95,6 +95,8 @@ export class WatchHub {
   readonly #means: Means;
   readonly #ofKeys = new Map<string, Audience>();
   readonly #ofRanges = new Map<string, Audience>();
+  /** Invariant: holds the values of `#ofRanges`. */
+  readonly #rangeTree: RangeTree<Audience>;
   /** Streams that have a watcher behind, and may have room. */
   readonly #lagging = new Set<Listener>();
   #feed: Feed | undefined;
@@ -102,6 +104,7 @@ export class WatchHub {
 
   constructor(means: Means) {
     this.#means = means;
+    this.#rangeTree = new RangeTree(means.host.rng);
   }
 
   /** Whether those in step have had the events of all entries. */
@@ -117,8 +120,9 @@ export class WatchHub {
     const { span } = watcher;
     const audiences = span.isSingle ? this.#ofKeys : this.#ofRanges;
     const name = nameOf(span);
-    const audience = (watcher.audience = audiences.get(name) ?? { name, span, watchers: new Set() });
+    const audience = (watcher.audience = audiences.get(name) ?? { ...span, name, watchers: new Set() });
     audiences.set(name, audience);
+    if (!span.isSingle && audience.watchers.size === 0) this.#rangeTree.add(audience);
     audience.watchers.add(watcher);
     this.#means.tenant.budgets.watchers.reserve(weightOf(span));
     this.#feed ??= new Feed(this.#means.state.revision);
@@ -128,7 +132,10 @@ export class WatchHub {
   remove(watcher: Watcher): void {
     const { span, listener, audience } = watcher;
     if (audience?.watchers.delete(watcher) !== true) return;
-    if (audience.watchers.size === 0) (span.isSingle ? this.#ofKeys : this.#ofRanges).delete(audience.name);
+    if (audience.watchers.size === 0) {
+      (span.isSingle ? this.#ofKeys : this.#ofRanges).delete(audience.name);
+      this.#rangeTree.delete(audience);
+    }
     watcher.isRemoved = true;
     listener.behind.delete(watcher);
     if (listener.behind.size === 0) this.#lagging.delete(listener);
@@ -223,10 +230,19 @@ export class WatchHub {
 
   *#toRanges(changes: readonly Change[]): Work<void> {
     const endsStep = keyCounter(4 * STEP_KEYS);
-    for (const audience of this.#ofRanges.values()) {
+    const affected = new Set<Audience>();
+    for (const { key } of changes) {
+      if (endsStep(key)) yield;
+      for (const audience of this.#rangeTree.holding(key)) {
+        affected.add(audience);
+        if (endsStep(key)) yield;
+      }
+    }
+    // The changes are listed for one range at a time, because overlapping ranges would multiply their memory.
+    for (const audience of affected) {
       let own: Change[] | undefined;
       for (const change of changes) {
-        if (contains(audience.span, change.key)) (own ??= []).push(change);
+        if (contains(audience, change.key)) (own ??= []).push(change);
         if (endsStep(change.key)) yield;
       }
       if (own !== undefined) yield* this.#toAudience(audience, own);

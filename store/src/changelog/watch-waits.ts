@@ -1,11 +1,10 @@
 /** Reads that wait for a change in one region, at its leader. Invariant: no change in a waiter's range lies between its `from` and the head. */
-import { EMPTY_BYTES, fromLatin1, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
+import { EMPTY_BYTES, RangeTree, fromLatin1, type Rng, type Scheduler, type TimerHandle } from "@rhea/common";
 import { Read, ReadKind } from "@rhea/proto";
 import { isBefore, type Mark } from "../format/changes.js";
 import type { Epoch } from "../format/descriptor.js";
 import type { ParkedRead, PendingRead, ReplySink } from "../region/reply-sink.js";
 import { markToWire, type Query } from "./change-page.js";
-import { RangeTree } from "./range-tree.js";
 
 const BLANK_READ = Read.decode(EMPTY_BYTES);
 /** What a waiter takes of memory beside its bounds. */

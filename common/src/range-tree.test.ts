@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
-import { isInRange } from "@rhea/common";
-import { createRandom } from "@rhea/testkit";
 import fc from "fast-check";
+import { isInRange } from "./bytes.js";
+import type { Rng } from "./env.js";
 import { RangeTree } from "./range-tree.js";
 
 const key = fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xff"), maxLength: 3 });
+
+/** A Lehmer generator, since this package cannot import the test kit. */
+function createRandom(seed: number): Rng {
+  let state = 1 + seed * 7_654_321;
+  return { int: (n) => (state = (state * 48_271) % (2 ** 31 - 1)) % n, bytes: () => assert.fail() };
+}
 
 describe("a tree of ranges", () => {
   it("finds exactly those that hold a key, whatever was added and deleted", () => {

@@ -1,6 +1,5 @@
 /** Key ranges that may overlap, to find those that hold a key: a treap by start, in which each node knows the greatest end below it. */
-import type { Rng } from "@rhea/common";
-import type { KeyRange } from "../format/descriptor.js";
+import type { Rng } from "./env.js";
 
 /** Above every Latin-1 key. */
 const NO_END = "\u0100";
@@ -17,7 +16,8 @@ interface Node<T> {
   right: Node<T> | undefined;
 }
 
-export class RangeTree<T extends KeyRange> {
+/** An interval tree of ranges [start, end) of Latin-1 keys. An empty `end` means no upper bound. */
+export class RangeTree<T extends { readonly start: string; readonly end: string }> {
   readonly #nodes = new Map<T, Node<T>>();
   #root: Node<T> | undefined;
   #serials = 0;

@@ -193,6 +193,7 @@ function unlessRefused(propose: () => number): void {
 describe("safety under loss, reordering, duplication and restarts", () => {
   const variants: [string, GroupOptions][] = [
     ["plain", {}],
+    ["with reads that count the reader", { countReaderInQuorum: true, asyncStorageWrites: true }],
     ["with pre-vote and quorum checks", { preVote: true, checkQuorum: true }],
     ["with asynchronous writes, of which a restart loses those not done", { asyncStorageWrites: true }],
     [

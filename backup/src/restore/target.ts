@@ -51,7 +51,12 @@ async function findConflict(client: RheaClient, scope: RestoreScope, keyspaces: 
 /** Throws if the cluster cannot take this restore, whatever its data. */
 export async function inspectTarget(client: RheaClient, scope: RestoreScope): Promise<RestoreTarget> {
   const { admin } = client;
-  const info = await admin.clusterInfo();
+  let info = await admin.clusterInfo();
+  if (!info.bootstrapped && info.featureLevel < RAISE_LEVEL) {
+    // A new cluster gets its feature level with its first store. A read waits for that store.
+    await client.scan({ limit: 1, returnValue: false });
+    info = await admin.clusterInfo();
+  }
   if (info.featureLevel < RAISE_LEVEL) {
     const why = `the cluster is at feature level ${info.featureLevel}, and a restore needs ${RAISE_LEVEL}`;
     throw new RheaError("VERSION_UNSUPPORTED", `${why}: upgrade all stores and PD members`);

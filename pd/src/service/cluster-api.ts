@@ -27,6 +27,8 @@ const MAX_IDS = 100_000;
 export async function putStore(coordinator: Coordinator, request: PutStoreRequest): Promise<PutStoreResponseInit> {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "PutStore: the store is missing");
   await coordinator.putStore(identityFromProto(request.store), request.hasHistory, request.logEnd);
+  // A new cluster gets its level before its first region, so that no request mistakes it for an old one.
+  if (!coordinator.isBootstrapped) await coordinator.raiseLevel();
   return { featureLevel: coordinator.featureLevel() };
 }
 

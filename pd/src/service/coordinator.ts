@@ -551,6 +551,13 @@ export class Coordinator {
     void this.#level.consider(this.#spokenLevels());
   }
 
+  /** Raises the feature level without waiting for the next tick. Rejects with UNAVAILABLE if it could not be saved. */
+  async raiseLevel(): Promise<void> {
+    await this.#level.consider(this.#spokenLevels());
+    if (this.featureLevel() < Math.min(...this.#spokenLevels()))
+      throw new RheaError("UNAVAILABLE", "PD has not saved the cluster's feature level yet: retry");
+  }
+
   /** The feature levels of all that take part: stores and members that are not gone. */
   #spokenLevels(): number[] {
     const parts = [

@@ -5,6 +5,7 @@ export class FeatureLevel {
   #inForce: number;
   /** The level that is being made durable. */
   #raisingTo = 0;
+  #raising: Promise<void> = Promise.resolve();
   readonly #save: (level: number) => Promise<void>;
   readonly #onRaised: () => void;
   readonly #logger: Logger;
@@ -26,10 +27,14 @@ export class FeatureLevel {
     return Math.max(this.#inForce, this.#raisingTo);
   }
 
-  /** Raises the level to the least of `spoken` if that is higher; none: nothing. */
-  async consider(spoken: readonly number[]): Promise<void> {
+  /** Raises the level to the least of `spoken` if that is higher; none: nothing. Resolves when the raise in progress has succeeded or failed. */
+  consider(spoken: readonly number[]): Promise<void> {
     const least = Math.max(1, Math.min(...spoken));
-    if (spoken.length === 0 || least <= this.#inForce || this.#raisingTo > 0) return;
+    if (spoken.length > 0 && least > this.#inForce && this.#raisingTo === 0) this.#raising = this.#raise(least);
+    return this.#raising;
+  }
+
+  async #raise(least: number): Promise<void> {
     this.#raisingTo = least;
     try {
       await this.#save(least);

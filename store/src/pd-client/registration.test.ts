@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { StoreState, type Region } from "@rhea/proto";
+import { FEATURE_LEVEL, StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
 import { createRandom, TestDisk } from "@rhea/testkit";
 import { leave, openStore, settled } from "../testing/test-engine.js";
@@ -18,7 +18,7 @@ function scriptedPd(
     ClusterInfo: () => ({ clusterId: 1, bootstrapped: first !== undefined }),
     GetStores: () => ({ stores: (options.stores ?? []).map((store) => ({ store })) }),
     AllocId: ({ count }) => ({ firstId: (nextId += Number(count)) - Number(count), count, clusterId: 1 }),
-    PutStore: () => ({}),
+    PutStore: () => ({ featureLevel: FEATURE_LEVEL }),
     Bootstrap: ({ region }) => {
       first ??= region as Region;
       return { won: first.regionId === (region as Region).regionId, region: first };
@@ -78,6 +78,15 @@ describe("registration", () => {
     endKey: Buffer.alloc(0),
     epoch: null,
     peers: [],
+  });
+
+  it("adopts the cluster's feature level before it creates the first region", async () => {
+    const subject = await openStore();
+    const { pd, cutAt } = scriptedPd();
+    cutAt("Bootstrap");
+    assert.equal(subject.engine.featureLevel, 1);
+    await assert.rejects(join(pd, subject), /cut at Bootstrap/);
+    assert.equal(subject.engine.featureLevel, FEATURE_LEVEL);
   });
 
   it("begins no cluster for an empty PD when it was a spare store of one", async () => {

@@ -88,7 +88,10 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   const { pd, store, clusterId, engine } = options;
   const header = { clusterId };
   const { logEnd } = engine;
-  await pd.call(PdMethods.PutStore, { header, store, hasHistory: engine.hasHistory(), logEnd }, CALL_MS);
+  const request = { header, store, hasHistory: engine.hasHistory(), logEnd };
+  const { featureLevel } = await pd.call(PdMethods.PutStore, request, CALL_MS);
+  // Before the store gets a region, which would refuse newer commands until the first heartbeat.
+  await engine.raiseFeatureLevel(featureLevel);
   // Where a region has been the note says nothing any more, damaged or not.
   const noted = engine.hasHistory() ? undefined : await readPreparing(options);
   const info = await pd.call(PdMethods.ClusterInfo, { header }, CALL_MS);

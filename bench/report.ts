@@ -16,6 +16,7 @@ export interface Figure {
 /** `met`; `half`: at least half met; `missed`. */
 export function judge({ measured, goal, better }: Figure): Verdict {
   if (goal === undefined) return "";
+  if (measured === goal) return "met";
   const ratio = better === "more" ? measured / goal : goal / measured;
   return ratio >= 1 ? "met" : ratio >= 0.5 ? "half" : "missed";
 }

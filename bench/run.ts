@@ -16,6 +16,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
+  tenants: () => import("./tenants.js"),
   backup: () => import("./backup.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

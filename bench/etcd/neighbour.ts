@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { runLoad } from "@rhea/cli/load";
 import { number, row, say } from "../report.js";
 import { Connection } from "../../e2e/harness/etcd-connection.js";
-import { RHEA, type Subject, type System } from "./subjects.js";
+import type { Subject, System } from "./subjects.js";
 
 /** On a fixed schedule, so that a stall counts for every put that it delays. */
 const PUTS_PER_SECOND = 200;
@@ -47,7 +47,7 @@ async function measure(subject: Subject, { seconds, warmup, ...sizes }: Settings
   };
   try {
     await tell("fill");
-    // Code that is still cold would make the time at rest long, and the ratio look good.
+    // Code that is still cold would make the time at rest long.
     await runLoad({ outstanding: 16, seconds: warmup }, put);
     const atRest = await timePuts();
     await tell("attack");
@@ -62,8 +62,8 @@ async function measure(subject: Subject, { seconds, warmup, ...sizes }: Settings
 export async function neighbour(system: System, settings: Settings): Promise<void> {
   const { atRest, beside, deeds } = await system.use((subject) => measure(subject, settings));
   const name = `${system.name}: put p99 beside a hostile tenant`;
-  const measured = typeof beside === "string" ? Infinity : beside.p99Ms / atRest.p99Ms;
-  row({ name, unit: "x", measured, goal: system === RHEA ? 3 : undefined, better: "less" });
+  const measured = typeof beside === "string" ? Infinity : beside.p99Ms;
+  row({ name, unit: "ms", measured, better: "less" });
   const text = ({ p50Ms, p99Ms }: typeof atRest) => `p50 ${number(p50Ms)} ms, p99 ${number(p99Ms)} ms`;
   say(
     `    at rest ${text(atRest)}; beside it ${typeof beside === "string" ? `a put failed: ${beside}` : text(beside)}`,

@@ -144,7 +144,11 @@ describe("a restore", function () {
     await source.run(async () => {
       await source.kv.putAll(["a", "z"].map((key) => ({ key, value: "1" })));
       await source.kv.getSequence("ids", 7);
-      await source.kv.admin.setClusterConfig({ mergeLimit: 3, learners: 1 });
+      await source.kv.admin.setClusterConfig({
+        mergeLimit: 3,
+        learners: 1,
+        users: { list: [{ name: "ada", weight: 6 }] },
+      });
       await createKeyspace(source.kv, "a");
       await source.backup();
     });
@@ -166,7 +170,7 @@ describe("a restore", function () {
         [false, KeyspaceState.KEYSPACE_SERVING, 1, "me", 1 << 20, 4],
       );
       const { config } = await kv.admin.clusterInfo();
-      assert.deepEqual([config?.mergeLimit, config?.learners], [3, 0]);
+      assert.deepEqual([config?.mergeLimit, config?.learners, config?.users?.list[0]?.weight], [3, 0, 6]);
     });
     assert.ok(regionsOf(target.site).some((region) => region.start === "m"));
   });

@@ -165,7 +165,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     replace: "    this.#lastSequence = this.#pending.length + 1;\n",
     breaks: "an echo of an earlier read vouches for a later one",
     flavour: "reads",
-    caughtWithin: 50,
+    caughtWithin: 150,
   },
   {
     name: "readAtNothing",

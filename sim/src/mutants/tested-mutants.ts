@@ -108,6 +108,14 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
   },
   {
+    name: "anyReaderMakesQuorum",
+    file: "raft/src/core/reads.ts",
+    find: "Number(id === r.id || id === reader)",
+    replace: "Number(id > 0)",
+    breaks: "a leader answers a follower's read at once although the two are no quorum",
+    test: ["raft/src/core/follower-read.test.ts", "not answered by a deposed leader"],
+  },
+  {
     name: "readsExpireByOwnClock",
     file: "store/src/expiry/sight.ts",
     find: "this.#isStale && ",

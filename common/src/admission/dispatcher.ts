@@ -7,8 +7,8 @@ import { FairQueue, type Lane, type Step } from "./fair-queue.js";
  * The normal level gets less than the work that it causes at the high level, so an overload queues up before calls start.
  */
 const LEVELS = {
-  high: { turnMs: 16, tenantMs: 2, stretch: 0.5 },
-  normal: { turnMs: 4, tenantMs: 1, stretch: 0.1 },
+  high: { turnMs: 16, tenantMs: 3, stretch: 0.5 },
+  normal: { turnMs: 8, tenantMs: 3, stretch: 0.1 },
 } as const;
 const MAX_STRETCHED_TURN_MS = 50;
 /** A tenant that has been alone for this long gets whole turns, which makes larger batches. */

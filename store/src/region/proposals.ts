@@ -1,7 +1,7 @@
 /** From accepted commands to raft entries: one entry per region and wave. */
 import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
-import type { WaveTask } from "./waves.js";
+import type { WaveTask, Waves } from "./waves.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { strayKey, touchedKeys } from "./commands/command-range.js";
@@ -37,6 +37,7 @@ export class ProposalQueue implements WaveTask {
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
+  #keyspaceWaves: Waves | undefined;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
   #unappliedBytes = 0;
@@ -51,6 +52,10 @@ export class ProposalQueue implements WaveTask {
   /** Of the commands that were taken in since this peer leads, and are not being applied yet. */
   get unappliedBytes(): number {
     return this.#unappliedBytes;
+  }
+
+  get #waves(): Waves {
+    return this.#keyspaceWaves ?? this.#region.context.writeWaves;
   }
 
   /** Takes a command in, or answers at once why not. `epoch`: as the client knows it, undefined for the process's own. */
@@ -70,8 +75,9 @@ export class ProposalQueue implements WaveTask {
     this.#backlogs ??= new Map();
     this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
     this.#unappliedBytes += pending.bytes.length;
+    if (isOfKeyspace(pending.command)) this.#keyspaceWaves ??= this.#region.context.writeWaves.forKeyspace();
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#region.context.writeWaves.schedule(this);
+    if (this.#pending.length === 1) this.#waves.schedule(this);
   }
 
   /** Proposes what has gathered. */
@@ -95,7 +101,7 @@ export class ProposalQueue implements WaveTask {
     if (this.#held === undefined) return;
     this.#held.cancel();
     this.#held = undefined;
-    this.#region.context.writeWaves.schedule(this);
+    this.#waves.schedule(this);
   }
 
   /** A stamp must follow from all stamps before it in the log, and a new leader has not seen them yet. */
@@ -138,7 +144,7 @@ export class ProposalQueue implements WaveTask {
   #propose(pending: readonly PendingCommand[]): void {
     const region = this.#region;
     const { featureLevel } = region.context;
-    const wave = region.context.writeWaves.beginRound(pending.length);
+    const wave = this.#waves.beginRound(pending.length);
     const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, wave);
     context.procedures = region.context.procedures.calledBy(pending);
     try {

@@ -11,18 +11,39 @@ describe("waves", () => {
   });
 
   /** Schedules a region's task that begins a round of so many operations. */
-  function ask(operations: number) {
+  function ask(operations: number, of = waves) {
     const task = {
       ranAt: [] as number[],
       wave: undefined as Wave | undefined,
       runWave: (): void => {
         task.ranAt.push(time.nowMs);
-        task.wave = waves.beginRound(operations);
+        task.wave = of.beginRound(operations);
       },
     };
-    waves.schedule(task);
+    of.schedule(task);
     return task;
   }
+
+  it("batch a keyspace's writes apart from other tenants'", async () => {
+    const [busy, quiet] = [waves.forKeyspace(), waves.forKeyspace()];
+    ask(1_000);
+    ask(20, busy);
+    ask(1, quiet);
+    await time.settle();
+    const next = [ask(1, busy), ask(1, quiet)];
+    await time.advance(100);
+    assert.deepEqual(
+      next.map(({ ranAt }) => ranAt),
+      [[10], [0]],
+    );
+  });
+
+  it("hold a keyspace's writes during the store's pause", async () => {
+    const task = ask(1, waves.forKeyspace());
+    time.plan(30, waves.pause());
+    await time.advance(100);
+    assert.deepEqual(task.ranAt, [30]);
+  });
 
   it("run a task at the end of the turn, once however often it was asked for", async () => {
     const task = ask(1);
@@ -41,7 +62,7 @@ describe("waves", () => {
     [[100_000], 10],
   ] as const) {
     it(`wait ${waitMs} ms for rounds of ${rounds.join(", ")} operations that never end`, async () => {
-      rounds.forEach(ask);
+      for (const operations of rounds) ask(operations);
       await time.settle();
       const next = ask(1);
       await time.advance(100);

@@ -6,6 +6,8 @@
 import type { Scheduler, TimerHandle } from "@rhea/common";
 
 const COST_MS = { round: 0.5, operation: 0.05 } as const;
+/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. A single write still delays nothing. */
+const KEYSPACE_COST_MS = { round: 0, operation: 0.9 } as const;
 /** Timers cannot wait less than 1 ms. */
 const WAIT_MS = { least: 1, most: 10 } as const;
 
@@ -22,6 +24,7 @@ export interface Wave {
 
 export class Waves {
   readonly #scheduler: Scheduler;
+  readonly #parent: Waves | undefined;
   #tasks = new Set<WaveTask>();
   #isScheduled = false;
   readonly #pauses = new Set<() => void>();
@@ -32,8 +35,14 @@ export class Waves {
   /** Runs while the next wave waits. */
   #timer: TimerHandle | undefined;
 
-  constructor(scheduler: Scheduler) {
+  constructor(scheduler: Scheduler, parent?: Waves) {
     this.#scheduler = scheduler;
+    this.#parent = parent;
+  }
+
+  /** Separate batching for one keyspace, so that it waits for no other tenant's batch and delays none. A pause of this object applies to it too. */
+  forKeyspace(): Waves {
+    return new Waves(this.#scheduler, this);
   }
 
   /** Runs the task with the next wave, once however often it is asked for; at the end of this turn at the earliest. */
@@ -54,7 +63,8 @@ export class Waves {
   /** A task says that it has begun a round for so many operations. */
   beginRound(operations: number): Wave {
     this.#rounds++;
-    this.#costMs += COST_MS.round + operations * COST_MS.operation;
+    const { round, operation } = this.#parent === undefined ? COST_MS : KEYSPACE_COST_MS;
+    this.#costMs += round + operations * operation;
     return this.#wave;
   }
 
@@ -82,6 +92,10 @@ export class Waves {
   #run(): void {
     this.#isScheduled = false;
     if (this.#pauses.size > 0) return;
+    if (this.#parent !== undefined && this.#parent.#pauses.size > 0) {
+      this.#parent.schedule({ runWave: () => this.#release() });
+      return;
+    }
     const tasks = this.#tasks;
     this.#tasks = new Set();
     this.#wave = this.#newWave();

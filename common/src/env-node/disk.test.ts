@@ -89,14 +89,14 @@ describe("node disk", () => {
       });
     }
 
-    it("leaves all to threads for a second after a slow one", async () => {
+    it("leaves all to threads for twenty times as long as a slow one took", async () => {
       const counts = [];
       for (const [nowMs, stepMs] of [
         [0, 2],
         [10, 3],
         [20, 0],
-        [1_015, 0],
-        [1_016, 0],
+        [75, 0],
+        [76, 0],
       ]) {
         Object.assign(clock, { nowMs, stepMs });
         await file.write(0, [Buffer.of(1)]);

@@ -11,8 +11,9 @@ function isAbsent(error: unknown): boolean {
 /**
  * A short write goes to the page cache in a tenth of the time that it takes to hand it to a thread, so the caller's thread makes it. After one that
  * took long all writes of the process go to threads for a while: a slow disk must not hold up the event loop again and again.
+ * The pause is proportional, because on a busy machine most slow writes were only preempted.
  */
-const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseMs: 1_000 } as const;
+const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseRatio: 20, maxPauseMs: 1_000 } as const;
 let directFromMs = 0;
 
 class NodeFile implements DiskFile {
@@ -65,7 +66,8 @@ class NodeFile implements DiskFile {
       return undefined;
     const written = writeSync(this.#handle.fd, only, 0, only.length, offset);
     const endedMs = performance.now();
-    if (endedMs - beganMs > DIRECT.slowMs) directFromMs = endedMs + DIRECT.pauseMs;
+    if (endedMs - beganMs > DIRECT.slowMs)
+      directFromMs = endedMs + Math.min(DIRECT.maxPauseMs, DIRECT.pauseRatio * (endedMs - beganMs));
     return written;
   }
 

@@ -5,6 +5,8 @@ import { CONNECT } from "./arguments/connect.js";
 import { whole } from "./option-range.js";
 import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.js";
 
+export const DEFAULT_MAX_OUTSTANDING = 65_536;
+
 /** How to reach a cluster and how to behave. Of `pd` and `stores` at least one names an address. */
 export interface ConnectOptions {
   /** `host:port` of PD members. */
@@ -31,7 +33,7 @@ export interface ConnectOptions {
   readonly maxInflightPerStore?: number;
   /**
    * Operations of this client without an answer; a call that would exceed it is refused with SERVER_BUSY. One over several regions counts as one per
-   * region. Default 65,536.
+   * region. Default 65,536. A larger value also turns off the early rejection of calls to an overloaded store.
    */
   readonly maxOutstanding?: number;
   /** Which replica reads ask unless the call says otherwise; default "leader". They are linearizable with each choice. */
@@ -115,7 +117,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
     isBatching: options.batching ?? true,
     maxMessageBytes: whole(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
     maxInflightPerStore: whole(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),
-    maxOutstanding: whole(options.maxOutstanding, "maxOutstanding", 65_536, 1, 1_048_576),
+    maxOutstanding: whole(options.maxOutstanding, "maxOutstanding", DEFAULT_MAX_OUTSTANDING, 1, 1_048_576),
     readFrom: checkReadFrom(options.readFrom ?? "leader"),
     labels: labelList(options.labels),
   });

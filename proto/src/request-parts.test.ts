@@ -20,8 +20,8 @@ describe("a client's message, read bit by bit", () => {
       [...requestParts(bytes)].filter(({ kind }) => kind !== "nothing"),
       [
         { kind: "hello", hello: whole.hello },
-        ...whole.regions.flatMap(({ regionId, confVer, version, operations: all }) =>
-          all.map((operation) => ({ kind: "operation", region: { regionId, confVer, version }, operation })),
+        ...whole.regions.flatMap(({ regionId, confVer, version, timeoutMs, operations: all }) =>
+          all.map((operation) => ({ kind: "operation", region: { regionId, confVer, version, timeoutMs }, operation })),
         ),
       ],
     );

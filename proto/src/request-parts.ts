@@ -16,9 +16,18 @@ const SHORT_BYTES = 4 << 10;
 const OTHER_FIELDS = 64;
 
 /** Tags of kv.proto: the field's number times 8, and 2 for one with a length. */
-const TAG = { hello: 10, regions: 18, regionId: 8, confVer: 16, version: 24, operations: 42, id: 8 } as const;
+const TAG = {
+  hello: 10,
+  regions: 18,
+  regionId: 8,
+  confVer: 16,
+  version: 24,
+  timeoutMs: 32,
+  operations: 42,
+  id: 8,
+} as const;
 
-type RegionHead = Pick<RegionOperations, "regionId" | "confVer" | "version">;
+type RegionHead = Pick<RegionOperations, "regionId" | "confVer" | "version" | "timeoutMs">;
 
 /** What a message says next. */
 export type RequestPart =
@@ -113,12 +122,13 @@ export function* requestParts(bytes: Uint8Array): Generator<RequestPart, undefin
 }
 
 function* regionParts(bytes: Uint8Array): Generator<RequestPart, undefined> {
-  const region = { regionId: 0, confVer: 0, version: 0 };
+  const region = { regionId: 0, confVer: 0, version: 0, timeoutMs: 0 };
   for (const reader = new Reader(bytes); reader.pos < reader.len;) {
     const tag = reader.tag();
     if (tag === TAG.regionId) region.regionId = Number(reader.uint64());
     else if (tag === TAG.confVer) region.confVer = Number(reader.uint64());
     else if (tag === TAG.version) region.version = Number(reader.uint64());
+    else if (tag === TAG.timeoutMs) region.timeoutMs = reader.uint32();
     else if (tag !== TAG.operations) skip(reader, tag);
     yield tag === TAG.operations ? operationOf(region, reader.bytes()) : NOTHING;
   }

@@ -2,7 +2,7 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
-import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
+import { DEFAULT_MAX_OUTSTANDING, ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
 import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
@@ -95,6 +95,7 @@ function checkStep(step: number): number {
 
 /** None of the calls is an async function: that would cost a second promise and three turns of the microtask queue. */
 export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
+  const priority = kit.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
   const seal = (operation: Operation): void => sealCommand(kit, operation, operation.context as CommandBody);
 
   const write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined): Promise<T> =>
@@ -116,7 +117,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
         ttlMs: value === undefined ? undefined : ttlOf(options),
       };
       const routeKey = toLatin1(bytes);
-      submit(kit, new Operation({ name, routeKey, seal, context, decode, resolve, reject }), options);
+      submit(kit, new Operation({ name, routeKey, seal, context, priority, decode, resolve, reject }), options);
     });
 
   const read = <T>(
@@ -131,7 +132,11 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
       const routeKey = toLatin1(bytes);
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
-      submit(kit, new Operation({ name, routeKey, read: request, isStale, prefers, decode, resolve, reject }), options);
+      submit(
+        kit,
+        new Operation({ name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject }),
+        options,
+      );
     });
 
   return {

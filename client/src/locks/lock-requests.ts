@@ -1,6 +1,6 @@
 /** The requests about one lock, each with the sender's retries. They keep no state. */
 import { toLatin1 } from "@rhea/common";
-import { LOCK_LIMITS, ReadKind, type CommandKind, type KvResult, type LockCommandInit } from "@rhea/proto";
+import { CommandKind, LOCK_LIMITS, ReadKind, type KvResult, type LockCommandInit } from "@rhea/proto";
 import type { LockOwner as WireOwner } from "@rhea/proto";
 import { commandResult, readResult, sealCommand, submit, type Kit } from "../calls/kit.js";
 import type { CallOptions } from "../options.js";
@@ -55,7 +55,8 @@ export class LockRequests {
     options: CallOptions | undefined,
   ): Promise<LockAnswer> {
     const seal = (operation: Operation): void => sealCommand(this.#kit, operation, { kind, key: this.#key, lock });
-    return this.#send({ name, seal, decode: decodeAnswer }, options);
+    const priority = kind === CommandKind.CMD_KEEP_LEASE ? "urgent" : "normal";
+    return this.#send({ name, seal, priority, decode: decodeAnswer }, options);
   }
 
   owner(options: CallOptions | undefined): Promise<LockOwner | undefined> {

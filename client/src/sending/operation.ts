@@ -3,6 +3,7 @@ import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
+import type { StoreLoad } from "./concurrency-limiter.js";
 import type { Session } from "./session.js";
 
 /**
@@ -65,6 +66,8 @@ export interface OperationInit {
   readonly isStale?: boolean;
   /** A read whose answer the store keeps back on purpose: how long it takes says nothing about the store. */
   readonly isParked?: boolean;
+  /** Under overload, a sheddable operation may be rejected unsent, and an urgent one bypasses the client's queues and limits. Default: normal. */
+  readonly priority?: "sheddable" | "normal" | "urgent";
   /** For reads: the replica to ask first; absent: the leader. */
   readonly prefers?: ReadMode["prefers"];
   /** A call's state that {@link decode} needs. */
@@ -85,6 +88,7 @@ export class Operation {
   readonly span: Span | undefined;
   readonly isStale: boolean;
   readonly isParked: boolean;
+  readonly priority: OperationInit["priority"];
   readonly context: unknown;
   readonly decode: (result: KvResult, operation: Operation) => unknown;
   readonly resolve: (value: never) => void;
@@ -103,6 +107,8 @@ export class Operation {
   signal: AbortSignal | undefined = undefined;
   onAbort: (() => void) | undefined = undefined;
 
+  /** Where a sheddable operation counts as outstanding. */
+  load: StoreLoad | undefined = undefined;
   /** The route of the present attempt. */
   route: Route | undefined = undefined;
   connection: Carrier | undefined = undefined;
@@ -147,6 +153,7 @@ export class Operation {
     this.span = init.span;
     this.isStale = init.isStale ?? false;
     this.isParked = init.isParked ?? false;
+    this.priority = init.priority;
     this.prefers = init.prefers;
     this.context = init.context;
     this.decode = init.decode;

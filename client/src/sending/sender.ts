@@ -11,12 +11,13 @@ import type { KnownCluster } from "../known-cluster.js";
 import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
 import { chooseStore, type KnownStores } from "./choose-store.js";
+import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import type { Carrier, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
 import { PassingMap } from "./passing-map.js";
 import { isOverdue, ReplicaReads } from "./replica-reads.js";
 import { Sessions } from "./session.js";
-import { StoreConnection, type ConnectionStats } from "./store-connection.js";
+import { StoreConnection, addStats, type ConnectionStats } from "./store-connection.js";
 import { describeFailure, noteFailure, withDoubt } from "./trail.js";
 import { codeAtTheEnd, isFinalForLookup, judge, judgeRead, leavesDoubt } from "./verdict.js";
 
@@ -61,6 +62,7 @@ export class Sender {
   /** By {@link Operation.serial}. */
   readonly #outstanding = new PassingMap<number, Operation>();
   #serials = 0;
+  readonly #limiter = new ConcurrencyLimiter();
   readonly #searches = new LeaderSearches({
     submit: (search) => {
       if (this.#closedWith === undefined) this.#start(search);
@@ -103,7 +105,7 @@ export class Sender {
   submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined, sinceMs?: number): void {
     const now = this.#env.clock.monotonicMs();
     this.#admit(operation, signal);
-    this.requireRoom(1);
+    if (operation.priority !== "urgent") this.requireRoom(1);
     operation.startedMs = sinceMs ?? now;
     operation.timeoutMs = timeoutMs;
     operation.deadlineMs = now + timeoutMs;
@@ -138,6 +140,7 @@ export class Sender {
     const { maxOutstanding } = this.#options;
     const { size } = this.#outstanding;
     if (size + count <= maxOutstanding) return;
+    this.#limiter.onDropped();
     const what = `${size} operations of this client are outstanding, its limit is ${maxOutstanding} (maxOutstanding)`;
     throw new RheaError("SERVER_BUSY", `${what}, and this call takes ${count}: await some first`, {
       details: { maybeApplied: false },
@@ -154,7 +157,7 @@ export class Sender {
 
   stats(): SenderStats {
     const sum = { ...this.#past };
-    for (const connection of this.#connections.values()) add(sum, connection.stats);
+    for (const connection of this.#connections.values()) addStats(sum, connection.stats);
     return { ...sum, outstanding: this.#outstanding.size, retries: this.#retries, sessions: this.sessions.count };
   }
 
@@ -225,10 +228,12 @@ export class Sender {
         if (operation.connection !== undefined) this.#searches.look(operation, operation.connection, now);
       }
     }
+    this.#limiter.tick(now, this.#outstanding.size);
     if (this.#outstanding.size > 0) this.#arm();
   }
 
   #expire(operation: Operation, now: number): void {
+    if (operation.load !== undefined) this.#limiter.onDropped();
     if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
     const code = operation.state === "waiting" ? codeAtTheEnd(operation.lastError?.code) : "DEADLINE_EXCEEDED";
     if (operation.state === "routing") noteFailure(operation, 0, "no answer");
@@ -330,6 +335,7 @@ export class Sender {
       this.#handBack(operation, operation.span);
       return;
     }
+    if (operation.priority === "sheddable" && operation.load === undefined && this.#shed(operation, route, now)) return;
     if (operation.command === undefined && operation.seal !== undefined && !this.#seal(operation, operation.seal))
       return;
     const connection = this.#choose(operation, route, now);
@@ -342,6 +348,18 @@ export class Sender {
     }
     if (operation.attempts++ > 0) this.#retries++;
     connection.enqueue(operation, now);
+  }
+
+  /** Rejects a new operation if its store is overloaded, and otherwise counts it there. */
+  #shed(operation: Operation, route: Route, now: number): boolean {
+    operation.load = this.#limiter.of(this.#router.leaderOf(route.regionId) ?? 0);
+    const error = operation.load.rejection(now);
+    operation.load.outstanding++;
+    if (error === undefined) return false;
+    this.#settle(operation);
+    // In a later turn, so that a caller who retries at once cannot starve the event loop.
+    this.#env.scheduler.nextTurn(() => operation.reject(error));
+    return true;
   }
 
   #seal(operation: Operation, seal: (operation: Operation) => void): boolean {
@@ -395,7 +413,7 @@ export class Sender {
     if (address === undefined) return undefined;
     if (known !== undefined) {
       this.#connections.delete(storeId);
-      add(this.#past, known.stats);
+      addStats(this.#past, known.stats);
       known.close(new RheaError("UNAVAILABLE", `store ${storeId} moved from ${known.address} to ${address}`));
     }
     const { net, clock, scheduler } = this.#env;
@@ -437,6 +455,7 @@ export class Sender {
       this.#refused(operation, RheaError.from(thrown), connection);
       return;
     }
+    operation.load?.onServed(connection.lastReceivedMs - operation.startedMs);
     this.#settle(operation);
     operation.resolve(value as never);
   }
@@ -563,6 +582,7 @@ export class Sender {
   #settle(operation: Operation): void {
     this.#outstanding.delete(operation.serial);
     operation.state = "done";
+    if (operation.load !== undefined) operation.load.outstanding--;
     this.#unwatch(operation);
     const { identity } = operation;
     if (identity !== undefined) identity.session.end(identity.seq);
@@ -572,10 +592,4 @@ export class Sender {
     this.#settle(operation);
     operation.reject(withDoubt(error, operation));
   }
-}
-
-function add(sum: ConnectionStats, more: Readonly<ConnectionStats>): void {
-  sum.messages += more.messages;
-  sum.operations += more.operations;
-  sum.streams += more.streams;
 }

@@ -72,6 +72,12 @@ export interface ConnectionStats {
   streams: number;
 }
 
+export function addStats(sum: ConnectionStats, more: Readonly<ConnectionStats>): void {
+  sum.messages += more.messages;
+  sum.operations += more.operations;
+  sum.streams += more.streams;
+}
+
 /** A region's part of a message under construction. */
 interface Group {
   readonly route: Route;
@@ -145,8 +151,9 @@ export class StoreConnection implements Carrier {
     operation.state = "queued";
     operation.sentAtMs = now;
     operation.checkAtMs = operation.sentAtMs + operation.attemptTimeoutMs / 2;
-    this.#queue.push(operation);
-    this.#queuedIds.push(operation.requestId);
+    const insert = operation.priority === "urgent" ? "unshift" : "push";
+    this.#queue[insert](operation);
+    this.#queuedIds[insert](operation.requestId);
     if (this.#options.isBatching) this.#schedule();
     else this.#sendQueued();
   }
@@ -283,7 +290,7 @@ export class StoreConnection implements Carrier {
       const route = operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
-      if (this.#inflight.size - this.#parked >= maxInflight) break;
+      if (this.#inflight.size - this.#parked >= maxInflight && operation.priority !== "urgent") break;
       const size = operation.bytes;
       if (bytes > 0 && bytes + size > maxMessageBytes) {
         const hasRoom = this.#send(stream, groups, count);

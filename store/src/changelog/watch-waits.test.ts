@@ -25,12 +25,12 @@ describe("reads that wait for a change", () => {
   it("are answered by one in their range, and else after ten seconds with how far the region has come", async () => {
     const { ask, subject, env } = await openStore();
     const { heard, user } = await ask([watch("x1", "x2"), watch("x", "y"), watch("x2", "x3")]);
-    assert.deepEqual([heard, user.open], [[], 0]);
+    assert.deepEqual([heard, user.open.usedBytes], [[], 0]);
     await put(subject, "a", "1");
     await put(subject, "x1", "1");
     assert.deepEqual(heard.splice(0).sort(), ["0 [x1] 5", "1 [x1] 5"]);
     await env.time.advance(10_000);
-    assert.deepEqual([heard, user.open, user.parkedBytes], [["2 [] 5"], 0, 0]);
+    assert.deepEqual([heard, user.open.usedBytes, user.parked.usedBytes], [["2 [] 5"], 0, 0]);
   });
 
   it("see a range deletion when it is whole", async () => {
@@ -67,11 +67,11 @@ describe("reads that wait for a change", () => {
     assert.deepEqual(heard.splice(0), ["0 PERMISSION_DENIED", "1 PERMISSION_DENIED"]);
     grants.length = 0;
     await put(subject, "x", "secret");
-    assert.deepEqual([heard, user.open], [["2 PERMISSION_DENIED"], 0]);
+    assert.deepEqual([heard, user.open.usedBytes], [["2 PERMISSION_DENIED"], 0]);
   });
 
   it("are bounded, cost one entry of the log however many they are, and leave with their stream", async () => {
-    const { ask, region, internal, users, subject } = await openStore();
+    const { ask, region, internal, subject } = await openStore();
     await execute(subject, { kind: CommandKind.CMD_NOOP });
     const index = region.appliedIndex;
     const { heard, stream } = await ask(Array.from({ length: 17_000 }, () => watch("x", "y")));
@@ -80,7 +80,7 @@ describe("reads that wait for a change", () => {
     assert.equal(heard.filter((one) => one.endsWith("SERVER_BUSY")).length, 17_000 - internal.watchWaits.count);
     assert.equal(region.appliedIndex, index + 1);
     stream.onClose();
-    assert.deepEqual([internal.watchWaits.count, users.parkedBytes], [0, 0]);
+    assert.deepEqual([internal.watchWaits.count, subject.engine.admission.memory.usedBytes], [0, 0]);
   });
 
   it("are refused where they make no sense", async () => {

@@ -215,7 +215,9 @@ export class ProposalQueue implements WaveTask {
     // The store's own commands have no user.
     if (user === undefined) return undefined;
     const backlog = this.#backlogs?.get(user) ?? 0;
-    if (backlog >= (weigh(pending) === 1 ? 2 : 1) * BACKLOG)
+    // Other writes cannot use up the part that is left for lock renewals.
+    const smallFactor = command.kind === CommandKind.CMD_KEEP_LEASE ? 3 : 2;
+    if (backlog >= (weigh(pending) === 1 ? smallFactor : 1) * BACKLOG)
       return busy(region, `writes of this user that count as ${backlog} keys are not applied yet`, 0);
     if (!region.context.rewrites.isUsedUp(user) || !region.sessions.wouldOverdraw(command)) return undefined;
     return busy(region, "this client leaves too many results unacknowledged", BUSY_RETRY_MS);

@@ -98,12 +98,16 @@ function serve(region: RegionView, pending: PendingRead): void {
   else sink.whenReady({ mayTakeLong, serve: () => serveNow(region, pending) });
 }
 
+/** Shared, because a stack trace costs more than a read. */
+export const DEADLINE_PASSED = new RheaError("DEADLINE_EXCEEDED", "the operation timed out in the store's queue");
+
 function serveNow(region: RegionView, pending: PendingRead): Promise<void> | undefined {
   if (region.exclusive !== undefined) {
     region.exclusive.then(serve.bind(undefined, region, pending), fail.bind(undefined, region, pending));
     return undefined;
   }
   try {
+    if (region.context.env.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) throw DEADLINE_PASSED;
     const { stale, maxStalenessMs } = pending.read;
     const sight = new Sight(region.time, stale || maxStalenessMs > 0, pending.askedAt);
     const result = executeRead(region, pending, sight);

@@ -37,6 +37,8 @@ export interface PendingRead {
   readonly sink: ReplySink;
   readonly read: Read;
   readonly epoch: Epoch | undefined;
+  /** Monotonic. It is not served later than this. */
+  readonly deadlineMs?: number;
   /** Once it has waited for time to pass through the log: the region time at its first attempt. */
   readonly askedAt?: number;
 }

@@ -1,5 +1,6 @@
 /** The way back to one client: its answers leave once per turn, and only so many bytes wait for it. */
 import { LONG_STEP_BYTES, RheaError, errorToWire, inOwnTurn, type RpcStream, type Scheduler } from "@rhea/common";
+import type { MemoryBudget } from "@rhea/common/admission";
 import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
 import type { EngineCounters } from "../engine/counters.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
@@ -13,6 +14,8 @@ const LITTLE_BYTES = 64 << 10;
 const USER_BYTES = 32 << 20;
 /** What a result or a row costs beside its bytes. */
 const OVERHEAD_BYTES = 32;
+/** A stream does not report each write that completes, so its unsent bytes are polled. */
+const POLL_MS = 20;
 
 /** Counts whatever fields a result has, so that a new one cannot slip past the limits. */
 function bytesIn(part: unknown): number {
@@ -26,12 +29,15 @@ function bytesIn(part: unknown): number {
 
 export class Answers implements TurnTask {
   readonly #stream: RpcStream<unknown, KvResponsesInit>;
-  readonly #user: User;
+  /** Shared by the user's streams. */
+  readonly #budget: MemoryBudget;
   readonly #replies: TurnQueue;
   readonly #counters: EngineCounters;
   readonly #scheduler: Scheduler;
   #results: KvResultInit[] = [];
   #resultBytes = 0;
+  #reservedBytes = 0;
+  #isPolling = false;
   #isFull = false;
   #isClosed = false;
 
@@ -44,7 +50,7 @@ export class Answers implements TurnTask {
   ) {
     this.#scheduler = scheduler;
     this.#stream = stream;
-    this.#user = user;
+    this.#budget = user.tenant.budgets.responses;
     this.#replies = replies;
     this.#counters = counters;
   }
@@ -56,7 +62,10 @@ export class Answers implements TurnTask {
 
   /** Whether work may be done that brings more of them. */
   get hasRoom(): boolean {
-    return this.unsentBytes <= LITTLE_BYTES || (this.#user.unsentWith(this) <= USER_BYTES && !this.#isFull);
+    if (this.#account() === 0) return true;
+    const { usedBytes } = this.#budget;
+    // Half of the budget is left for the operations that have started.
+    return !this.#isFull && usedBytes <= USER_BYTES && this.#budget.canReserve(usedBytes);
   }
 
   command(id: number, result: Uint8Array): void {
@@ -75,7 +84,7 @@ export class Answers implements TurnTask {
     for (const { startKey, endKey, peers } of error.details.currentRegions ?? [])
       bytes += startKey.length + endKey.length + OVERHEAD_BYTES * (1 + peers.length);
     // Without the regions it is still true, and the client looks them up.
-    if (this.#isTooMuch(bytes, 2)) this.#push({ id, error: { ...wire, currentRegions: [] } }, error.message.length);
+    if (this.#isTooMuch(bytes)) this.#push({ id, error: { ...wire, currentRegions: [] } }, error.message.length);
     else this.#push({ id, error: wire }, error.message.length + bytes);
   }
 
@@ -90,6 +99,7 @@ export class Answers implements TurnTask {
 
   send(message: KvResponsesInit): void {
     this.#isFull = !this.#stream.send(message);
+    this.#account();
   }
 
   onDrain(): void {
@@ -102,15 +112,31 @@ export class Answers implements TurnTask {
     this.#resultBytes = 0;
   }
 
-  /** Whether a large answer finds over so many times {@link USER_BYTES} waiting for this user. */
-  #isTooMuch(bytes: number, times: number): boolean {
-    const isMuch = bytes > 1_024 && this.unsentBytes + bytes > LITTLE_BYTES;
-    return isMuch && this.#user.unsentWith(this) > times * USER_BYTES;
+  /** Updates the stream's reservation and returns it. */
+  #account(): number {
+    const bytes = this.unsentBytes > LITTLE_BYTES ? this.unsentBytes : 0;
+    if (bytes !== this.#reservedBytes) this.#budget.reserve(bytes - this.#reservedBytes);
+    if (bytes > 0 && !this.#isPolling) {
+      this.#isPolling = true;
+      this.#scheduler.setTimer(POLL_MS, () => {
+        this.#isPolling = false;
+        this.#account();
+      });
+    }
+    return (this.#reservedBytes = bytes);
+  }
+
+  /** Whether to drop a large response. Its own size does not count, so that the largest fits a small heap. A write's may not be repeatable, so it may exceed the budget. */
+  #isTooMuch(bytes: number, isOfWrite = false): boolean {
+    if (bytes <= 1_024 || this.unsentBytes + bytes <= LITTLE_BYTES) return false;
+    this.#account();
+    const { usedBytes } = this.#budget;
+    return isOfWrite ? usedBytes > 4 * USER_BYTES : usedBytes > 2 * USER_BYTES || !this.#budget.canReserve(0);
   }
 
   #push(result: KvResultInit & { readonly id: number }, bytes: number): void {
     if (this.#isClosed) return;
-    if (result.error === undefined && this.#isTooMuch(bytes, result.read === undefined ? 4 : 2)) {
+    if (result.error === undefined && this.#isTooMuch(bytes, result.read === undefined)) {
       const details = { retryAfterMs: 100, maybeApplied: result.read === undefined };
       this.error(
         result.id,
@@ -121,6 +147,7 @@ export class Answers implements TurnTask {
     if (this.#resultBytes + bytes > MESSAGE_BYTES) this.runTurn();
     this.#results.push(result);
     this.#resultBytes += OVERHEAD_BYTES + bytes;
+    this.#account();
     if (bytes > LONG_STEP_BYTES) inOwnTurn(this.#scheduler, () => this.runTurn());
     else if (this.#results.length === 1) this.#replies.schedule(this);
   }

@@ -46,6 +46,7 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
       caller: { clusterId: 1, role: "admin", name },
       queuedBytes: 0,
       answers: 0,
+      errors: [] as unknown[],
       isHeld: false,
       isDeaf,
       listen: () => undefined,
@@ -55,14 +56,15 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
         for (const { read, error } of results) {
           if (wire.isDeaf) wire.queuedBytes += read?.value?.length ?? 0;
           if (error === undefined) wire.answers++;
+          else wire.errors.push(error?.code);
           order.push(wire);
         }
         return wire.queuedBytes <= 4 * MIB;
       },
     };
     const stream = new ClientStream(wire, store);
-    const send = (asked: readonly KvOperationInit[]) => {
-      const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, operations: asked }];
+    const send = (asked: readonly KvOperationInit[], timeoutMs = 0) => {
+      const regions = [{ regionId: REGION, ...subject.region.descriptor.epoch, timeoutMs, operations: asked }];
       stream.onMessage(KvRequests.encode({ hello: { protocolVersion: 1 }, regions }).finish());
     };
     send(operations);
@@ -70,7 +72,18 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
   };
   const pass = (ms: number) => env.time.settle().then(() => env.time.advance(ms));
   const tenantOf = (name: string) => store.users.of({ role: "admin", name }).tenant;
-  return { subject, tenantOf, admission, ask, order, pass, users: store.users };
+  /** A stream that starts no operation until `resume`. */
+  const stalled = async () => {
+    const { wire, send, stream } = ask("a", gets(5, "large"), true);
+    await pass(1);
+    const resume = () => {
+      Object.assign(wire, { isDeaf: false, queuedBytes: 0, answers: 0 });
+      stream.onDrain();
+      return pass(20);
+    };
+    return { wire, send, resume };
+  };
+  return { subject, stalled, tenantOf, admission, ask, order, pass, users: store.users };
 }
 
 describe("clients' streams", () => {
@@ -169,9 +182,10 @@ describe("clients' streams", () => {
     assert.equal(wire.answers, 2);
     for (const { stream } of deaf) stream.onClose();
     const user = users.of(deaf[0]?.wire.caller);
-    assert.ok(user.unsentWith({ unsentBytes: 0 }) > 32 * MIB, "closed on one side, their answers still wait");
+    assert.ok(user.tenant.memory.usedBytes > 32 * MIB, "closed on one side, their answers still wait");
     for (const one of deaf) one.wire.queuedBytes = 0;
-    assert.deepEqual([user.open, user.unsentWith({ unsentBytes: 0 })], [0, 0]);
+    await pass(100);
+    assert.equal(user.tenant.memory.usedBytes, 0);
   });
 
   it("serve all large messages and scans that wait in line, also behind a client that leaves", async () => {
@@ -200,9 +214,9 @@ describe("clients' streams", () => {
     ]);
     stream.onClose();
     const user = users.of(wire.caller);
-    assert.deepEqual([user.open, user.openBytes > 500_000], [1, true]);
+    assert.ok(user.tenant.memory.usedBytes > 500_000);
     await pass(0);
-    assert.deepEqual([user.open, user.openBytes], [0, 0]);
+    assert.equal(user.tenant.memory.usedBytes, 0);
   });
 
   const key = bytes("large");
@@ -241,6 +255,77 @@ describe("clients' streams", () => {
     for (let i = 0; i < 30; i++) await put(subject, `small/${i}`, "x".repeat(100_000));
     const read = { kind: ReadKind.READ_SCAN, key: bytes("small/"), keysOnly: true };
     assert.equal((await settled(subject.env, subject.region.read(read))).entries.length, 30);
+  });
+
+  it("serve the largest values on a small heap", async () => {
+    const { ask, pass, admission } = await openStore({ heapLimitBytes: 32 * MIB });
+    const command = Command.encode({ kind: CommandKind.CMD_PUT, key, value: Buffer.alloc(6 * MIB) }).finish();
+    const [first, second] = [ask("a", [{ command }]), ask("a", [{ command }])];
+    await pass(100);
+    first.send(gets(2, "large"));
+    await pass(500);
+    assert.deepEqual([first.wire.answers, second.wire.answers, admission.memory.usedBytes], [3, 1, 0]);
+  });
+
+  it("reject a flood beyond the user's memory budget, but not the user's light stream", async () => {
+    const { subject, ask, pass } = await openStore({ heapLimitBytes: 9 * MIB });
+    subject.internal.context.writeWaves.pause();
+    const flood = ask("a", deletes(3_000)).wire;
+    await pass(0);
+    const light = ask("a", gets(1, "k")).wire;
+    await pass(0);
+    assert.deepEqual([new Set(flood.errors), light.answers], [new Set(["SERVER_BUSY"]), 1]);
+  });
+
+  it("stop reading from the network with 8 MiB queued", async () => {
+    const { wire, send, resume } = await (await openStore()).stalled();
+    for (let i = 0; i < 16; i++) {
+      assert.equal(wire.isHeld, false);
+      send([{ command: Buffer.alloc(MIB / 2) }]);
+    }
+    assert.equal(wire.isHeld, true);
+    await resume();
+    assert.equal(wire.isHeld, false);
+  });
+
+  it("do not start an operation after its deadline", async () => {
+    const { subject, stalled, pass } = await openStore();
+    const { wire, send, resume } = await stalled();
+    const index = subject.region.appliedIndex;
+    send(deletes(1_000), 100);
+    send(gets(1, "k"), 1_000);
+    await pass(200);
+    await resume();
+    assert.deepEqual([wire.answers, wire.errors.length, wire.errors[0]], [1, 1_000, "DEADLINE_EXCEEDED"]);
+    assert.equal(subject.region.appliedIndex, index);
+  });
+
+  it("do not serve a started read after its deadline", async () => {
+    const { ask, pass } = await openStore();
+    const { wire, send, stream } = ask("a", [], true);
+    send(gets(30, "large"), 100);
+    await pass(200);
+    const served = wire.answers;
+    wire.queuedBytes = 0;
+    stream.onDrain();
+    await pass(0);
+    assert.deepEqual([wire.errors.length, wire.errors[0]], [30 - served, "DEADLINE_EXCEEDED"]);
+  });
+
+  it("shed a standing queue, except for renewals and operations with ample time", async () => {
+    const { stalled, pass } = await openStore();
+    const lock = { acquirer: Buffer.alloc(16), claim: 1, leaseMs: 3_000 };
+    const command = Command.encode({ kind: CommandKind.CMD_KEEP_LEASE, key, lock }).finish();
+    const errors = [];
+    for (const delayMs of [1_000, 1_000, 1_000, 1_000, 0]) {
+      const { wire, send, resume } = await stalled();
+      send([...deletes(1), { command }]);
+      send(deletes(1), 10_000);
+      await pass(delayMs);
+      await resume();
+      errors.push(wire.errors);
+    }
+    assert.deepEqual([errors[0], errors[3], errors[4]], [[], ["SERVER_BUSY"], []]);
   });
 
   it("never pause large reads or many writes beside another user", async () => {

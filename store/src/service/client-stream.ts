@@ -1,11 +1,13 @@
 /**
- * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. While it has steps left, or
- * does not take its answers, nothing more is read from the network, so the rest waits at the client.
+ * One client's stream. Its work is done in small steps: taking one operation from a message, or serving one read. It reads ahead of its work, so that
+ * queueing delay and deadlines count from a message's arrival. Beyond its user's budget, the rest waits at the client.
  */
 import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
-import { LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
+import { Queue, type MemoryBudget } from "@rhea/common/admission";
+import { CommandKind, LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
 import type { StoreEngineOptions } from "../engine/api.js";
 import type { TurnQueue } from "../engine/turn-queue.js";
+import { DEADLINE_PASSED } from "../region/reads.js";
 import type { Region } from "../region/region.js";
 import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
 import { admitCommand, answerHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
@@ -20,15 +22,30 @@ import type { User, Users } from "./users.js";
 const LARGE_BYTES = 1 << 20;
 /** A large message for an unavailable region holds the semaphore for at most this long. */
 const LARGE_TIMEOUT_MS = 1_000;
-/** Operations without an answer: from so many of a stream it waits, from so many of a user they are refused. */
+/** A stream with this many unanswered operations waits. */
 const STREAM_OPEN = 10_000;
-const USER_OPEN = 131_072;
-/** An operation keeps its whole message in memory. Bytes of a user's messages with open operations; beyond them only single short ones are taken. */
-const USER_OPEN_BYTES = 128 << 20;
-const SHORT_BYTES = 256;
-const FEW_OPEN = 2;
-/** What a key of a list takes once it is decoded. */
+/** Estimated memory beside the bytes of the message: for an operation or a message, and for a decoded key. */
+const OPERATION_BYTES = 512;
 const KEY_BYTES = 160;
+/** A stream reads ahead only while this much of the budget is left. */
+const READ_AHEAD_HEADROOM_BYTES = 8 << 20;
+/** Beside the current message, a user may always have this much open, so that the largest request fits a small heap. */
+const GUARANTEED_BYTES = 1 << 20;
+/** Renewals and streams with few short operations may exceed the user's limit by this much. */
+const LIGHT = { extraBytes: 16 << 20, open: 4, messageBytes: 256 } as const;
+/** This part of an operation's timeout does not count as queueing delay. A bulk load would only send it again, and lose its place. */
+const TOLERATED_TIMEOUT_RATIO = 1 / 4;
+/** Shared, because a stack trace costs more than an operation. */
+const OVERLOADED = new RheaError(
+  "SERVER_BUSY",
+  "this user's operations arrive faster than the store serves them; retry later",
+  { details: { retryAfterMs: 250 } },
+);
+const OUT_OF_MEMORY = new RheaError(
+  "SERVER_BUSY",
+  "this user's outstanding operations have used up their memory at the store; retry later",
+  { details: { retryAfterMs: 100 } },
+);
 /** How often a stream that cannot go on tries again, and shows its client that the store lives. */
 const RETRY_MS = 50;
 /** Estimated time outside the stream's steps: in raft, apply, the engine and the network. */
@@ -51,8 +68,17 @@ interface Store {
 /** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
 interface CountingSink extends Required<ReplySink> {
   count(change: 1 | -1): void;
-  /** The message holds so many bytes more. */
-  readonly grow: ((bytes: number) => void) | undefined;
+}
+
+/** The message that is being taken. It counts as an operation of its sink. */
+interface Message {
+  readonly parts: Iterator<RequestPart, undefined>;
+  readonly length: number;
+  /** Monotonic. */
+  readonly arrivedMs: number;
+  readonly sink: CountingSink;
+  /** Released with its last response. */
+  readonly memory: MemoryBudget;
 }
 
 export class ClientStream {
@@ -63,16 +89,13 @@ export class ClientStream {
   readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
   readonly #times: RequestTimes;
-  #messages: Uint8Array[] = [];
-  /** When each of them came, and the current one; monotonic ms. */
-  readonly #arrivalsMs: number[] = [];
-  #arrivedMs = 0;
-  /** The message that is being taken. It counts as an operation of its sink. */
-  #current: { readonly parts: Iterator<RequestPart, undefined>; readonly sink: CountingSink } | undefined;
+  readonly #messages = new Queue<{ readonly bytes: Uint8Array; readonly arrivedMs: number }>();
+  readonly #queued: MemoryBudget;
+  #current: Message | undefined;
   /** Reads that may be served, from {@link ClientStream.#served} on. */
   #reads: { readonly read: ReadyRead; readonly sink: CountingSink }[] = [];
   #served = 0;
-  /** Its part of the user's open operations. */
+  /** Unanswered operations. */
   #open = 0;
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
@@ -97,26 +120,27 @@ export class ClientStream {
     this.#stream = stream;
     this.#store = store;
     this.#user = store.users.of(stream.caller);
+    this.#queued = this.#user.queued.child();
     this.#answers = new Answers(stream, this.#user, store.replies, store.engine.counters, store.options.env.scheduler);
     this.#times = new RequestTimes(store.options.env.clock, store.replies);
     this.#parked = new ParkedReads(
       { read: (id, result) => this.#answers.read(id, result), resume: (id, read) => this.#resume(id, read) },
-      this.#user,
-      store.users,
+      this.#user.parked,
     );
     this.#sink = this.#sinkFor((change) => {
       this.#open += change;
-      this.#user.open += change;
+      this.#user.open.reserve(change * OPERATION_BYTES);
     });
     store.engine.counters.clientStreams++;
   }
 
   onMessage(bytes: Uint8Array): void {
     if (this.#state === "closed") return;
-    this.#messages.push(bytes);
-    this.#arrivalsMs.push(this.#store.options.env.clock.monotonicMs());
+    this.#messages.push({ bytes, arrivedMs: this.#store.options.env.clock.monotonicMs() });
+    this.#queued.reserve(OPERATION_BYTES + bytes.length);
     this.#wake();
-    if (this.#current !== undefined || this.#messages.length > 0) this.#stream.hold?.(true);
+    if (this.#current === undefined && this.#messages.length === 0) return;
+    if (bytes.length > LARGE_BYTES || !this.#queued.canReserve(READ_AHEAD_HEADROOM_BYTES)) this.#stream.hold?.(true);
   }
 
   onDrain(): void {
@@ -173,7 +197,7 @@ export class ClientStream {
     }
     if (this.#state === "new" && part?.kind !== "hello")
       this.#refuse(new RheaError("INVALID_ARGUMENT", "a client stream must begin with a hello"));
-    else if (part !== undefined) this.#take(part, current.sink);
+    else if (part !== undefined) this.#take(part, current);
     else {
       this.#current = undefined;
       current.sink.count(-1);
@@ -181,21 +205,30 @@ export class ClientStream {
     return true;
   }
 
-  #begin() {
-    const [bytes] = this.#messages;
-    if (bytes === undefined) return undefined;
-    const isLarge = bytes.length > LARGE_BYTES;
-    if (isLarge && !this.#user.largeMessages.tryAcquire(bytes.length, this.#wake)) return undefined;
+  #begin(): Message | undefined {
+    if (this.#messages.first === undefined) return undefined;
+    const { bytes, arrivedMs } = this.#messages.first;
+    const { length } = bytes;
+    if (length > LARGE_BYTES && !this.#user.largeMessages.tryAcquire(length, this.#wake)) return undefined;
     this.#messages.shift();
-    this.#arrivedMs = this.#arrivalsMs.shift() ?? 0;
-    const sink =
-      bytes.length > SHORT_BYTES || this.#open > FEW_OPEN ? this.#sinkOfMessage(bytes.length, isLarge) : this.#sink;
+    this.#queued.release(OPERATION_BYTES + length);
+    const memory = this.#user.open.child();
+    memory.reserve(length);
+    const onDone = length > LARGE_BYTES ? this.#releaserOfLarge(length) : undefined;
+    let open = 0;
+    const sink = this.#sinkFor((change) => {
+      this.#sink.count(change);
+      if ((open += change) > 0) return;
+      memory.release();
+      onDone?.();
+    });
     sink.count(1);
     this.#charge(COST_MS.message);
-    return { parts: requestParts(bytes), sink };
+    return { parts: requestParts(bytes), length, arrivedMs, sink, memory };
   }
 
-  #take(part: RequestPart, sink: CountingSink): void {
+  #take(part: RequestPart, message: Message): void {
+    const { sink } = message;
     switch (part.kind) {
       case "hello": {
         // A later one asks for a sign of life, and what is on its way is one.
@@ -209,7 +242,7 @@ export class ClientStream {
       }
       case "operation": {
         sink.count(1);
-        const refusal = this.#submit(part, sink);
+        const refusal = this.#submit(part, message);
         if (refusal !== undefined) sink.error(part.operation.id, refusal);
         return;
       }
@@ -220,36 +253,52 @@ export class ClientStream {
     }
   }
 
-  #submit(
-    { region: asked, operation }: RequestPart & { kind: "operation" },
-    sink: CountingSink,
-  ): RheaError | undefined {
+  #submit({ region: asked, operation }: RequestPart & { kind: "operation" }, message: Message): RheaError | undefined {
     const { id, read, command: bytes } = operation;
+    const { sink, arrivedMs, memory } = message;
+    const deadlineMs = asked.timeoutMs === 0 ? Infinity : arrivedMs + asked.timeoutMs;
+    if (this.#store.options.env.clock.monotonicMs() > deadlineMs) return DEADLINE_PASSED;
     const region = this.#regionOf(asked.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: asked.confVer, version: asked.version };
     const { readTimes, writeTimes } = this.#store.engine.counters;
     if (read !== null) {
-      sink.grow?.(KEY_BYTES * read.keys.length);
-      const refusal = refusalOfRead(read, this.#stream.caller, this.#store.options);
+      const refusal =
+        refusalOfRead(read, this.#stream.caller, this.#store.options) ??
+        this.#rejection(message, asked.timeoutMs, false);
       if (refusal !== undefined) return refusal;
+      memory.reserve(KEY_BYTES * read.keys.length);
       region.reads.submit({
         id,
-        sink: this.#times.timed(readTimes.get(read.kind), this.#arrivedMs, sink),
+        sink: this.#times.timed(readTimes.get(read.kind), arrivedMs, sink),
         read,
         epoch,
+        deadlineMs,
       });
       return undefined;
     }
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
-    sink.grow?.(KEY_BYTES * command.entries.length);
+    const isUrgent = command.kind === CommandKind.CMD_KEEP_LEASE || command.kind === CommandKind.CMD_UNLOCK;
+    const rejection = this.#rejection(message, asked.timeoutMs, isUrgent);
+    if (rejection !== undefined) return rejection;
+    memory.reserve(KEY_BYTES * command.entries.length);
     this.#charge(COST_MS.command + command.entries.length * COST_MS.key + bytes.length * COST_MS.byteWritten);
     const counted = admitCopy(region, command, this.#user, sink);
     if (counted instanceof RheaError) return counted;
-    const timed = this.#times.timed(writeTimes.get(command.kind), this.#arrivedMs, counted);
+    const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
     region.proposals.submit({ id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id }, epoch);
     return undefined;
+  }
+
+  /** Why the user's load does not allow another operation. */
+  #rejection({ length, arrivedMs }: Message, timeoutMs: number, isUrgent: boolean): RheaError | undefined {
+    const { open, tenant } = this.#user;
+    const isLight = isUrgent || (length <= LIGHT.messageBytes && this.#open <= LIGHT.open);
+    const guaranteedBytes = isLight ? open.limitBytes + LIGHT.extraBytes : length + GUARANTEED_BYTES;
+    if (open.usedBytes > guaranteedBytes && !open.canReserve(0)) return OUT_OF_MEMORY;
+    if (isUrgent) return undefined;
+    return tenant.shouldReject("writes", arrivedMs + TOLERATED_TIMEOUT_RATIO * timeoutMs) ? OVERLOADED : undefined;
   }
 
   /** The caller's grants may have changed while its read was parked. */
@@ -268,31 +317,10 @@ export class ClientStream {
       const why = "the cluster is being restored from a backup: retry when the restore has finished";
       return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 250 } });
     }
-    if (this.#user.open > USER_OPEN || (this.#user.openBytes > USER_OPEN_BYTES && this.#current?.sink !== this.#sink)) {
-      const why = `store ${engine.storeId}: ${this.#user.open} operations of this user with ${this.#user.openBytes} bytes are outstanding; retry later`;
-      return new RheaError("SERVER_BUSY", why, { details: { retryAfterMs: 100 } });
-    }
     const region = engine.internal(regionId);
     if (region !== undefined && region.state !== "destroyed" && !region.hasLeft) return region;
     const why = `region ${regionId} is not on store ${engine.storeId}: refresh the route and retry`;
     return engine.merges.errorFor(regionId) ?? new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
-  }
-
-  #sinkOfMessage(bytes: number, isLarge: boolean): CountingSink {
-    const onDone = isLarge ? this.#releaserOfLarge(bytes) : undefined;
-    let [open, held] = [0, 0];
-    const grow = (more: number): void => {
-      held += more;
-      this.#user.openBytes += more;
-    };
-    grow(bytes);
-    const count = (change: 1 | -1): void => {
-      this.#sink.count(change);
-      if ((open += change) > 0) return;
-      grow(-held);
-      onDone?.();
-    };
-    return this.#sinkFor(count, grow);
   }
 
   /** The returned function releases in a later turn, because responses are produced in the middle of applying an entry. */
@@ -309,7 +337,7 @@ export class ClientStream {
     return () => scheduler.nextTurn(release);
   }
 
-  #sinkFor(count: CountingSink["count"], grow?: CountingSink["grow"]): CountingSink {
+  #sinkFor(count: CountingSink["count"]): CountingSink {
     const { command, read, error } = afterEachAnswer(this.#answers, () => count(-1));
     const whenReady = (ready: ReadyRead): void => {
       if (this.#state === "closed") count(-1);
@@ -325,7 +353,7 @@ export class ClientStream {
       count(-1);
       return parked;
     };
-    const sink: CountingSink = { command, read, error, count, grow, onValuesRead, onSlowWork, whenReady, park };
+    const sink: CountingSink = { command, read, error, count, onValuesRead, onSlowWork, whenReady, park };
     return sink;
   }
 
@@ -341,7 +369,8 @@ export class ClientStream {
     for (const { sink } of this.#reads.slice(this.#served)) sink.count(-1);
     this.#current?.sink.count(-1);
     this.#current = undefined;
-    this.#messages = [];
+    this.#messages.clear();
+    this.#queued.release();
     this.#reads = [];
     this.#retry?.cancel();
     this.#parked.close();

@@ -14,11 +14,11 @@ const waits = (count: number) => Array.from({ length: count }, () => wait());
 /** A store on which lock "x" is held for 3 s. Its users may write the keys that begin with "x". */
 async function openStore() {
   const subject = await openAtLevel(4);
-  const { ask, users } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
+  const { ask } = serveUsers(subject, ({ read }) => (read?.exists ? "held" : "free"));
   const command = (kind: CommandKind, claim = 1) =>
     execute(subject, { kind, key, lock: { acquirer: Buffer.alloc(16), claim, leaseMs: 3_000 } });
   await command(CommandKind.CMD_LOCK);
-  return { ...subject, ask, command, users, time: subject.env.time };
+  return { ...subject, ask, command, time: subject.env.time };
 }
 
 describe("a read of a lock's owner", () => {
@@ -91,15 +91,15 @@ describe("reads that wait for a lock", () => {
     assert.deepEqual([second.heard, third.heard], [["0 held"], ["0 NOT_LEADER"]]);
   });
 
-  it("are bounded for each user and store, hold nothing else up, and leave with their stream", async () => {
-    const { ask, command, users } = await openStore();
+  it("are bounded for each user, hold nothing else up, and leave with their stream", async () => {
+    const { ask, command, engine } = await openStore();
     const { heard, stream, user } = await ask([...waits(4_097), { kind: ReadKind.READ_GET, key }]);
     assert.deepEqual(heard, ["4096 SERVER_BUSY", "4097 free"]);
-    assert.deepEqual([user.open, user.openBytes], [0, 0]);
-    const others = [await ask(waits(4_096), "b"), await ask(waits(4_096), "c"), await ask(waits(4_096), "d")];
-    assert.deepEqual((await ask([wait()], "e")).heard, ["0 SERVER_BUSY"]);
-    for (const one of [stream, ...others.map((other) => other.stream)]) one.onClose();
-    assert.deepEqual([user.parkedBytes, users.parkedBytes], [0, 0]);
+    assert.deepEqual([user.open.usedBytes, engine.admission.memory.usedBytes], [0, 16 << 20]);
+    const other = await ask([wait()], "b");
+    assert.deepEqual(other.heard, []);
+    for (const one of [stream, other.stream]) one.onClose();
+    assert.equal(engine.admission.memory.usedBytes, 0);
     const last = await ask([wait()]);
     await command(CommandKind.CMD_UNLOCK);
     assert.deepEqual(last.heard, ["0 free"]);

@@ -1,6 +1,6 @@
 /** The limits that all streams of one native user share, so that more connections get no more of the store. */
 import { crc32 } from "@rhea/common";
-import type { AdmissionController, Tenant } from "@rhea/common/admission";
+import type { AdmissionController, MemoryBudget, Tenant } from "@rhea/common/admission";
 import { Semaphore } from "./semaphore.js";
 
 /** Bytes of large messages in progress. Other users' writes wait for the same fsync. */
@@ -14,36 +14,26 @@ export class User {
   readonly tenant: Tenant;
   readonly largeMessages = new Semaphore(LARGE_BYTES);
   readonly longReads = new Semaphore(LONG_READS);
-  /** Operations without an answer, and the bytes of their messages. */
-  open = 0;
-  openBytes = 0;
+  /** Messages that have arrived but not started. */
+  readonly queued: MemoryBudget;
+  /** Unanswered operations. Each keeps its whole message in memory. */
+  readonly open: MemoryBudget;
+  /** Reads that wait for a lock or a change. */
+  readonly parked: MemoryBudget;
   /** Of the stored values that its merges are rewriting (`copies.ts`). */
   readonly copiedBytes = { small: 0, large: 0 };
-  /** Of its reads that wait for a lock or a change. */
-  parkedBytes = 0;
-  readonly #behind = new Set<{ readonly unsentBytes: number }>();
 
   constructor(id: number, tenant: Tenant) {
     this.id = id;
     this.tenant = tenant;
-  }
-
-  /** Bytes of answers that wait in all streams which have asked this: those that hold more than a little. */
-  unsentWith(stream: { readonly unsentBytes: number }): number {
-    let sum = 0;
-    for (const other of this.#behind) {
-      if (other.unsentBytes === 0) this.#behind.delete(other);
-      else if (other !== stream) sum += other.unsentBytes;
-    }
-    this.#behind.add(stream);
-    return sum + stream.unsentBytes;
+    this.queued = tenant.budgets.requests.child({ limitBytes: 16 << 20 });
+    this.open = tenant.budgets.requests.child({ limitBytes: 128 << 20 });
+    this.parked = tenant.budgets.watchers.child({ limitBytes: 16 << 20 });
   }
 }
 
 /** The users of one store, by the name in the certificate. Without TLS all callers are one user. */
 export class Users {
-  /** Of the reads of all users that wait for a lock or a change. */
-  parkedBytes = 0;
   readonly #users = new Map<string, User>();
   readonly #admission: AdmissionController;
 

@@ -29,5 +29,5 @@ export function serveUsers({ env, engine, region }: Subject, show: (result: KvRe
     await env.time.settle();
     return { heard, stream, user: users.of(caller) };
   };
-  return { ask, grants, users };
+  return { ask, grants };
 }

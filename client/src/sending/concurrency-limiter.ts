@@ -63,6 +63,7 @@ export class ConcurrencyLimiter {
   /** The largest backlog since it last drained. It covers all stores, because a fixed number of workers gathers at the slowest. */
   #peak = 0;
   #hasDropped = false;
+  #full: { readonly count: number; readonly error: RheaError } | undefined;
 
   of(storeId: number): StoreLoad {
     let load = this.#stores.get(storeId);
@@ -75,6 +76,18 @@ export class ConcurrencyLimiter {
     this.#hasDropped = true;
   }
 
+  /** Returns the error for a call of `count` operations that exceeds `maxOutstanding`. A window's rejections share it. */
+  onFull(outstanding: number, maxOutstanding: number, count: number): RheaError {
+    this.onDropped();
+    if (this.#full?.count === count) return this.#full.error;
+    const what = `${outstanding} operations of this client are outstanding, its limit is ${maxOutstanding} (maxOutstanding)`;
+    const error = new RheaError("SERVER_BUSY", `${what}, and this call takes ${count}: await some first`, {
+      details: { maybeApplied: false },
+    });
+    this.#full = { count, error };
+    return error;
+  }
+
   /** Call this several times per window while calls are outstanding. */
   tick(nowMs: number, outstanding: number): void {
     if (outstanding < this.#peak / 4) this.#peak = outstanding;
@@ -84,6 +97,7 @@ export class ConcurrencyLimiter {
     for (const load of this.#stores.values()) load.endWindow(nowMs, windowMs, isGrowing);
     this.#peak = Math.max(this.#peak, outstanding);
     this.#hasDropped = false;
+    this.#full = undefined;
     this.#windowStartMs = nowMs;
   }
 }

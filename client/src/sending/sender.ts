@@ -140,11 +140,7 @@ export class Sender {
     const { maxOutstanding } = this.#options;
     const { size } = this.#outstanding;
     if (size + count <= maxOutstanding) return;
-    this.#limiter.onDropped();
-    const what = `${size} operations of this client are outstanding, its limit is ${maxOutstanding} (maxOutstanding)`;
-    throw new RheaError("SERVER_BUSY", `${what}, and this call takes ${count}: await some first`, {
-      details: { maybeApplied: false },
-    });
+    throw this.#limiter.onFull(size, maxOutstanding, count);
   }
 
   /** Throws where nothing is sent any more. */

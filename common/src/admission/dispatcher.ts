@@ -48,7 +48,7 @@ export class Dispatcher {
     for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
     this.#isRunning = false;
     // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
-    if (this.#scheduledAtMs !== undefined || high.backlogged.length + normal.backlogged.length === 0) return;
+    if (this.#scheduledAtMs !== undefined || !(high.needsNewTurn || normal.needsNewTurn)) return;
     this.#scheduledAtMs = nowMs;
     this.#env.scheduler.nextTurn(this.#onTurn);
   }

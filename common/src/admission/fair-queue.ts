@@ -75,6 +75,11 @@ export class FairQueue {
     this.#clock = clock;
   }
 
+  /** Whether jobs wait, or so much of this turn is used that the rest might split the next batch. */
+  get needsNewTurn(): boolean {
+    return this.backlogged.length > 0 || this.#turnMs >= this.#limits.turnMs / 8;
+  }
+
   /** Until the next call, all flows together may use `turnMs`, and each `flowMs` times its weight. */
   beginTurn(turnMs: number, flowMs: number): void {
     this.#limits = { turnMs, flowMs };

@@ -59,7 +59,7 @@ describe("a client of an overloaded store", () => {
 
   it("renews a lock ahead of its queue and beyond maxOutstanding", async () => {
     const { client, time, offer } = await slowWorld(1_000);
-    const lock = client.lock("lock", { leaseMs: 1_000 });
+    const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });
     await time.finish(lock.lock());
     await offer(10_000, 0.2);
     await offer(600, 2);

@@ -12,7 +12,7 @@ const COLUMNS = "messages netBytes turns timers promises writes diskBytes fsyncs
 const BOUNDS = {
   //                       messages  netBytes     turns    timers  promises    writes diskBytes    fsyncs   batches
   "1 put":                [     [6],      680,       13,      [0],      116,      [6],    1_300,      [3],      [0]],
-  "256 puts":             [     [6],  135_000,       13,      [1],      700,      [6],  130_000,      [3],      [0]],
+  "256 puts":             [     [6],  135_000,       14,      [1],      700,      [6],  130_000,      [3],      [0]],
   "256 puts, 24 regions": [      21,  138_000,       31,        4,      815,       14,  138_000,        7,      [0]],
   "1 get":                [     [6],      270,       12,      [0],       10,      [0],      [0],      [0],      [0]],
   "256 gets":             [     [6],   38_000,       12,      [1],      600,      [0],      [0],      [0],      [0]],

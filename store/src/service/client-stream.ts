@@ -257,15 +257,17 @@ export class ClientStream {
     const { id, read, command: bytes } = operation;
     const { sink, arrivedMs, memory } = message;
     const deadlineMs = asked.timeoutMs === 0 ? Infinity : arrivedMs + asked.timeoutMs;
-    if (this.#store.options.env.clock.monotonicMs() > deadlineMs) return DEADLINE_PASSED;
+    const nowMs = this.#store.options.env.clock.monotonicMs();
+    if (nowMs > deadlineMs) return DEADLINE_PASSED;
+    const toleratedUntilMs = arrivedMs + TOLERATED_TIMEOUT_RATIO * asked.timeoutMs;
+    const lateSinceMs = nowMs < toleratedUntilMs ? undefined : toleratedUntilMs;
     const region = this.#regionOf(asked.regionId);
     if (region instanceof RheaError) return region;
     const epoch = { confVer: asked.confVer, version: asked.version };
     const { readTimes, writeTimes } = this.#store.engine.counters;
     if (read !== null) {
       const refusal =
-        refusalOfRead(read, this.#stream.caller, this.#store.options) ??
-        this.#rejection(message, asked.timeoutMs, false);
+        refusalOfRead(read, this.#stream.caller, this.#store.options) ?? this.#rejection(message, lateSinceMs, false);
       if (refusal !== undefined) return refusal;
       memory.reserve(KEY_BYTES * read.keys.length);
       region.reads.submit({
@@ -280,7 +282,7 @@ export class ClientStream {
     const command = admitCommand(bytes, this.#stream.caller, this.#store.options);
     if (command instanceof RheaError) return command;
     const isUrgent = command.kind === CommandKind.CMD_KEEP_LEASE || command.kind === CommandKind.CMD_UNLOCK;
-    const rejection = this.#rejection(message, asked.timeoutMs, isUrgent);
+    const rejection = this.#rejection(message, lateSinceMs, isUrgent);
     if (rejection !== undefined) return rejection;
     memory.reserve(KEY_BYTES * command.entries.length);
     this.#charge(COST_MS.command + command.entries.length * COST_MS.key + bytes.length * COST_MS.byteWritten);
@@ -292,13 +294,13 @@ export class ClientStream {
   }
 
   /** Why the user's load does not allow another operation. */
-  #rejection({ length, arrivedMs }: Message, timeoutMs: number, isUrgent: boolean): RheaError | undefined {
+  #rejection({ length }: Message, lateSinceMs: number | undefined, isUrgent: boolean): RheaError | undefined {
     const { open, tenant } = this.#user;
     const isLight = isUrgent || (length <= LIGHT.messageBytes && this.#open <= LIGHT.open);
     const guaranteedBytes = isLight ? open.limitBytes + LIGHT.extraBytes : length + GUARANTEED_BYTES;
     if (open.usedBytes > guaranteedBytes && !open.canReserve(0)) return OUT_OF_MEMORY;
-    if (isUrgent) return undefined;
-    return tenant.shouldReject("writes", arrivedMs + TOLERATED_TIMEOUT_RATIO * timeoutMs) ? OVERLOADED : undefined;
+    if (isUrgent || lateSinceMs === undefined) return undefined;
+    return tenant.shouldReject("writes", lateSinceMs) ? OVERLOADED : undefined;
   }
 
   /** The caller's grants may have changed while its read was parked. */

@@ -23,15 +23,6 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     caughtWithin: 150,
   },
   {
-    name: "leadsBeforeOwnVote",
-    file: `${CORE}/step-candidate.ts`,
-    find: "} else if (r.tracker.votes.has(r.id)) {",
-    replace: "} else {",
-    breaks: "a candidate leads before its own vote is stored, and again after a crash",
-    flavour: "crashes",
-    caughtWithin: 300,
-  },
-  {
     name: "voteIgnoresLog",
     file: `${CORE}/raft.ts`,
     find: "if (!canVote || !this.log.isUpToDate(m.index, m.logTerm)) {",

@@ -77,15 +77,6 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     caughtWithin: 150,
   },
   {
-    name: "frameUnchecked",
-    file: `${LOG}/replay.ts`,
-    find: "if (header !== undefined && isPayloadIntact(bytes, header, salt)) {",
-    replace: "if (header !== undefined) {",
-    breaks: "a frame's checksum is not looked at",
-    flavour: "disks",
-    caughtWithin: 150,
-  },
-  {
     name: "segmentNameNotSynced",
     file: `${LOG}/segment-files.ts`,
     find: "    await file.write(0, [head]);\n    await file.datasync();\n    await disk.syncDir(directory);",

@@ -108,6 +108,22 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
   },
   {
+    name: "leadsBeforeOwnVote",
+    file: "raft/src/core/step-candidate.ts",
+    find: "} else if (r.tracker.votes.has(r.id)) {",
+    replace: "} else {",
+    breaks: "a candidate leads before its own vote is stored, and again after a crash",
+    test: ["raft/src/core/election.test.ts", "leads only once its own vote is stored"],
+  },
+  {
+    name: "frameUnchecked",
+    file: "raft/src/log/replay.ts",
+    find: "if (header !== undefined && isPayloadIntact(bytes, header, salt)) {",
+    replace: "if (header !== undefined) {",
+    breaks: "a frame's checksum is not looked at",
+    test: ["raft/src/log/recovery.test.ts", "whichever bit of an old frame flips"],
+  },
+  {
     name: "anyReaderMakesQuorum",
     file: "raft/src/core/reads.ts",
     find: "Number(id === r.id || id === reader)",

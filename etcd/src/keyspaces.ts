@@ -165,6 +165,12 @@ export class Keyspaces implements Door, Front {
     return { indexBytes, usageRatio, actions };
   }
 
+  /** The heap that all indexes may use, and each index's bytes by region ID. */
+  indexSizes(): { limitBytes: number; byRegion: ReadonlyMap<number, number> } {
+    const byRegion = new Map([...this.#replicas.values()].map(({ group, state }) => [group.regionId, state.heapBytes]));
+    return { limitBytes: this.#heap.indexLimitBytes, byRegion };
+  }
+
   replicaOf(keyspace: string): Replica | undefined {
     return this.#replicas.get(keyspace);
   }

@@ -1665,6 +1665,8 @@ export interface StoreStats {
   busyReasons: string[];
   followerReads: FollowerReads[];
   keptSize: number;
+  pressure: StorePressure | null;
+  keyspaces: KeyspaceUsage[];
 }
 export interface StoreStatsInit {
   readonly storeId?: number | undefined;
@@ -1696,8 +1698,42 @@ export interface StoreStatsInit {
   readonly busyReasons?: readonly string[] | undefined;
   readonly followerReads?: readonly FollowerReadsInit[] | undefined;
   readonly keptSize?: number | undefined;
+  readonly pressure?: StorePressureInit | null | undefined;
+  readonly keyspaces?: readonly KeyspaceUsageInit[] | undefined;
 }
 export declare const StoreStats: MessageCodec<StoreStats, StoreStatsInit>;
+export interface StorePressure {
+  indexBytes: number;
+  indexLimitBytes: number;
+  callBytes: number;
+  queueDelayMs: number;
+  busyPercent: number;
+  callLimitBytes: number;
+  load: number;
+}
+export interface StorePressureInit {
+  readonly indexBytes?: number | undefined;
+  readonly indexLimitBytes?: number | undefined;
+  readonly callBytes?: number | undefined;
+  readonly queueDelayMs?: number | undefined;
+  readonly busyPercent?: number | undefined;
+  readonly callLimitBytes?: number | undefined;
+  readonly load?: number | undefined;
+}
+export declare const StorePressure: MessageCodec<StorePressure, StorePressureInit>;
+export interface KeyspaceUsage {
+  regionId: number;
+  indexBytes: number;
+  readLoad: number;
+  writeLoad: number;
+}
+export interface KeyspaceUsageInit {
+  readonly regionId?: number | undefined;
+  readonly indexBytes?: number | undefined;
+  readonly readLoad?: number | undefined;
+  readonly writeLoad?: number | undefined;
+}
+export declare const KeyspaceUsage: MessageCodec<KeyspaceUsage, KeyspaceUsageInit>;
 export interface FollowerReads {
   regionId: number;
   keysRead: number;

@@ -3118,6 +3118,8 @@ function readStoreStats(r) {
   let $busyReasons = [];
   let $followerReads = [];
   let $keptSize = 0;
+  let $pressure = null;
+  let $keyspaces = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -3150,12 +3152,14 @@ function readStoreStats(r) {
       case 218: $busyReasons.push(r.stringVerify()); break;
       case 226: { const end = r.enter(); $followerReads.push(readFollowerReads(r)); r.leave(end); break; }
       case 232: $keptSize = r.uint64(); break;
+      case 242: { const end = r.enter(); $pressure = readStorePressure(r); r.leave(end); break; }
+      case 250: { const end = r.enter(); $keyspaces.push(readKeyspaceUsage(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize };
+  return { storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces };
 }
-function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize }, w = new Writer()) {
+function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $available, regionCount: $regionCount, leaderRegionCount: $leaderRegionCount, sendingSnapCount: $sendingSnapCount, receivingSnapCount: $receivingSnapCount, applyingSnapCount: $applyingSnapCount, startTime: $startTime, isBusy: $isBusy, usedSize: $usedSize, bytesWritten: $bytesWritten, bytesRead: $bytesRead, keysWritten: $keysWritten, keysRead: $keysRead, intervalStart: $intervalStart, intervalEnd: $intervalEnd, faults: $faults, drainingLeaders: $drainingLeaders, disputes: $disputes, logFrame: $logFrame, isEmpty: $isEmpty, peers: $peers, snapshotsSent: $snapshotsSent, snapshotsReceived: $snapshotsReceived, snapshotsApplied: $snapshotsApplied, busyReasons: $busyReasons, followerReads: $followerReads, keptSize: $keptSize, pressure: $pressure, keyspaces: $keyspaces }, w = new Writer()) {
   if ($storeId != null && $storeId !== 0) w.uint32(8).uint64($storeId);
   if ($capacity != null && $capacity !== 0) w.uint32(16).uint64($capacity);
   if ($available != null && $available !== 0) w.uint32(24).uint64($available);
@@ -3185,9 +3189,72 @@ function writeStoreStats({ storeId: $storeId, capacity: $capacity, available: $a
   if ($busyReasons != null) for (let i = 0; i < $busyReasons.length; i++) w.uint32(218).string($busyReasons[i]);
   if ($followerReads != null) for (let i = 0; i < $followerReads.length; i++) writeFollowerReads($followerReads[i], w.uint32(226).fork()).ldelim();
   if ($keptSize != null && $keptSize !== 0) w.uint32(232).uint64($keptSize);
+  if ($pressure != null) writeStorePressure($pressure, w.uint32(242).fork()).ldelim();
+  if ($keyspaces != null) for (let i = 0; i < $keyspaces.length; i++) writeKeyspaceUsage($keyspaces[i], w.uint32(250).fork()).ldelim();
   return w;
 }
 export const StoreStats = { encode: writeStoreStats, decode: (bytes) => readStoreStats(readerOf(bytes)) };
+
+function readStorePressure(r) {
+  let $indexBytes = 0;
+  let $indexLimitBytes = 0;
+  let $callBytes = 0;
+  let $queueDelayMs = 0;
+  let $busyPercent = 0;
+  let $callLimitBytes = 0;
+  let $load = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $indexBytes = r.uint64(); break;
+      case 16: $indexLimitBytes = r.uint64(); break;
+      case 24: $callBytes = r.uint64(); break;
+      case 32: $queueDelayMs = r.uint32(); break;
+      case 40: $busyPercent = r.uint32(); break;
+      case 48: $callLimitBytes = r.uint64(); break;
+      case 56: $load = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { indexBytes: $indexBytes, indexLimitBytes: $indexLimitBytes, callBytes: $callBytes, queueDelayMs: $queueDelayMs, busyPercent: $busyPercent, callLimitBytes: $callLimitBytes, load: $load };
+}
+function writeStorePressure({ indexBytes: $indexBytes, indexLimitBytes: $indexLimitBytes, callBytes: $callBytes, queueDelayMs: $queueDelayMs, busyPercent: $busyPercent, callLimitBytes: $callLimitBytes, load: $load }, w = new Writer()) {
+  if ($indexBytes != null && $indexBytes !== 0) w.uint32(8).uint64($indexBytes);
+  if ($indexLimitBytes != null && $indexLimitBytes !== 0) w.uint32(16).uint64($indexLimitBytes);
+  if ($callBytes != null && $callBytes !== 0) w.uint32(24).uint64($callBytes);
+  if ($queueDelayMs != null && $queueDelayMs !== 0) w.uint32(32).uint32($queueDelayMs);
+  if ($busyPercent != null && $busyPercent !== 0) w.uint32(40).uint32($busyPercent);
+  if ($callLimitBytes != null && $callLimitBytes !== 0) w.uint32(48).uint64($callLimitBytes);
+  if ($load != null && $load !== 0) w.uint32(56).uint64($load);
+  return w;
+}
+export const StorePressure = { encode: writeStorePressure, decode: (bytes) => readStorePressure(readerOf(bytes)) };
+
+function readKeyspaceUsage(r) {
+  let $regionId = 0;
+  let $indexBytes = 0;
+  let $readLoad = 0;
+  let $writeLoad = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $regionId = r.uint64(); break;
+      case 16: $indexBytes = r.uint64(); break;
+      case 24: $readLoad = r.uint64(); break;
+      case 32: $writeLoad = r.uint64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { regionId: $regionId, indexBytes: $indexBytes, readLoad: $readLoad, writeLoad: $writeLoad };
+}
+function writeKeyspaceUsage({ regionId: $regionId, indexBytes: $indexBytes, readLoad: $readLoad, writeLoad: $writeLoad }, w = new Writer()) {
+  if ($regionId != null && $regionId !== 0) w.uint32(8).uint64($regionId);
+  if ($indexBytes != null && $indexBytes !== 0) w.uint32(16).uint64($indexBytes);
+  if ($readLoad != null && $readLoad !== 0) w.uint32(24).uint64($readLoad);
+  if ($writeLoad != null && $writeLoad !== 0) w.uint32(32).uint64($writeLoad);
+  return w;
+}
+export const KeyspaceUsage = { encode: writeKeyspaceUsage, decode: (bytes) => readKeyspaceUsage(readerOf(bytes)) };
 
 function readFollowerReads(r) {
   let $regionId = 0;

@@ -52,6 +52,10 @@ export class HeapGuard {
     return this.#bytes;
   }
 
+  get indexLimitBytes(): number {
+    return HEAP_RATIO * this.#host.heapLimitBytes;
+  }
+
   mayGrow({ state, followerRoom }: Indexed, bytes = 0): boolean {
     return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerRoom.limitBytes);
   }

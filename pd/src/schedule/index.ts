@@ -15,3 +15,4 @@ export type { OperationRequest } from "./requests.js";
 export { Rounds } from "./rounds.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";
+export { heapShortage } from "./keyspace-loads.js";

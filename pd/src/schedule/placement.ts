@@ -13,6 +13,7 @@ import {
   type StoreView,
 } from "../cluster/index.js";
 import type { ScheduleContext } from "./context.js";
+import { keyspacePlacement } from "./keyspace-loads.js";
 
 /** Snapshots that a store may be receiving and applying before it gets no new peer. */
 const SNAPSHOT_LIMIT = 8;
@@ -60,11 +61,13 @@ export function hasFreeStore(
   isAllowed: (storeId: number) => boolean = () => true,
 ): boolean {
   const { view, nowMs } = context;
+  const keyspace = keyspacePlacement(region, context);
   return view.stores.all().some((store) => {
     const { storeId, lifecycle, stats } = store;
     if (lifecycle !== "up" || peerOnStore(region, storeId) !== undefined || view.pins.has(storeId, region))
       return false;
     if (!isLiveStore(store, nowMs, view.settings) || context.misfits(region.regionId, storeId) > 0) return false;
+    if (keyspace.refusal(storeId) !== undefined) return false;
     return isAllowed(storeId) && (stats === undefined || !isFull(stats.capacity, stats.available));
   });
 }
@@ -83,7 +86,7 @@ export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: rea
 /**
  * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail of late,
  * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then one whose disk is not filling,
- * then one that is not busy, then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
+ * then one that is not busy, then for a keyspace one with less index memory and load, then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
  */
 export function chooseStore(
   region: RegionView,
@@ -95,6 +98,7 @@ export function chooseStore(
   const barred = (storeId: number) =>
     role === "voter" ? isolationRefusal(region, storeId, leavingPeerIds, context.view) : undefined;
   const isAllowed = (storeId: number) => barred(storeId) === undefined;
+  const keyspace = keyspacePlacement(region, context);
   const refusals: string[] = [];
   let best:
     { store: StoreView; misfits: number; shared: number; filling: number; busy: number; score: number } | undefined;
@@ -102,7 +106,9 @@ export function chooseStore(
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
     const isKept = context.view.pins.has(store.storeId, region) && hasFreeStore(region, context, isAllowed);
-    const refusal = isKept ? "kept for a pinned learner" : (placementRefusal(store, context) ?? barred(store.storeId));
+    const refusal = isKept
+      ? "kept for a pinned learner"
+      : (placementRefusal(store, context) ?? barred(store.storeId) ?? keyspace.refusal(store.storeId));
     if (refusal !== undefined) {
       refusals.push(`store ${store.storeId} is ${refusal}`);
       continue;
@@ -119,6 +125,7 @@ export function chooseStore(
         shared - best.shared ||
         filling - best.filling ||
         busy - best.busy ||
+        keyspace.compare(store.storeId, best.store.storeId) ||
         score - best.score);
     if (order === undefined || order < 0) best = { store, misfits, shared, filling, busy, score };
   }

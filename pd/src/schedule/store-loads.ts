@@ -2,31 +2,23 @@
 import type { RegionView } from "../cluster/index.js";
 import type { Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
+import { KeyspaceLoads } from "./keyspace-loads.js";
 import { acceptsLeaders } from "./placement.js";
+import { placesAfter } from "./places-after.js";
 
 /** `lead`: the reads and writes of the regions that a store leads. `write`: the writes of all its peers. */
 export type LoadKind = "lead" | "write";
 
-/** The store that leads the region, and those that have its peers, once these steps are done. */
-export function placesAfter(region: RegionView, steps: readonly Step[]) {
-  let leaderId = region.leaderStoreId;
-  const storeIds = new Set(region.peers.map(({ storeId }) => storeId));
-  for (const step of steps) {
-    if (step.kind === "transferLeader") leaderId = step.storeId;
-    else if (step.kind === "addLearner") storeIds.add(step.storeId);
-    else if (step.kind === "removePeer") storeIds.delete(step.storeId);
-  }
-  return { leaderId, storeIds };
-}
-
 /** Made for one look of one scheduler, which books its own moves in it. */
 export class StoreLoads {
+  readonly keyspaces: KeyspaceLoads;
   readonly #context: ScheduleContext;
   readonly #loads = { lead: new Map<number, number>(), write: new Map<number, number>() };
   readonly #means = { lead: 0, write: 0 };
 
   constructor(context: ScheduleContext) {
     this.#context = context;
+    this.keyspaces = new KeyspaceLoads(context);
     const { regions, heat, stores, settings } = context.view;
     if (settings.hotReadLimit + settings.hotWriteLimit === 0) return;
     for (const regionId of heat.regionIds()) {
@@ -57,19 +49,29 @@ export class StoreLoads {
     return this.#means[kind] > 0 && this.ofRegion(kind, region) >= this.#context.view.settings.hotRegionLoad / 2;
   }
 
-  /** Whether a move for another reason than load leaves the target no busier than the source was, or than the mean. */
+  /** Whether a move for another reason than load leaves the target no busier than the source was, or than the mean, and keeps keyspaces balanced. */
   allows(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
+    return this.keyspaces.allows(kind, region, fromId, toId) && this.#allowsHeat(kind, region, fromId, toId);
+  }
+
+  #allowsHeat(kind: LoadKind, region: RegionView, fromId: number, toId: number): boolean {
     if (!this.isWarm(kind, region)) return true;
     return this.of(kind, toId) + this.ofRegion(kind, region) <= Math.max(this.of(kind, fromId), this.#means[kind]);
   }
 
   /** As {@link StoreLoads.allows}, of a peer. A warm leader's stays: nobody would choose where its load goes. */
   allowsPeer(region: RegionView, fromId: number, toId: number): boolean {
+    return this.keyspaces.allows("write", region, fromId, toId) && this.allowsRelief(region, fromId, toId);
+  }
+
+  /** As {@link StoreLoads.allowsPeer}, for a peer on a filling disk, which matters more than the balance of keyspaces. */
+  allowsRelief(region: RegionView, fromId: number, toId: number): boolean {
     if (region.leaderStoreId === fromId && this.isWarm("lead", region)) return false;
-    return this.allows("write", region, fromId, toId);
+    return this.keyspaces.fits(region, toId) && this.#allowsHeat("write", region, fromId, toId);
   }
 
   book(kind: LoadKind, region: RegionView, fromId: number, toId: number): void {
+    this.keyspaces.book(kind, region, fromId, toId);
     const load = this.ofRegion(kind, region);
     this.#add(kind, fromId, -load);
     this.#add(kind, toId, load);

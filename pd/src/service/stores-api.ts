@@ -12,7 +12,7 @@ import {
   type StoreResponseInit,
 } from "@rhea/proto";
 import { isLiveStore, storeForAll, type StoreView } from "../cluster/index.js";
-import { drainStatus } from "../schedule/index.js";
+import { drainStatus, heapShortage } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 
 /** A lease without a given time lasts this long, ms; nothing may ask for more than an hour. */
@@ -38,7 +38,7 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
     leaderCount: usage.leaderRegionIds.size,
     pendingPeerCount: countPending(store.storeId, coordinator),
     drainedRatio,
-    drainBlocked: blocked,
+    drainBlocked: blocked || (store.lifecycle === "draining" ? heapShortage(store.storeId, coordinator.planner.context(nowMs)) : ""),
     drainTotal: store.drainTotal,
     drainOrigin: store.drainOrigin,
     diskLost: store.diskLost,

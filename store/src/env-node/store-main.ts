@@ -66,6 +66,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     env,
     procedures,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
+    activeMs: () => performance.eventLoopUtilization().active,
     bcrypt: bcryptInWorker(),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,

@@ -5,6 +5,7 @@ import { ManageKeyspaceRequest, Raise, type ManageKeyspaceRequestInit } from "@r
 import { LeaseGrantRequest, LeaseRequest, LeaseTimeToLiveResponse } from "@rhea/proto/etcd";
 import { PutRequest, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { KEYSPACES, namespaceRange } from "../format/keys.js";
+import { createPressureMeasure } from "../pd-client/store-pressure.js";
 import { REGION, bytes, execute, openStore, refused, sendSnapshot, settled } from "../testing/test-engine.js";
 import type { Subject } from "../testing/test-engine.js";
 
@@ -73,6 +74,18 @@ describe("a region that holds a keyspace", () => {
     await manage(subject, { action: KeyspaceAction.KEYSPACE_DESCRIBE });
     subject.engine.restoreGate.set(false);
     assert.match(await get(subject), /^v@/);
+  });
+
+  it("is listed in the store's statistics while it has load, and not when it is small and idle", async () => {
+    const subject = await withValue("v");
+    const measure = createPressureMeasure(subject.engine);
+    assert.deepEqual(measure(1000).keyspaces, []);
+    for (let count = 0; count < 60; count++) await put(subject, await get(subject));
+    const { keyspaces, pressure } = measure(1000);
+    const { regionId, indexBytes = 0, readLoad, writeLoad = 0 } = keyspaces?.[0] ?? {};
+    assert.deepEqual([regionId, indexBytes, readLoad], [REGION, pressure?.indexBytes, 1]);
+    assert.ok(indexBytes > 0 && writeLoad > 0);
+    assert.deepEqual(measure(600_000).keyspaces, []);
   });
 
   it("has its values and their history after a restart", async () => {

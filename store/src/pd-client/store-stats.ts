@@ -3,6 +3,7 @@ import type { Clock, Disk } from "@rhea/common";
 import type { FollowerReadsInit, StoreStatsInit } from "@rhea/proto";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { Region } from "../region/region.js";
+import { createPressureMeasure } from "./store-pressure.js";
 
 /** So many regions at most are named with the reads that were served here as a follower. */
 const FOLLOWER_READS = 256;
@@ -14,6 +15,7 @@ export function createStoreMeasure(options: {
   readonly clock: Clock;
   readonly dataDirectory: string;
   readonly usedSize: () => number;
+  readonly activeMs?: (() => number) | undefined;
 }): () => Promise<StoreStatsInit> {
   const { engine, disk, clock, dataDirectory } = options;
   const startTime = Math.floor(clock.wallMs());
@@ -23,6 +25,7 @@ export function createStoreMeasure(options: {
     atMs: Math.floor(clock.monotonicMs()),
   });
   const takeFollowerReads = countFollowerReads(engine);
+  const measurePressure = createPressureMeasure(engine, options.activeMs);
   let last = look();
   return async () => {
     const space = await disk.space(dataDirectory);
@@ -65,6 +68,7 @@ export function createStoreMeasure(options: {
       logFrame: engine.durableFrame(),
       isEmpty: engine.peerCount === 0 && engine.kept.list().length === 0,
       peers: { count: engine.peerCount },
+      ...measurePressure(growth("atMs")),
     };
   };
 }

@@ -53,6 +53,8 @@ export interface StoreDependencies {
   /** The modules that the configuration names, compiled. */
   readonly procedures?: StoreEngineOptions["procedures"];
   readonly heapLimitBytes?: StoreEngineOptions["heapLimitBytes"];
+  /** The total time that the event loop has been busy. */
+  readonly activeMs?: () => number;
   readonly bcrypt?: StoreEngineOptions["bcrypt"];
   /** Known before the start: the status pages' address for PD's list. */
   readonly statusAddress: string;
@@ -363,12 +365,12 @@ async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Pr
 }
 
 function createPdClient(
-  { env, onLogLevel, onFatal }: StoreDependencies,
+  { env, activeMs, onLogLevel, onFatal }: StoreDependencies,
   { addresses, users, learners, timestamps }: Books,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
 ): PdClient {
-  const measure = createStoreMeasure({ ...env, ...options });
+  const measure = createStoreMeasure({ ...env, ...options, activeMs });
   const onConfig = (told: ClusterConfig): void => {
     onLogLevel?.(told.logLevel ?? "");
     if (told.users !== null) users.update(told.users.list);

@@ -1,5 +1,6 @@
 /**
- * Evens out keyspaces, counted by themselves: each comes with an empty gap, so stores that are even in regions may be far from even in keyspaces.
+ * Evens out keyspaces by index memory and load, and then by count.
+ * They are counted by themselves: each comes with an empty gap, so stores that are even in regions may be far from even in keyspaces.
  * The other two balancers leave alone what is counted here, and every move lessens the sum of the squared counts: it ends.
  */
 import { ALL_KEYSPACES } from "@rhea/proto";
@@ -16,8 +17,10 @@ import {
   roomyStores,
   scattering,
 } from "../free-moves.js";
-import { placesAfter, StoreLoads } from "../store-loads.js";
+import { placesAfter } from "../places-after.js";
+import { StoreLoads } from "../store-loads.js";
 import { evenLeaders, MIN_DIFFERENCE } from "./balance-leaders.js";
+import { balanceLeaderLoad, balanceReplicaUsage } from "./keyspace-usage.js";
 
 const isKeyspace = (region: RegionView) => keyspaceOf(region) !== undefined;
 const regionsAmongKeyspaces = ({ view }: ScheduleContext) =>
@@ -31,7 +34,7 @@ export const keyspaceLeadersScheduler: ClusterScheduler = {
     const led = new Map<number, number>();
     for (const region of regionsAmongKeyspaces(context).filter(isKeyspace))
       addTo(led, placesAfter(region, context.stepsLeft(region.regionId)).leaderId, 1);
-    if (led.size === 0) return;
+    if (led.size === 0 || (yield* balanceLeaderLoad(context))) return;
     const countOn = (storeId: number) => led.get(storeId) ?? 0;
     yield* evenLeaders({ kind: "balance-keyspace-leader", noun: "keyspaces", countOn, mayMove: isKeyspace }, context);
   },
@@ -52,7 +55,9 @@ export const keyspacePeersScheduler: ClusterScheduler = {
   canWait: true,
   limit: (settings) => settings.regionBalanceLimit,
   *propose(context) {
-    const small = regionsAmongKeyspaces(context).filter(isSmallKeyspace);
+    const all = regionsAmongKeyspaces(context).filter(isKeyspace);
+    if (all.length === 0 || (yield* balanceReplicaUsage(context))) return;
+    const small = all.filter(isSmallKeyspace);
     if (small.length === 0) return;
     const counts = new Map<number, number>();
     for (const region of small)

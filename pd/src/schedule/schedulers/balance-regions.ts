@@ -102,7 +102,12 @@ function relieve(look: Look): Found | undefined {
     const candidates = targets.length === 0 ? [] : candidatesOn(source, context);
     for (const target of targets) {
       const fits = (bytes: number) => used(target, bytes) <= Math.min(limit, needed(source, -bytes));
-      const found = candidates.find((one) => fits(regionScore(one.region)) && mayMove(one, target, look));
+      const found = candidates.find(
+        ({ region, peer }) =>
+          fits(regionScore(region)) &&
+          mayGoTo(region, peer, target, context) &&
+          look.loads.allowsRelief(region, peer.storeId, target.storeId),
+      );
       if (found === undefined) continue;
       const why = `the disk of store ${source.storeId} is ${percent(source)} full, that of store ${target.storeId} ${percent(target)}`;
       return { ...found, target, why };

@@ -90,7 +90,8 @@ function proposeOne(
       const load = loads.ofRegion(kind, region);
       const room = loadOf(fromId) * GAIN_RATIO - load;
       if (room < 0 || context.isBusy(region.regionId)) continue;
-      const way = findWay(region, fromId, (storeId) => loadOf(storeId) <= room);
+      const isCool = (toId: number) => loadOf(toId) <= room && loads.keyspaces.allows(kind, region, fromId, toId);
+      const way = findWay(region, fromId, isCool);
       if (way === undefined) continue;
       const [from, to, own, mean] = [loadOf(fromId), loadOf(way.toId), load, loads.mean(kind)].map(Math.round);
       const [does, what] = kind === "lead" ? ["serves", "its leader"] : ["writes", "a peer"];

@@ -1,0 +1,98 @@
+/** Moves that even out the index memory and load of keyspaces. Memory comes first: a move for load must keep it balanced, but not the reverse. */
+import { describeRegion, type RegionView } from "../../cluster/index.js";
+import { PRIORITY, type Step } from "../../operations/index.js";
+import type { Move, ScheduleContext } from "../context.js";
+import type { Distribution } from "../distribution.js";
+import {
+  isFree,
+  mayGoTo,
+  movablePeer,
+  movePeerSteps,
+  openHeirs,
+  roomyStores,
+  scattering,
+  transferStep,
+} from "../free-moves.js";
+import { mebibytes } from "../placement.js";
+import { StoreLoads, type LoadKind } from "../store-loads.js";
+
+/** Moving a leader's replica also moves the leadership, so its gain counts less. */
+const LEADER_GAIN_RATIO = 0.5;
+
+interface Goal {
+  readonly kind: LoadKind;
+  readonly spread: Distribution;
+  readonly noun: string;
+  readonly format: (amount: number) => string;
+  /** Undefined if the move is not possible. */
+  readonly plan: (region: RegionView, fromId: number, toId: number) => readonly Step[] | undefined;
+}
+
+const keysPerSecond = (load: number): string => `${Math.round(load)} keys/s`;
+
+/** Returns whether it has yielded any transfer. */
+export function* balanceLeaderLoad(context: ScheduleContext): Generator<Move, boolean> {
+  const loads = new StoreLoads(context);
+  const plan: Goal["plan"] = (region, fromId, toId) => {
+    if (!isFree(region, "balance-keyspace-leader", context)) return undefined;
+    const heir = openHeirs(region, context).find(({ storeId }) => storeId === toId);
+    return heir && loads.allows("lead", region, fromId, toId) ? [transferStep(heir)] : undefined;
+  };
+  const spread = loads.keyspaces.leaderLoad;
+  return yield* balance({ kind: "lead", spread, noun: "leader load", format: keysPerSecond, plan }, loads, context);
+}
+
+/** Returns whether it has yielded any move. */
+export function* balanceReplicaUsage(context: ScheduleContext): Generator<Move, boolean> {
+  const loads = new StoreLoads(context);
+  const { keyspaces } = loads;
+  const targets = new Map(roomyStores(context).map((store) => [store.storeId, store]));
+  const plan: Goal["plan"] = (region, fromId, toId) => {
+    const target = targets.get(toId);
+    if (!target || !isFree(region, "balance-keyspace", context) || !keyspaces.fits(region, toId)) return undefined;
+    const peer = movablePeer(region, fromId, context);
+    return peer && mayGoTo(region, peer, target, context) ? movePeerSteps(peer, target) : undefined;
+  };
+  const memory: Goal = { kind: "write", spread: keyspaces.memory, noun: "index memory", format: mebibytes, plan };
+  const load: Goal = {
+    kind: "write",
+    spread: keyspaces.replicaLoad,
+    noun: "replica load",
+    format: keysPerSecond,
+    plan: (...move) => (loads.allowsPeer(...move) ? plan(...move) : undefined),
+  };
+  return (yield* balance(memory, loads, context)) || (yield* balance(load, loads, context));
+}
+
+function* balance(goal: Goal, loads: StoreLoads, context: ScheduleContext): Generator<Move, boolean> {
+  const { kind, spread, noun, format } = goal;
+  for (let hasMoved = false; ; hasMoved = true) {
+    const found = findMove(goal, context);
+    if (found === undefined) return hasMoved;
+    const { region, fromId, toId, steps } = found;
+    const { regionId } = region;
+    const uneven = `keyspaces' ${noun} is ${format(spread.totalOn(fromId))} on store ${fromId}, ${format(spread.totalOn(toId))} on store ${toId}`;
+    const reason = `${uneven}: ${describeRegion(region)} with ${format(spread.weightOf(regionId))} moves`;
+    loads.book(kind, region, fromId, toId);
+    yield { regionId, steps, priority: PRIORITY.balance, reason };
+  }
+}
+
+/** The best move of the most uneven pair of stores that has one. */
+function findMove({ kind, spread, plan }: Goal, context: ScheduleContext) {
+  const { regions } = context.view;
+  const isScattering = scattering(context);
+  for (const [fromId, toId] of spread.unevenPairs()) {
+    const { regionIds, leaderRegionIds } = regions.usage(fromId);
+    let best: { region: RegionView; steps: readonly Step[]; gain: number } | undefined;
+    for (const regionId of kind === "lead" ? leaderRegionIds : regionIds) {
+      const gain = spread.improves(regionId, fromId, toId) * (leaderRegionIds.has(regionId) ? LEADER_GAIN_RATIO : 1);
+      const region = gain > (best?.gain ?? 0) ? regions.get(regionId) : undefined;
+      if (region === undefined || isScattering(region)) continue;
+      const steps = plan(region, fromId, toId);
+      if (steps !== undefined) best = { region, steps, gain };
+    }
+    if (best !== undefined) return { ...best, fromId, toId };
+  }
+  return undefined;
+}

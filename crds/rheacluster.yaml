@@ -442,7 +442,7 @@ spec:
                       minimum: 1
                       maximum: 20
                     autoscale:
-                      description: AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.
+                      description: AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.
                       type: object
                       required: [maxReplicas]
                       properties:
@@ -464,6 +464,24 @@ spec:
                           format: int32
                           minimum: 1
                           maximum: 100000
+                        targetQueueDelayMilliseconds:
+                          description: Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored.
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 1000
+                        targetMemoryPercent:
+                          description: Adds a store when the average store uses more than this percentage of its memory budget for keyspace indexes, or of that for calls. If unset, memory is ignored.
+                          type: integer
+                          format: int32
+                          minimum: 10
+                          maximum: 90
+                        scaleOutDelaySeconds:
+                          description: How long queueing delay or memory must continuously exceed its target before a store is added, in seconds. Defaults to 300.
+                          type: integer
+                          format: int32
+                          minimum: 10
+                          maximum: 86400
                         scaleInDelaySeconds:
                           description: How long the cluster must continuously have a surplus store before it scales in, in seconds. Defaults to 1800.
                           type: integer
@@ -1305,6 +1323,10 @@ spec:
                     regionsPerStore:
                       description: Average number of regions with a peer on each store.
                       type: number
+                    highSince:
+                      description: When queueing delay or memory began to exceed its target (RFC 3339).
+                      type: string
+                      format: date-time
                     lowSince:
                       description: When the current surplus of stores began (RFC 3339).
                       type: string

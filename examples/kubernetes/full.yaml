@@ -85,6 +85,9 @@ spec:
       minReplicas: 3
       maxReplicas: 9
       targetRegionsPerStore: 200
+      targetQueueDelayMilliseconds: 20
+      targetMemoryPercent: 60
+      scaleOutDelaySeconds: 300
       scaleInDelaySeconds: 1800
       cooldownSeconds: 120
       maxStep: 1

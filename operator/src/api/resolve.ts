@@ -44,11 +44,17 @@ export interface PodDemand {
   readonly serviceMetadata?: MetadataSpec;
 }
 
-/** Scaling by regions per store. */
+/** Scaling by regions per store, queueing delay and memory. */
 export interface AutoscaleDemand {
   readonly minReplicas: number;
   readonly maxReplicas: number;
   readonly targetRegionsPerStore: number;
+  /** Absent: queueing is ignored. */
+  readonly targetQueueDelayMs?: number;
+  /** Absent: memory is ignored. */
+  readonly targetMemoryPercent?: number;
+  /** Queueing delay or memory must exceed its target for this long before a store is added. */
+  readonly scaleOutDelayMs: number;
   /** Fewer stores must do for this long before one goes. */
   readonly scaleInDelayMs: number;
   /** Time between two changes of the number of stores. */
@@ -237,10 +243,14 @@ function texts(quantities: ResourceLimits = {}): Readonly<Record<string, string>
 }
 
 function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand {
+  const { targetQueueDelayMilliseconds: targetQueueDelayMs, targetMemoryPercent } = spec;
   return {
     minReplicas: spec.minReplicas ?? regionPeers,
     maxReplicas: spec.maxReplicas,
     targetRegionsPerStore: spec.targetRegionsPerStore ?? 200,
+    ...(targetQueueDelayMs === undefined ? {} : { targetQueueDelayMs }),
+    ...(targetMemoryPercent === undefined ? {} : { targetMemoryPercent }),
+    scaleOutDelayMs: (spec.scaleOutDelaySeconds ?? 300) * 1000,
     scaleInDelayMs: (spec.scaleInDelaySeconds ?? 1800) * 1000,
     cooldownMs: (spec.cooldownSeconds ?? 120) * 1000,
     maxStep: spec.maxStep ?? 1,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
-import type { AutoscaleMemory, Observed } from "./observed.js";
+import type { AutoscaleMemory, Observed, PdPressure } from "./observed.js";
 import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 import { plan, type Plan } from "./plan.js";
 
@@ -8,6 +8,7 @@ const AUTOSCALE: AutoscaleDemand = {
   minReplicas: 3,
   maxReplicas: 6,
   targetRegionsPerStore: 10,
+  scaleOutDelayMs: 20_000,
   scaleInDelayMs: 60_000,
   cooldownMs: 30_000,
   maxStep: 1,
@@ -107,5 +108,78 @@ describe("autoscaling", () => {
   it("keeps within its limits", () => {
     assert.equal(plan(cluster(3, 1), scaled({ minReplicas: 5 }), NOW).autoscale?.wanted, 5);
     assert.equal(plan(cluster(6, 1), scaled({ maxReplicas: 4 }), NOW).autoscale?.wanted, 4);
+  });
+});
+
+describe("autoscaling by queueing delay and memory", () => {
+  const TARGETS = scaled({ targetQueueDelayMs: 20, targetMemoryPercent: 60 });
+  const IDLE: PdPressure = {
+    queueDelayMs: 0,
+    busyPercent: 0,
+    callPercent: 0,
+    indexPercent: 0,
+    largestIndexPercent: 0,
+    busiestKeyspacePercent: 0,
+  };
+  const SLOW = { queueDelayMs: 50 };
+  const LONG_AGO = { highSinceMs: NOW - 60_000, lowSinceMs: NOW - 60_000 };
+  const times = (length: number, report: Partial<PdPressure>) => Array.from({ length }, () => report);
+
+  function decide(reports: readonly Partial<PdPressure>[], memory: AutoscaleMemory = LONG_AGO, desired = TARGETS) {
+    const seen = cluster(reports.length, 1, memory);
+    const stores = reports.map((report, i) => ({ ...pdStore(i), pressure: { ...IDLE, ...report } }));
+    return plan({ ...seen, view: { ...seen.view!, stores } }, desired, NOW);
+  }
+
+  for (const [report, signal] of [
+    [SLOW, /queueing delay is above 20 ms/],
+    [{ indexPercent: 61 }, /index memory is above 60 %/],
+    [{ callPercent: 61 }, /call memory is above 60 %/],
+  ] as const) {
+    it(`adds a store when ${signal.source} for long, and names the signal`, () => {
+      assert.deepEqual(decide(times(3, report), {}).autoscale, { wanted: 3, highSinceMs: NOW });
+      const decided = decide(times(3, report));
+      assert.deepEqual(decided.autoscale, { wanted: 4, lastScaleMs: NOW });
+      assert.match(messageOf(decided), signal);
+      assert.match(decided.actions[0]!.reason, signal);
+      assert.deepEqual(decide(times(3, report), LONG_AGO, scaled()).autoscale, { wanted: 3 });
+    });
+  }
+
+  it("restarts the delay after a break, and respects the cooldown and the maximum", () => {
+    assert.deepEqual(decide(times(3, {})).autoscale, { wanted: 3 });
+    assert.match(messageOf(decide(times(3, SLOW), { ...LONG_AGO, lastScaleMs: NOW })), /waiting for the cooldown/);
+    assert.match(messageOf(decide(times(6, SLOW))), /queueing delay.*maxReplicas is reached/);
+  });
+
+  it("adds no store for a single keyspace, or while other stores have capacity", () => {
+    for (const [reports, why] of [
+      [times(3, { ...SLOW, busiestKeyspacePercent: 90 }), /single keyspace/],
+      [times(3, { indexPercent: 75, largestIndexPercent: 70 }), /single keyspace/],
+      [[SLOW, SLOW, {}, {}], /some stores only/],
+      [[...times(3, { indexPercent: 70 }), {}], /some stores only/],
+    ] as const) {
+      assert.deepEqual(decide(reports).autoscale, { wanted: reports.length });
+      assert.match(messageOf(decide(reports)), why);
+    }
+  });
+
+  it("removes a store only if the others would stay well below the targets", () => {
+    const reports = [{ busyPercent: 38 }, { busyPercent: 37 }, { indexPercent: 37 }, { indexPercent: 35 }];
+    assert.deepEqual(
+      reports.map((report) => decide(times(4, report)).autoscale?.wanted),
+      [4, 3, 4, 3],
+    );
+  });
+
+  it("keeps stores that report nothing, and says so", () => {
+    const decided = plan(cluster(4, 1, LONG_AGO), TARGETS, NOW);
+    assert.deepEqual(decided.autoscale, { wanted: 4 });
+    assert.match(messageOf(decided), /upgrade the stores and PD/);
+  });
+
+  it("has the same status while the measurements vary", () => {
+    const varied = { queueDelayMs: 7, busyPercent: 60, indexPercent: 30 };
+    assert.deepEqual(decide(times(3, varied)).status, decide(times(3, {})).status);
   });
 });

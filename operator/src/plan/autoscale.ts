@@ -1,10 +1,9 @@
 import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
+import { defined } from "../defined.js";
 import { isMember, type Context } from "./judge.js";
 import { outdatedOf } from "./member-facts.js";
 import type { AutoscaleMemory, MemberRecord, Observed } from "./observed.js";
-
-/** A store is taken away only if those that stay then have at most this share of the target. */
-const LOW_RATIO = 0.8;
+import { LOW_RATIO, judgePressure } from "./pressure.js";
 
 /** How many stores are wanted now, and why. */
 export interface Scaling {
@@ -13,36 +12,42 @@ export interface Scaling {
   readonly memory?: AutoscaleMemory & { readonly wanted: number };
   readonly regionsPerStore?: number;
   readonly message?: string;
+  /** The signal, if queueing delay or memory has just raised the number. */
+  readonly cause?: string;
 }
 
 /**
  * Decides the wanted number of stores: `stores.replicas`, or with `stores.autoscale` what the regions need. It begins with the stores that are
  * there and changes by steps: out when there are more regions per store than the target; in when, for `scaleInDelaySeconds` without a break, fewer
- * stores would have at most 80 % of the target. It stands aside while anything is unhealthy or under way.
+ * stores would have at most 80 % of the target. Queueing delay or memory above its target for `scaleOutDelaySeconds` adds one store.
+ * It stands aside while anything is unhealthy or under way.
  */
 export function decideScaling(context: Context): Scaling {
   const { desired, view, observed, now } = context;
   const { autoscale } = desired;
   if (autoscale === undefined) return { wanted: desired.storeReplicas };
   const before = wantedBefore(context, autoscale);
-  const { lowSinceMs: lowBefore, lastScaleMs } = observed.autoscale ?? {};
-  const memoryOf = (lowSinceMs: number | undefined) => ({
+  const { lowSinceMs: lowBefore, highSinceMs: highBefore, lastScaleMs } = observed.autoscale ?? {};
+  const memoryOf = (lowSinceMs: number | undefined, highSinceMs: number | undefined) => ({
     wanted: before,
-    ...(lowSinceMs === undefined ? {} : { lowSinceMs }),
-    ...(lastScaleMs === undefined ? {} : { lastScaleMs }),
+    ...defined({ lowSinceMs, highSinceMs, lastScaleMs }),
   });
   if (view === undefined || view.isPartial === true) {
     return {
       wanted: before,
-      memory: memoryOf(lowBefore),
+      memory: memoryOf(lowBefore, highBefore),
       message: "on hold: PD is not responding, or does not know all regions",
     };
   }
   const peers = view.regions.reduce((sum, region) => sum + region.peers.length, 0);
   const regionsPerStore = Math.round((peers / Math.max(1, before)) * 10) / 10;
-  const fewer = fewerStores(peers, before, autoscale, desired);
-  const memory = memoryOf(fewer < before ? (lowBefore ?? now) : undefined);
-  const load = `${peers} peers on ${before} stores, target ${autoscale.targetRegionsPerStore} per store`;
+  const reports = context.stores.filter(isMember).map(({ pd }) => pd?.pressure);
+  const pressure = judgePressure(reports, autoscale);
+  const fewer = Math.max(fewerStores(peers, before, autoscale, desired), pressure.enough);
+  const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
+  const memory = memoryOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
+  const signal = pressure.message === undefined ? "" : `; ${pressure.message}`;
+  const load = `${peers} peers on ${before} stores, target ${autoscale.targetRegionsPerStore} per store${signal}`;
   const stay = (message: string): Scaling => ({ wanted: before, memory, regionsPerStore, message });
   const change = (wanted: number, why: string): Scaling => {
     const message = `${load}: ${wanted} stores desired; ${why}`;
@@ -58,8 +63,15 @@ export function decideScaling(context: Context): Scaling {
     if (isCoolingDown) return stay(`${load}: ${needed} are needed; waiting for the cooldown`);
     return change(Math.min(needed, before + autoscale.maxStep), "the target is exceeded");
   }
+  if (memory.highSinceMs !== undefined) {
+    if (now - memory.highSinceMs < autoscale.scaleOutDelayMs) return stay(`${load}; waiting for scaleOutDelaySeconds`);
+    if (isCoolingDown) return stay(`${load}; waiting for the cooldown`);
+    if (view.operations.some(({ kind, isRunning }) => isRunning && kind === "balance-keyspace"))
+      return stay(`${load}; waiting for PD to finish moving keyspaces`);
+    return { ...change(before + 1, "it has lasted for scaleOutDelaySeconds"), ...defined({ cause: pressure.message }) };
+  }
   if (memory.lowSinceMs === undefined) {
-    const isAtLimit = peers > before * autoscale.targetRegionsPerStore;
+    const isAtLimit = pressure.isHigh || peers > before * autoscale.targetRegionsPerStore;
     return stay(isAtLimit ? `${load}: more than the target, but maxReplicas is reached` : load);
   }
   if (now - memory.lowSinceMs < autoscale.scaleInDelayMs) {

@@ -104,6 +104,20 @@ export interface PdRecord extends MemberRecord {
   readonly joins?: boolean;
 }
 
+/** How close a store is to its limits. */
+export interface PdPressure {
+  readonly queueDelayMs: number;
+  /** Event loop utilization. */
+  readonly busyPercent: number;
+  /** Of the memory budget for calls. */
+  readonly callPercent: number;
+  /** Of the memory budget for keyspace indexes: all of them, and the largest. */
+  readonly indexPercent: number;
+  readonly largestIndexPercent: number;
+  /** The busiest keyspace's share of the store's load. */
+  readonly busiestKeyspacePercent: number;
+}
+
 export interface PdStore {
   readonly storeId: number;
   readonly name: string;
@@ -122,6 +136,8 @@ export interface PdStore {
   readonly drainBlocked: string;
   readonly diskLost: boolean;
   readonly usedBytes: number;
+  /** Absent if the store has not reported yet, or it or PD runs an earlier version. */
+  readonly pressure?: PdPressure;
   /** What is left of the lease by which leaders are kept off it; 0 if there is none. */
   readonly evictLeadersMsLeft: number;
   /** Who asked for the drain: operator or user; empty if it does not drain. */
@@ -224,6 +240,8 @@ export interface PdView {
 
 /** What is kept of autoscaling between two looks. Times are on the clock of `now`. */
 export interface AutoscaleMemory {
+  /** Since when queueing delay or memory has called for another store, without a break. */
+  readonly highSinceMs?: number;
   /** Since when fewer stores would do, without a break. */
   readonly lowSinceMs?: number;
   /** When the number of stores was changed last. */

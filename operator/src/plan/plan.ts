@@ -62,7 +62,7 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   };
 }
 
-function decide(context: Context, { wanted }: Scaling, crowding: Crowding): PlanPart {
+function decide(context: Context, scaling: Scaling, crowding: Crowding): PlanPart {
   const { desired, now, observed } = context;
   if (desired.mode === "Paused") {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
@@ -80,7 +80,7 @@ function decide(context: Context, { wanted }: Scaling, crowding: Crowding): Plan
       observed.host === undefined ? planPdMembers(context) : NOTHING,
       planProcesses(context),
       planClusterConfig(context),
-      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, wanted, crowding),
+      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, crowding),
       watchSpace(context),
       watchDisputes(context),
       watchIsolation(context),
@@ -98,10 +98,10 @@ function waitForRegions(context: Context): PlanPart {
   );
 }
 
-function changeStores(context: Context, wanted: number, crowding: Crowding): PlanPart {
+function changeStores(context: Context, { wanted, cause }: Scaling, crowding: Crowding): PlanPart {
   return joinParts(
     planReplacement(context),
-    planScale(context, wanted, crowding),
+    planScale(context, wanted, crowding, cause),
     planRollout(context),
     planCordons(context),
   );

@@ -12,14 +12,16 @@ import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
  * deleted. Raising the number again cancels at every step before the tombstone.
  *
  * @param wanted `stores.replicas`, or what the autoscaler decided
+ * @param cause the autoscaler's signal, for the event
  */
-export function planScale(context: Context, wanted: number, { extra, abandoned }: Crowding): PlanPart {
+export function planScale(context: Context, wanted: number, { extra, abandoned }: Crowding, cause?: string): PlanPart {
   const { view, observed } = context;
   if (abandoned !== undefined && isEmpty(abandoned, context))
     return deleteUnregistered(abandoned, "it was added to spread the stores, and could not start");
   const members = context.stores.filter(isMember);
   const missing = wanted + (extra === undefined ? 0 : 1) - members.length;
-  const goal = extra?.reason ?? `${wanted} stores desired, ${members.length} present`;
+  const why = cause === undefined ? "" : `; ${cause}`;
+  const goal = extra?.reason ?? `${wanted} stores desired, ${members.length} present${why}`;
   if (view === undefined) {
     // Without PD's view stores are only made where there cannot be a view: before the cluster's first start. A guest's would be turned away.
     const isNew =

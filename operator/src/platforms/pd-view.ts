@@ -116,6 +116,25 @@ function toStore(info: StoreInfo): PdStore {
     evictLeadersMsLeft: info.evictLeadersMsLeft,
     drainOrigin: info.drainOrigin,
     labels: { ...info.store?.labels },
+    ...toPressure(info),
+  };
+}
+
+function toPressure({ stats }: StoreInfo): Pick<PdStore, "pressure"> {
+  if (!stats?.pressure) return {};
+  const { queueDelayMs, busyPercent, callBytes, callLimitBytes, indexBytes, indexLimitBytes, load } = stats.pressure;
+  const percent = (part: number, whole: number) => (whole === 0 ? 0 : (100 * part) / whole);
+  const largest = stats.keyspaces.reduce((most, each) => Math.max(most, each.indexBytes), 0);
+  const busiest = stats.keyspaces.reduce((most, each) => Math.max(most, each.readLoad + each.writeLoad), 0);
+  return {
+    pressure: {
+      queueDelayMs,
+      busyPercent,
+      callPercent: percent(callBytes, callLimitBytes),
+      indexPercent: percent(indexBytes, indexLimitBytes),
+      largestIndexPercent: percent(largest, indexLimitBytes),
+      busiestKeyspacePercent: percent(busiest, load),
+    },
   };
 }
 

@@ -151,7 +151,7 @@ export interface LogStorageSpec {
   readonly metadata?: MetadataSpec;
 }
 
-/** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
+/** AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
 export interface AutoscaleSpec {
   /** Minimum number of stores. Defaults to regions.replicas plus regions.learners. */
   readonly minReplicas?: number;
@@ -159,6 +159,12 @@ export interface AutoscaleSpec {
   readonly maxReplicas: number;
   /** Target average number of regions with a peer on each store. Defaults to 200. */
   readonly targetRegionsPerStore?: number;
+  /** Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored. */
+  readonly targetQueueDelayMilliseconds?: number;
+  /** Adds a store when the average store uses more than this percentage of its memory budget for keyspace indexes, or of that for calls. If unset, memory is ignored. */
+  readonly targetMemoryPercent?: number;
+  /** How long queueing delay or memory must continuously exceed its target before a store is added, in seconds. Defaults to 300. */
+  readonly scaleOutDelaySeconds?: number;
   /** How long the cluster must continuously have a surplus store before it scales in, in seconds. Defaults to 1800. */
   readonly scaleInDelaySeconds?: number;
   /** Minimum time between scaling steps, in seconds. Defaults to 120. */
@@ -193,7 +199,7 @@ export interface StoresSpec {
   readonly service?: HeadlessServiceSpec;
   /** Maximum number of stores to add in parallel. Defaults to 1. */
   readonly maxParallelScaleOut?: number;
-  /** AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
+  /** AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores. */
   readonly autoscale?: AutoscaleSpec;
 }
 
@@ -659,6 +665,8 @@ export interface AutoscaleStatus {
   readonly wantedStores?: number;
   /** Average number of regions with a peer on each store. */
   readonly regionsPerStore?: number;
+  /** When queueing delay or memory began to exceed its target (RFC 3339). */
+  readonly highSince?: string;
   /** When the current surplus of stores began (RFC 3339). */
   readonly lowSince?: string;
   /** When the number of stores last changed (RFC 3339). */
@@ -1969,7 +1977,7 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
               "maximum": 20
             },
             "autoscale": {
-              "description": "AutoscaleSpec lets the operator scale the stores based on the region count. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.",
+              "description": "AutoscaleSpec lets the operator scale the stores based on the region count, and optionally on queueing delay and memory. Autoscaling pauses while anything is unhealthy. If unset, stores.replicas sets the number of stores.",
               "type": "object",
               "required": [
                 "maxReplicas"
@@ -1995,6 +2003,27 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   "format": "int32",
                   "minimum": 1,
                   "maximum": 100000
+                },
+                "targetQueueDelayMilliseconds": {
+                  "description": "Adds a store when calls wait longer than this on most stores, in milliseconds. If unset, queueing is ignored.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 1,
+                  "maximum": 1000
+                },
+                "targetMemoryPercent": {
+                  "description": "Adds a store when the average store uses more than this percentage of its memory budget for keyspace indexes, or of that for calls. If unset, memory is ignored.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 10,
+                  "maximum": 90
+                },
+                "scaleOutDelaySeconds": {
+                  "description": "How long queueing delay or memory must continuously exceed its target before a store is added, in seconds. Defaults to 300.",
+                  "type": "integer",
+                  "format": "int32",
+                  "minimum": 10,
+                  "maximum": 86400
                 },
                 "scaleInDelaySeconds": {
                   "description": "How long the cluster must continuously have a surplus store before it scales in, in seconds. Defaults to 1800.",
@@ -3581,6 +3610,11 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
             "regionsPerStore": {
               "description": "Average number of regions with a peer on each store.",
               "type": "number"
+            },
+            "highSince": {
+              "description": "When queueing delay or memory began to exceed its target (RFC 3339).",
+              "type": "string",
+              "format": "date-time"
             },
             "lowSince": {
               "description": "When the current surplus of stores began (RFC 3339).",

@@ -40,6 +40,7 @@ function autoscaleMemory({ object }: ClusterObjects, times: Times): AutoscaleMem
     told &&
     defined({
       wanted: told.wantedStores,
+      highSinceMs: times.since(told.highSince),
       lowSinceMs: times.since(told.lowSince),
       lastScaleMs: times.since(told.lastScaleAt),
     })

@@ -125,7 +125,7 @@ describe("status of a cluster", () => {
 describe("the status as the plan's memory", () => {
   it("returns the autoscaler's store count, which a replacement must not raise, and the attempt to spread", () => {
     const spread = { ordinal: 4, startedMs: 0, count: 2 };
-    const base = planOf(true);
+    const base = planOf(true, [], { wanted: 4, highSinceMs: 0 });
     const status = statusAt(0, {
       ...base,
       spread,
@@ -135,7 +135,7 @@ describe("the status as the plan's memory", () => {
     fixture.edit(CLUSTERS, "demo", { status });
     const times = takeTime({ monotonicMs: () => 0, wallMs: () => Date.parse(status.spread!.startedAt) + 60_000 });
     const seen = observe(fixture, fixture.objects(), new ClusterMemory("cluster-1"), undefined, times);
-    assert.deepEqual(seen.autoscale, { wanted: 4 });
+    assert.deepEqual(seen.autoscale, { wanted: 4, highSinceMs: -60_000 });
     assert.deepEqual(seen.spread, { ...spread, startedMs: -60_000 });
   });
 });

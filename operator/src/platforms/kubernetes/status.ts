@@ -132,7 +132,11 @@ function steady(before: string | undefined, monotonicMs: number, times: Times): 
 function autoscaleStatus({ autoscale, status }: Plan, times: Times): RheaClusterStatus["autoscale"] {
   if (autoscale === undefined && status.autoscale === undefined) return undefined;
   const timeOf = (ms: number | undefined) => (ms === undefined ? undefined : times.timestamp(ms));
-  const moments = { lowSince: timeOf(autoscale?.lowSinceMs), lastScaleAt: timeOf(autoscale?.lastScaleMs) };
+  const moments = {
+    highSince: timeOf(autoscale?.highSinceMs),
+    lowSince: timeOf(autoscale?.lowSinceMs),
+    lastScaleAt: timeOf(autoscale?.lastScaleMs),
+  };
   return { ...status.autoscale, ...defined(moments) };
 }
 

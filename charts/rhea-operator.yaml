@@ -1457,8 +1457,9 @@ spec:
                 properties:
                   autoscale:
                     description: AutoscaleSpec lets the operator scale the stores
-                      based on the region count. Autoscaling pauses while anything
-                      is unhealthy. If unset, stores.replicas sets the number of stores.
+                      based on the region count, and optionally on queueing delay
+                      and memory. Autoscaling pauses while anything is unhealthy.
+                      If unset, stores.replicas sets the number of stores.
                     properties:
                       cooldownSeconds:
                         description: Minimum time between scaling steps, in seconds.
@@ -1501,6 +1502,29 @@ spec:
                         format: int32
                         maximum: 604800
                         minimum: 0
+                        type: integer
+                      scaleOutDelaySeconds:
+                        description: How long queueing delay or memory must continuously
+                          exceed its target before a store is added, in seconds. Defaults
+                          to 300.
+                        format: int32
+                        maximum: 86400
+                        minimum: 10
+                        type: integer
+                      targetMemoryPercent:
+                        description: Adds a store when the average store uses more
+                          than this percentage of its memory budget for keyspace indexes,
+                          or of that for calls. If unset, memory is ignored.
+                        format: int32
+                        maximum: 90
+                        minimum: 10
+                        type: integer
+                      targetQueueDelayMilliseconds:
+                        description: Adds a store when calls wait longer than this
+                          on most stores, in milliseconds. If unset, queueing is ignored.
+                        format: int32
+                        maximum: 1000
+                        minimum: 1
                         type: integer
                       targetRegionsPerStore:
                         description: Target average number of regions with a peer
@@ -2066,6 +2090,11 @@ spec:
                 description: AutoscaleStatus is the state of the autoscaler. Only
                   set with stores.autoscale.
                 properties:
+                  highSince:
+                    description: When queueing delay or memory began to exceed its
+                      target (RFC 3339).
+                    format: date-time
+                    type: string
                   lastScaleAt:
                     description: When the number of stores last changed (RFC 3339).
                     format: date-time
@@ -3260,4 +3289,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 2dc2db50951a377ce63bdc76e30b1e922c4ce133733c7a943bd54ad9889d50fd
+# checksum: 70052dffb01a4c58c71810446ea22cbce3ce4308ea1fec6da932ccad5ef0d9bf

@@ -145,7 +145,11 @@ describe("keyspaces with reported usage", function () {
       for (const [at, usage] of keyspaces.entries())
         world.use([Object.assign(regions[at]!, { size: usage.sizeMib * MIB })], usage);
       const added = await world.addReportingStore(limitMib);
-      const lastMoves = () => world.leading.operations.finished().slice(0, 12).map(({ kind, reason }) => `${kind}: ${reason}`);
+      const lastMoves = () =>
+        world.leading.operations
+          .finished()
+          .slice(0, 12)
+          .map(({ kind, reason }) => `${kind}: ${reason}`);
       // Noise may reveal one more good move at any time, but a cycle would never pause.
       for (let round = 0; (await world.stepsWithin(90_000)) > 0; round++) assert.ok(round < 15, lastMoves().join("\n"));
       assert.ok(world.indexMibOn(added) <= 0.8 * limitMib);

@@ -38,7 +38,9 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
     leaderCount: usage.leaderRegionIds.size,
     pendingPeerCount: countPending(store.storeId, coordinator),
     drainedRatio,
-    drainBlocked: blocked || (store.lifecycle === "draining" ? heapShortage(store.storeId, coordinator.planner.context(nowMs)) : ""),
+    drainBlocked:
+      blocked ||
+      (store.lifecycle === "draining" ? heapShortage(store.storeId, coordinator.planner.context(nowMs)) : ""),
     drainTotal: store.drainTotal,
     drainOrigin: store.drainOrigin,
     diskLost: store.diskLost,

@@ -4,15 +4,14 @@ import { FairQueue, type Lane, type Step } from "./fair-queue.js";
 
 /**
  * Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level.
- * The normal level gets less than the work that it causes at the high level, so an overload queues up before calls start.
  */
 const LEVELS = {
-  high: { turnMs: 16, tenantMs: 3, stretch: 0.5 },
-  normal: { turnMs: 8, tenantMs: 3, stretch: 0.1 },
+  high: { turnMs: 16, tenantMs: 8, stretch: 0.5 },
+  normal: { turnMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
+/** All that the normal level gets in a turn while the high level has a backlog. So an overload queues up before calls start, where it can be shed. */
+const MIN_NORMAL_MS = 0.5;
 const MAX_STRETCHED_TURN_MS = 50;
-/** A tenant that has been alone for this long gets whole turns, which makes larger batches. */
-const ALONE_AFTER_MS = 1_000;
 
 export class Dispatcher {
   readonly high: FairQueue;
@@ -23,8 +22,6 @@ export class Dispatcher {
   #isRunning = false;
   /** When the next turn was scheduled. Undefined if none is. */
   #scheduledAtMs: number | undefined;
-  #lastTenant: object | undefined;
-  #tenantChangedAtMs = -Infinity;
 
   constructor(env: Pick<Environment, "clock" | "scheduler">) {
     this.#env = env;
@@ -34,9 +31,8 @@ export class Dispatcher {
   }
 
   /** Queues a job. It starts within this call if its tenant has time left in this turn and no other job is running. */
-  submit(tenant: object, lane: Lane, step: Step): void {
+  submit(lane: Lane, step: Step): void {
     const nowMs = this.#env.clock.monotonicMs();
-    if (tenant !== this.#lastTenant) [this.#lastTenant, this.#tenantChangedAtMs] = [tenant, nowMs];
     lane.push(step, nowMs);
     if (!this.#isRunning) this.#dispatch(nowMs);
   }
@@ -45,7 +41,12 @@ export class Dispatcher {
     const { high, normal } = this;
     let nowMs = beganMs;
     this.#isRunning = true;
-    for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
+    for (
+      let endMs;
+      (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs, high.backlogged.length > 0 ? MIN_NORMAL_MS : Infinity)) !==
+      undefined;
+    )
+      nowMs = endMs;
     this.#isRunning = false;
     // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
     if (this.#scheduledAtMs !== undefined || !(high.needsNewTurn || normal.needsNewTurn)) return;
@@ -61,11 +62,10 @@ export class Dispatcher {
 
   #beginTurn(nowMs: number): void {
     const elapsedMs = Math.min(MAX_STRETCHED_TURN_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
-    const isAlone = nowMs - this.#tenantChangedAtMs >= ALONE_AFTER_MS;
     this.#scheduledAtMs = undefined;
     for (const level of ["high", "normal"] as const) {
       const { turnMs, tenantMs, stretch } = LEVELS[level];
-      this[level].beginTurn(turnMs + stretch * elapsedMs, isAlone ? Infinity : tenantMs + stretch * elapsedMs);
+      this[level].beginTurn(turnMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
     }
   }
 }

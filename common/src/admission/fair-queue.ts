@@ -98,7 +98,8 @@ export class FairQueue {
   }
 
   /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this turn. */
-  runNext(beganMs: number): number | undefined {
+  runNext(beganMs: number, maxTurnMs = Infinity): number | undefined {
+    if (this.#turnMs >= Math.min(maxTurnMs, this.#limits.turnMs)) return undefined;
     const lane = this.#nextLane();
     const step = lane?.jobs.shift()?.step;
     if (lane === undefined || step === undefined) return undefined;
@@ -120,7 +121,6 @@ export class FairQueue {
   }
 
   #nextLane(): Lane | undefined {
-    if (this.#turnMs >= this.#limits.turnMs) return undefined;
     let flow: Flow | undefined, lane: Lane | undefined;
     for (const other of this.backlogged)
       if (other.turnMs < this.#limits.flowMs && other.virtualMs < (flow?.virtualMs ?? Infinity)) flow = other;

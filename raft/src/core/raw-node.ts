@@ -6,7 +6,7 @@ import { ProposalDroppedError } from "./errors.js";
 import { isLocalMessage, isResponseMessage, makeMessage } from "./message.js";
 import { checkPriorities } from "./priority.js";
 import { Raft } from "./raft.js";
-import { announceCommit } from "./replication.js";
+import { announceCommit, broadcastHeartbeat } from "./replication.js";
 import { isElectionDue, isFollowerSettled, isMajority, isSettled, resume } from "./rest.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_PEER } from "./types.js";
 import type {
@@ -276,6 +276,11 @@ export class RawNode {
    */
   voidLease(): void {
     this.#raft.lease?.void();
+  }
+
+  /** Makes a leader send heartbeats now, for hosts whose ticks are late. Does nothing on other peers. */
+  sendHeartbeats(): void {
+    if (this.#raft.state === "leader") broadcastHeartbeat(this.#raft);
   }
 
   /**

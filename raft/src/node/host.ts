@@ -514,10 +514,12 @@ class Host implements RaftHost, GroupHost<Group> {
     if (isBeat) this.conditions.onBeat();
     for (const group of this.#quiet.awake) {
       if (isBeat) this.#quiet.prepare(group);
+      // Long turns stretch the ticks, and the followers would time out before the next regular heartbeat.
+      else if (isLate) group.core?.sendHeartbeats();
       if (group.quiet.rest === undefined) group.passTick();
     }
     this.#quiet.onTick(isLate);
-    if (isBeat) {
+    if (isBeat || isLate) {
       this.#owesDigests = !this.isDiskStalled;
       this.#links.onBeat();
       this.#schedule();

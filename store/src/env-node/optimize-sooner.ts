@@ -5,9 +5,12 @@ import type { Scheduler } from "@rhea/common";
 const BY_CALLS = { eager: "--invocation-count-for-turbofan=400", usual: "--invocation-count-for-turbofan=3000" };
 /** By Node's major version: V8 renames its flags, and complains of one that it does not know. */
 const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
+  // Node 20 has no mid-tier compiler. With full inlining, compiling takes a fifth of the CPU while a load begins.
   20: {
-    eager: "--interrupt-budget=2000 --ticks-before-optimization=1 --bytecode-size-allowance-per-tick=1100",
-    usual: "--interrupt-budget=67584 --ticks-before-optimization=3 --bytecode-size-allowance-per-tick=150",
+    eager:
+      "--interrupt-budget=2000 --ticks-before-optimization=1 --bytecode-size-allowance-per-tick=1100 --max-inlined-bytecode-size-cumulative=100",
+    usual:
+      "--interrupt-budget=67584 --ticks-before-optimization=3 --bytecode-size-allowance-per-tick=150 --max-inlined-bytecode-size-cumulative=920",
   },
   22: BY_CALLS,
   24: BY_CALLS,

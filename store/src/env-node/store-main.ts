@@ -24,11 +24,14 @@ import type { RunningStore } from "../process/start-store.js";
 import { superviseStore } from "../process/supervise.js";
 import { watchLoopLag } from "../status/loop-lag.js";
 import { createPages } from "../status/pages.js";
+import { watchBackgroundThreads } from "./background-threads.js";
 import { keepHeapSmall } from "./small-heap.js";
 import { openStoreKv } from "./open-kv.js";
 import { watchLiveMemory } from "./live-memory.js";
 import { optimizeSooner } from "./optimize-sooner.js";
 import { readProcedures } from "./read-procedures.js";
+
+const THREAD_POLL_MS = 2_000;
 
 /** Runs a store until a signal; throws what stops it. Prints one line on standard output when it serves. */
 export async function storeMain(context: MainContext): Promise<void> {
@@ -58,6 +61,8 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tendV8(config, storeNow);
+  const lowerPriorities = await watchBackgroundThreads();
+  setInterval(() => void lowerPriorities(), THREAD_POLL_MS).unref();
   const onPhase = (next: string): void => void (phase = next);
   // A second look at a process that behaves oddly, without stopping it.
   process.on("SIGUSR2", () => process.stdout.write(served.store?.engine.host.describe() ?? `${phase}\n`));

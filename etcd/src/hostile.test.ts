@@ -182,7 +182,7 @@ describe("a hostile tenant @slow", function () {
       const rig = await Rig.start();
       const { tenant } = rig.peer(1).replica;
       Object.assign(rig.store(1).host, { heapLimitBytes: 32 << 20 });
-      tenant.run(() => (rig.time.stall(10), false), "writes");
+      tenant.run(() => (rig.time.stall(10), false), "calls");
       times(3 * most, () => begin(rig).cancel());
       assert.ok(tenant.jobCount > most / 3 && tenant.jobCount < most, `${tenant.jobCount} jobs`);
       await rig.time.advance(100);

@@ -6,6 +6,7 @@ import {
   flawOfKeyspaceName,
   type KeyspaceInfoInit,
   type LocateKeyspaceResponseInit,
+  type QueueDelay,
 } from "@rhea/proto";
 import { KEEP_ALIVE_PATH, WATCH_PATH, type PortLoad } from "./call.js";
 import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
@@ -52,7 +53,9 @@ export class Keyspaces implements Door, Front {
 
   constructor(host: Host, admission: AdmissionController) {
     this.host = host;
-    this.links = new Links(host);
+    this.links = new Links(host, ({ keyspace, delayMs }) =>
+      admission.tenant("keyspace", keyspace).shedder.observe(delayMs),
+    );
     this.locator = new Locator(host, this.links, (name) => this.#locate(name));
     this.#admission = admission;
     this.#passwords = new Passwords(host.rng, host.bcrypt);
@@ -283,6 +286,17 @@ export class Keyspaces implements Door, Front {
     throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} is of cluster ${clusterId}, not ${request.clusterId}`);
   }
 
+  /** Calls queue at a replica, but are shed by the stores that have their connections, before anything is spent on them. */
+  #reportQueueDelays(): void {
+    const delays: QueueDelay[] = [];
+    for (const { name, calls, tenant, proposals } of this.#replicas.values()) {
+      const delayMs = calls.size === 0 ? 0 : Math.floor(Math.max(tenant.queueDelayMs(), proposals.queueDelayMs));
+      tenant.shedder.observe(delayMs);
+      if (delayMs > 0) delays.push({ keyspace: name, delayMs });
+    }
+    if (delays.length > 0) for (const relay of this.#relays) relay.reportDelays(delays);
+  }
+
   #tickSoon(): void {
     this.#timer ??= this.host.scheduler.setTimer(TICK_MS, () => {
       const nowMs = this.host.clock.monotonicMs();
@@ -290,6 +304,7 @@ export class Keyspaces implements Door, Front {
       if (this.#isRestoring) for (const stream of this.#streams.keys()) stream.end(ERRORS.restoring);
       for (const call of this.#calls) call.tick(nowMs);
       for (const replica of this.#replicas.values()) replica.tick(nowMs);
+      this.#reportQueueDelays();
       this.#heap.tick(nowMs, this.#replicas.values());
       if (this.#calls.size + this.#replicas.size > 0) this.#tickSoon();
     });

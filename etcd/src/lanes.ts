@@ -7,10 +7,9 @@ import type { Handed } from "./handed.js";
 const SMALL_REQUEST_BYTES = 1 << 10;
 
 /** Where a new call waits to start. Administrators must be able to manage an overloaded keyspace. */
-export function firstLane(call: Pick<Handed, "path" | "caller">, isWrite: boolean, requestBytes: number): LaneName {
+export function firstLane(call: Pick<Handed, "path" | "caller">, requestBytes: number): LaneName {
   if (requestBytes > SMALL_REQUEST_BYTES) return "large";
-  if (call.path === KEEP_ALIVE_PATH || call.caller === null) return laterLane(call);
-  return isWrite ? "writes" : "reads";
+  return call.path === KEEP_ALIVE_PATH || call.caller === null ? laterLane(call) : "calls";
 }
 
 /** Where it continues. */

@@ -416,14 +416,25 @@ export interface RelayFrames {
   frames: RelayFrame[];
   isLeaving: boolean;
   isMark: boolean;
+  queueDelays: QueueDelay[];
 }
 export interface RelayFramesInit {
   readonly clusterId?: number | undefined;
   readonly frames?: readonly RelayFrameInit[] | undefined;
   readonly isLeaving?: boolean | undefined;
   readonly isMark?: boolean | undefined;
+  readonly queueDelays?: readonly QueueDelayInit[] | undefined;
 }
 export declare const RelayFrames: MessageCodec<RelayFrames, RelayFramesInit>;
+export interface QueueDelay {
+  keyspace: string;
+  delayMs: number;
+}
+export interface QueueDelayInit {
+  readonly keyspace?: string | undefined;
+  readonly delayMs?: number | undefined;
+}
+export declare const QueueDelay: MessageCodec<QueueDelay, QueueDelayInit>;
 export interface RelayFrame {
   call: number;
   open: RelayOpen | null;

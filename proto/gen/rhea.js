@@ -758,6 +758,7 @@ function readRelayFrames(r) {
   let $frames = [];
   let $isLeaving = false;
   let $isMark = false;
+  let $queueDelays = [];
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -765,19 +766,41 @@ function readRelayFrames(r) {
       case 18: { const end = r.enter(); $frames.push(readRelayFrame(r)); r.leave(end); break; }
       case 24: $isLeaving = r.bool(); break;
       case 32: $isMark = r.bool(); break;
+      case 42: { const end = r.enter(); $queueDelays.push(readQueueDelay(r)); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark };
+  return { clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays };
 }
-function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark }, w = new Writer()) {
+function writeRelayFrames({ clusterId: $clusterId, frames: $frames, isLeaving: $isLeaving, isMark: $isMark, queueDelays: $queueDelays }, w = new Writer()) {
   if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
   if ($frames != null) for (let i = 0; i < $frames.length; i++) writeRelayFrame($frames[i], w.uint32(18).fork()).ldelim();
   if ($isLeaving != null && $isLeaving !== false) w.uint32(24).bool($isLeaving);
   if ($isMark != null && $isMark !== false) w.uint32(32).bool($isMark);
+  if ($queueDelays != null) for (let i = 0; i < $queueDelays.length; i++) writeQueueDelay($queueDelays[i], w.uint32(42).fork()).ldelim();
   return w;
 }
 export const RelayFrames = { encode: writeRelayFrames, decode: (bytes) => readRelayFrames(readerOf(bytes)) };
+
+function readQueueDelay(r) {
+  let $keyspace = "";
+  let $delayMs = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $keyspace = r.stringVerify(); break;
+      case 16: $delayMs = r.uint32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { keyspace: $keyspace, delayMs: $delayMs };
+}
+function writeQueueDelay({ keyspace: $keyspace, delayMs: $delayMs }, w = new Writer()) {
+  if ($keyspace != null && $keyspace !== "") w.uint32(10).string($keyspace);
+  if ($delayMs != null && $delayMs !== 0) w.uint32(16).uint32($delayMs);
+  return w;
+}
+export const QueueDelay = { encode: writeQueueDelay, decode: (bytes) => readQueueDelay(readerOf(bytes)) };
 
 function readRelayFrame(r) {
   let $call = 0;

@@ -1,6 +1,7 @@
 /** The tenants of one store. */
 import type { Environment } from "../env.js";
 import { Dispatcher } from "./dispatcher.js";
+import { LoadShedder } from "./load-shedder.js";
 import { createStoreBudget, createTenantBudgets, type MemoryBudget } from "./memory-budget.js";
 import { Tenant } from "./tenant.js";
 
@@ -12,6 +13,8 @@ interface Dependencies extends Pick<Environment, "clock" | "scheduler"> {
 export class AdmissionController {
   /** The root of the memory budgets. */
   readonly memory: MemoryBudget;
+  /** By kind of tenant, since the start. */
+  readonly totals = { user: { rejected: 0 }, keyspace: { rejected: 0 } };
   readonly #dependencies: Dependencies;
   readonly #dispatcher: Dispatcher;
   /** Weak, because a client without TLS can name any keyspace. */
@@ -26,10 +29,6 @@ export class AdmissionController {
     this.#dependencies = dependencies;
     this.#dispatcher = new Dispatcher(dependencies);
     this.memory = createStoreBudget(dependencies);
-  }
-
-  get totals(): Dispatcher["totals"] {
-    return this.#dispatcher.totals;
   }
 
   /** The longest of any tenant. */
@@ -47,7 +46,8 @@ export class AdmissionController {
     let tenant = this.#tenants.get(key)?.deref();
     if (tenant === undefined) {
       const { memory, budgets } = createTenantBudgets(this.memory);
-      tenant = new Tenant({ kind, name, memory, budgets }, this.#dependencies.clock, this.#dispatcher);
+      const shedder = new LoadShedder(this.#dependencies.clock, this.totals[kind]);
+      tenant = new Tenant({ kind, name, shedder, memory, budgets }, this.#dependencies.clock, this.#dispatcher);
       this.#tenants.set(key, new WeakRef(tenant));
       this.#collected.register(tenant, { key, memory });
     }

@@ -6,7 +6,7 @@ import { FairQueue, type Lane, type Step } from "./fair-queue.js";
  * Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level.
  */
 const LEVELS = {
-  high: { turnMs: 16, tenantMs: 8, stretch: 0.5 },
+  high: { turnMs: 32, tenantMs: 8, stretch: 0.5 },
   normal: { turnMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
 /** All that the normal level gets in a turn while the high level has a backlog. So an overload queues up before calls start, where it can be shed. */
@@ -16,8 +16,6 @@ const MAX_STRETCHED_TURN_MS = 50;
 export class Dispatcher {
   readonly high: FairQueue;
   readonly normal: FairQueue;
-  /** By kind of tenant, since the start. */
-  readonly totals = { user: { rejected: 0 }, keyspace: { rejected: 0 } };
   readonly #env: Pick<Environment, "clock" | "scheduler">;
   #isRunning = false;
   /** When the next turn was scheduled. Undefined if none is. */
@@ -41,12 +39,11 @@ export class Dispatcher {
     const { high, normal } = this;
     let nowMs = beganMs;
     this.#isRunning = true;
-    for (
-      let endMs;
-      (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs, high.backlogged.length > 0 ? MIN_NORMAL_MS : Infinity)) !==
-      undefined;
-    )
+    for (;;) {
+      const endMs = high.runNext(nowMs) ?? normal.runNext(nowMs, high.backlogged.length > 0 ? MIN_NORMAL_MS : Infinity);
+      if (endMs === undefined) break;
       nowMs = endMs;
+    }
     this.#isRunning = false;
     // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
     if (this.#scheduledAtMs !== undefined || !(high.needsNewTurn || normal.needsNewTurn)) return;

@@ -13,6 +13,11 @@ const QUANTUM_MS = 0.25;
  */
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
 
+/** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
+const BATCH_MS = 2;
+/** Each flow that works in a turn causes a raft round or a socket write, however few its calls are. */
+const BATCH_COST_MS = 0.2;
+
 /** Does a small part of a job, and returns whether more remains. It must not throw. */
 export type Step = () => boolean;
 
@@ -59,6 +64,13 @@ export class Flow {
   constructor(queue: FairQueue) {
     this.queue = queue;
   }
+
+  nextLane(): Lane | undefined {
+    let next: Lane | undefined;
+    for (const lane of this.lanes)
+      if (lane.jobs.length > 0 && lane.virtualMs < (next?.virtualMs ?? Infinity)) next = lane;
+    return next;
+  }
 }
 
 export class FairQueue {
@@ -68,6 +80,9 @@ export class FairQueue {
   /** The flows whose `turnMs` is above 0. */
   readonly #charged: Flow[] = [];
   #virtualMs = 0;
+  /** The flow that keeps running until its virtual time reaches `#batchEndMs`. Invariant: it has jobs. */
+  #current: Flow | undefined;
+  #batchEndMs = 0;
   #turnMs = 0;
   #limits = { turnMs: 0, flowMs: 0 };
 
@@ -77,7 +92,7 @@ export class FairQueue {
 
   /** Whether jobs wait, or so much of this turn is used that the rest might split the next batch. */
   get needsNewTurn(): boolean {
-    return this.backlogged.length > 0 || this.#turnMs >= this.#limits.turnMs / 8;
+    return this.backlogged.length > 0 || this.#turnMs >= this.#limits.flowMs / 4;
   }
 
   /** Until the next call, all flows together may use `turnMs`, and each `flowMs` times its weight. */
@@ -89,7 +104,10 @@ export class FairQueue {
 
   /** Counts `ms` against this turn, and `costMs` against the flow's fair share. */
   charge(flow: Flow, ms: number, costMs = ms): void {
-    if (flow.turnMs === 0 && ms > 0) this.#charged.push(flow);
+    if (flow.turnMs === 0 && ms > 0) {
+      this.#charged.push(flow);
+      this.#turnMs += BATCH_COST_MS;
+    }
     this.#turnMs += ms;
     flow.totalMs += ms;
     flow.turnMs += ms / flow.weight;
@@ -100,11 +118,10 @@ export class FairQueue {
   /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this turn. */
   runNext(beganMs: number, maxTurnMs = Infinity): number | undefined {
     if (this.#turnMs >= Math.min(maxTurnMs, this.#limits.turnMs)) return undefined;
-    const lane = this.#nextLane();
+    const lane = this.#nextFlow()?.nextLane();
     const step = lane?.jobs.shift()?.step;
     if (lane === undefined || step === undefined) return undefined;
     const { flow } = lane;
-    this.#virtualMs = Math.max(this.#virtualMs, flow.virtualMs);
     let hasMore: boolean, nowMs: number;
     do {
       hasMore = step();
@@ -116,17 +133,22 @@ export class FairQueue {
     for (const other of flow.lanes) other.virtualMs = Math.max(other.virtualMs, lane.virtualMs);
     lane.virtualMs += costMs / lane.weight;
     if (hasMore) lane.overflow.push(step, nowMs);
-    if (--flow.jobCount === 0) this.backlogged.splice(this.backlogged.indexOf(flow), 1);
+    if (--flow.jobCount === 0) {
+      this.backlogged.splice(this.backlogged.indexOf(flow), 1);
+      this.#current = undefined;
+    }
     return nowMs;
   }
 
-  #nextLane(): Lane | undefined {
-    let flow: Flow | undefined, lane: Lane | undefined;
-    for (const other of this.backlogged)
-      if (other.turnMs < this.#limits.flowMs && other.virtualMs < (flow?.virtualMs ?? Infinity)) flow = other;
-    if (flow === undefined) return undefined;
-    for (const other of flow.lanes)
-      if (other.jobs.length > 0 && other.virtualMs < (lane?.virtualMs ?? Infinity)) lane = other;
-    return lane;
+  #nextFlow(): Flow | undefined {
+    const { flowMs } = this.#limits;
+    let next = this.#current;
+    if (next !== undefined && next.turnMs < flowMs && next.virtualMs < this.#batchEndMs) return next;
+    next = undefined;
+    for (const flow of this.backlogged)
+      if (flow.turnMs < flowMs && flow.virtualMs < (next?.virtualMs ?? Infinity)) next = flow;
+    this.#virtualMs = Math.max(this.#virtualMs, next?.virtualMs ?? 0);
+    this.#batchEndMs = this.#virtualMs + BATCH_MS / (next?.weight ?? 1);
+    return (this.#current = next);
   }
 }

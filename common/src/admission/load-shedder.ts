@@ -1,18 +1,87 @@
-/** Decides by queueing delay when a tenant's new calls are rejected. Like CoDel (RFC 8289), it tolerates a burst and acts on a standing queue. */
+/**
+ * Decides by queueing delay when a tenant's new calls are rejected. Like CoDel (RFC 8289), it tolerates a burst and acts on a standing queue.
+ * An overloaded tenant then keeps only as many calls as it is served within the target latency, so the queue neither grows nor runs empty.
+ */
+import type { Clock } from "../env.js";
 
-const TARGET_DELAY_MS = 500;
-/** An overload begins when the delay has kept exceeding the target for this long, and ends when it has not for as long. */
-const INTERVAL_MS = 2_000;
+const TARGET_LATENCY_MS = 500;
+/** An overload begins when delays have kept exceeding `delayMs` for `forMs`. */
+const BEGIN = { delayMs: 400, forMs: 1_000 } as const;
+/** It ends when none has exceeded `delayMs` for `forMs`. */
+const END = { delayMs: 20, forMs: 2_000 } as const;
+/** The time constant of the throughput's moving average. */
+const AVERAGING_MS = 1_000;
+/** A client may send a read and its update to different stores, so credit must outlast a few calls. */
+const MIN_WRITE_CREDIT = 4;
 
 export class LoadShedder {
+  rejected = 0;
+  readonly #clock: Clock;
+  readonly #total: { rejected: number };
   #firstAboveMs = 0;
   #lastAboveMs = -Infinity;
+  #overloadedUntilMs = -Infinity;
+  #openCalls = 0;
+  /** Calls served, decayed exponentially up to `#servedAtMs`. */
+  #served = 0;
+  #servedAtMs = 0;
+  /** Each served read lets one write exceed the limit, because rejecting an update would waste the read before it. */
+  #writeCredit = 0;
 
-  /** `delayMs`: how long the oldest call has waited in the queue that the new call would join. */
-  rejects(delayMs: number, nowMs: number): boolean {
-    if (delayMs <= TARGET_DELAY_MS) return false;
-    if (nowMs - this.#lastAboveMs > INTERVAL_MS) this.#firstAboveMs = nowMs;
+  /** Rejections are also counted in `total`. */
+  constructor(clock: Clock, total: { rejected: number }) {
+    this.#clock = clock;
+    this.#total = total;
+  }
+
+  /** Takes a sample of the tenant's queueing delay, on this store or another. */
+  observe(delayMs: number): void {
+    if (delayMs <= END.delayMs) return;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < this.#overloadedUntilMs) this.#overloadedUntilMs = nowMs + END.forMs;
+    if (delayMs <= BEGIN.delayMs) return;
+    if (nowMs - this.#lastAboveMs > BEGIN.forMs) this.#firstAboveMs = nowMs;
     this.#lastAboveMs = nowMs;
-    return nowMs - this.#firstAboveMs >= INTERVAL_MS;
+    if (nowMs - this.#firstAboveMs >= BEGIN.forMs) this.#overloadedUntilMs = nowMs + END.forMs;
+  }
+
+  /** For a call that is seen when it arrives. Unless it is rejected, {@link LoadShedder.endCall} must follow. */
+  tryBeginCall(isWrite: boolean): boolean {
+    if (this.#openCalls >= this.#limit && this.#isOverloaded) {
+      if (!isWrite || this.#writeCredit < 1) return this.#reject();
+      this.#writeCredit--;
+    }
+    this.#openCalls++;
+    return true;
+  }
+
+  endCall(isWrite: boolean, wasServed: boolean): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#openCalls--;
+    this.#served = this.#served * Math.exp((this.#servedAtMs - nowMs) / AVERAGING_MS) + Number(wasServed);
+    this.#servedAtMs = nowMs;
+    if (wasServed && !isWrite) this.#writeCredit = Math.min(this.#writeCredit + 1, this.#limit + MIN_WRITE_CREDIT);
+  }
+
+  /** For a call in a batch, which is seen only when it leaves the queue. `queuedAtMs` is monotonic. */
+  admitsQueued(queuedAtMs: number): boolean {
+    const delayMs = this.#clock.monotonicMs() - queuedAtMs;
+    this.observe(delayMs);
+    return delayMs <= TARGET_LATENCY_MS || !this.#isOverloaded || this.#reject();
+  }
+
+  get #isOverloaded(): boolean {
+    return this.#clock.monotonicMs() < this.#overloadedUntilMs;
+  }
+
+  /** By Little's law. */
+  get #limit(): number {
+    return Math.max(1, (this.#served / AVERAGING_MS) * TARGET_LATENCY_MS);
+  }
+
+  #reject(): false {
+    this.rejected++;
+    this.#total.rejected++;
+    return false;
   }
 }

@@ -2,7 +2,7 @@
 import type { Clock } from "../env.js";
 import type { Dispatcher } from "./dispatcher.js";
 import { Flow, Lane, type Step } from "./fair-queue.js";
-import { LoadShedder } from "./load-shedder.js";
+import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 
 function createLanes(high: Flow, normal: Flow) {
@@ -15,10 +15,8 @@ function createLanes(high: Flow, normal: Flow) {
     network: new Lane(high),
     /** The next short step of a call that has started. */
     started: new Lane(high, { overflow: long }),
-    /** New reads. The low weight makes an overload reject a read rather than the update that follows it, which would waste both. */
-    reads: new Lane(normal, { weight: 1 / 8, overflow: long }),
-    /** New writes. */
-    writes: new Lane(normal, { overflow: long }),
+    /** New calls. */
+    calls: new Lane(normal, { overflow: long }),
     /** New calls with large requests. */
     large: new Lane(normal, { overflow: long }),
     /** Calls that take many steps. */
@@ -37,16 +35,19 @@ export class Tenant {
   /** The parent of `budgets`. Keep a reference to the tenant while anything is reserved. */
   readonly memory: MemoryBudget;
   readonly budgets: TenantBudgets;
+  readonly shedder: LoadShedder;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
   readonly #high: Flow;
   readonly #normal: Flow;
   readonly #lanes: Readonly<Record<LaneName, Lane>>;
-  readonly #shedder = new LoadShedder();
-  #rejected = 0;
 
-  constructor(id: Pick<Tenant, "kind" | "name" | "memory" | "budgets">, clock: Clock, dispatcher: Dispatcher) {
-    ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets } = id);
+  constructor(
+    id: Pick<Tenant, "kind" | "name" | "memory" | "budgets" | "shedder">,
+    clock: Clock,
+    dispatcher: Dispatcher,
+  ) {
+    ({ kind: this.kind, name: this.name, memory: this.memory, budgets: this.budgets, shedder: this.shedder } = id);
     this.#clock = clock;
     this.#dispatcher = dispatcher;
     this.#high = new Flow(dispatcher.high);
@@ -69,13 +70,14 @@ export class Tenant {
 
   /** For metrics: the time used, including estimates, and the calls that the load shedder has rejected. */
   get stats(): { readonly busyMs: number; readonly rejected: number } {
-    return { busyMs: this.#high.totalMs + this.#normal.totalMs, rejected: this.#rejected };
+    return { busyMs: this.#high.totalMs + this.#normal.totalMs, rejected: this.shedder.rejected };
   }
 
-  /** How long its oldest job has waited. */
+  /** How long its oldest call has waited for its next step. */
   queueDelayMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    return this.jobCount === 0 ? 0 : Math.max(...Object.values(this.#lanes).map((lane) => lane.delayMs(nowMs)));
+    const { calls, large, started, long } = this.#lanes;
+    return Math.max(calls.delayMs(nowMs), large.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs));
   }
 
   /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
@@ -84,19 +86,8 @@ export class Tenant {
   }
 
   /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that lane's priority level. */
-  charge(ms: number, lane: LaneName = "writes"): void {
+  charge(ms: number, lane: LaneName = "calls"): void {
     const { flow } = this.#lanes[lane];
     flow.queue.charge(flow, ms);
-  }
-
-  /** Whether to reject a new call for this lane. `waitingSinceMs`: the arrival of the oldest call in another queue that it must pass, in monotonic time. */
-  shouldReject(lane: LaneName, waitingSinceMs = Infinity): boolean {
-    const nowMs = this.#clock.monotonicMs();
-    const { [lane]: first, started, long } = this.#lanes;
-    const delayMs = Math.max(first.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs), nowMs - waitingSinceMs);
-    if (!this.#shedder.rejects(delayMs, nowMs)) return false;
-    this.#rejected++;
-    this.#dispatcher.totals[this.kind].rejected++;
-    return true;
   }
 }

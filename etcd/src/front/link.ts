@@ -1,6 +1,6 @@
 /** This store's way to another one, for calls that a replica there is to serve. */
 import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
-import { KeyspaceMethods, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
+import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
 import { WATCH_PATH, weightOfRequest, type CallListener } from "../call.js";
 import { DEAF, outcomeOf, type Handed } from "../handed.js";
 import type { Host } from "../host.js";
@@ -16,12 +16,16 @@ const QUEUED_BYTES = 32 << 20;
 const JAM = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
 const CANCELLED = outcomeOf({ code: 1, message: "" });
 
+type OnDelay = (delay: QueueDelay) => void;
+
 /** No call is sent before the other store has answered: if it is gone, it is certain that nothing was done. */
 class Link {
   readonly channel: RpcChannel;
   /** Resolves when it takes calls, or never will. */
   readonly opening: Promise<void>;
   state: "opening" | "open" | "leaving" | "closed" = "opening";
+  /** When the last message came from the other store, in monotonic time. */
+  heardAtMs = -Infinity;
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #clock: Clock;
   readonly #sender: FrameSender;
@@ -33,7 +37,7 @@ class Link {
   #onOpened: () => void = () => undefined;
   #lastCall = 0;
 
-  constructor(host: Host, address: string, onUseless: () => void) {
+  constructor(host: Host, address: string, onDelay: OnDelay, onUseless: () => void) {
     this.#clock = host.clock;
     this.channel = host.net.connect(address);
     this.opening = new Promise((resolve) => (this.#onOpened = resolve));
@@ -41,7 +45,11 @@ class Link {
     this.#stream = this.channel.stream(KeyspaceMethods.Relay);
     this.#sender = new FrameSender(this.#stream, host.scheduler);
     this.#timer = host.scheduler.setTimer(HELLO_MS, () => this.close());
-    this.#stream.listen({ onMessage: (message) => this.#take(message), onClose: () => this.close() });
+    const onMessage = (message: RelayFrames): void => {
+      message.queueDelays.forEach(onDelay);
+      this.#take(message);
+    };
+    this.#stream.listen({ onMessage, onClose: () => this.close() });
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
@@ -95,6 +103,7 @@ class Link {
   }
 
   #take({ frames, isLeaving, isMark }: RelayFrames): void {
+    this.heardAtMs = this.#clock.monotonicMs();
     if (isMark) this.#stream.send({ isMark });
     if (this.state === "opening") {
       this.state = "open";
@@ -132,11 +141,13 @@ class Link {
 
 export class Links {
   readonly #host: Host;
+  readonly #onDelay: OnDelay;
   readonly #links = new Map<number, Link>();
   readonly #failedAtMs = new Map<number, number>();
   #isClosed = false;
 
-  constructor(host: Host) {
+  constructor(host: Host, onDelay: OnDelay) {
+    this.#onDelay = onDelay;
     this.#host = host;
   }
 
@@ -148,7 +159,7 @@ export class Links {
     const address = this.#host.stores().find((store) => store.storeId === storeId)?.address;
     if (address === undefined || clock.monotonicMs() - (this.#failedAtMs.get(storeId) ?? -Infinity) < REST_MS)
       return undefined;
-    const link = new Link(this.#host, address, () => {
+    const link = new Link(this.#host, address, this.#onDelay, () => {
       this.#links.delete(storeId);
       this.#failedAtMs.set(storeId, clock.monotonicMs());
     });

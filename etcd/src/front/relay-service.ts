@@ -1,6 +1,6 @@
 /** The other end of a link: calls that another store hands to this one's replicas. */
 import { RheaError, type RpcStream, type StreamListener } from "@rhea/common";
-import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
+import type { QueueDelay, RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 import type { CallListener } from "../call.js";
 import type { Handed } from "../handed.js";
 import type { Host } from "../host.js";
@@ -48,6 +48,10 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#calls.clear();
     for (const { listener } of calls) listener?.onCancel();
     this.#means.onClose();
+  }
+
+  reportDelays(queueDelays: QueueDelay[]): void {
+    if (this.#calls.size > 0) this.#stream.send({ queueDelays });
   }
 
   /** Asks the other store to send no new calls, and to close the stream after its last. */

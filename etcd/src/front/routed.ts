@@ -89,6 +89,8 @@ export class Routed implements CallListener {
   #attempts = 0;
   #beganMs: number | undefined;
   #isOver = false;
+  /** Set while the load shedder counts this call. */
+  #shedder: Tenant["shedder"] | undefined;
 
   constructor(front: Front, call: Call, origin: Origin, method: Method) {
     this.#front = front;
@@ -105,6 +107,12 @@ export class Routed implements CallListener {
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
+    const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
+    if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
+      this.end(ERRORS.tooManyRequests);
+      return;
+    }
+    this.#shedder = shedder;
     this.#request = request;
     this.#beganMs = this.#front.host.clock.monotonicMs();
     this.#front.track(this);
@@ -130,6 +138,7 @@ export class Routed implements CallListener {
       code,
       this.#beganMs === undefined ? 0 : host.clock.monotonicMs() - this.#beganMs,
     );
+    this.#shedder?.endCall(this.method.needsLeader, code === CODE.ok);
     this.#isOver = true;
     this.#request = undefined;
     this.#front.forget(this);
@@ -144,7 +153,7 @@ export class Routed implements CallListener {
 
   tick(nowMs: number): void {
     const ageMs = nowMs - (this.#beganMs ?? nowMs);
-    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#request !== undefined) void this.#followLeader();
+    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#request !== undefined) void this.#followLeader(nowMs);
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
     else if (ageMs < LIMIT_MS || this.#request === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
@@ -188,11 +197,12 @@ export class Routed implements CallListener {
   }
 
   /** A leader that is merely slow keeps the call. So does a silent one if it is a write: then only later calls gain. */
-  async #followLeader(): Promise<void> {
+  async #followLeader(nowMs: number): Promise<void> {
     const attempt = this.#attempt;
     const { locator, host } = this.#front;
     const isRenewal = this.call.path === KEEP_ALIVE_PATH;
     if (attempt === undefined || (attempt.storeId === host.storeId && !isRenewal)) return;
+    if (this.#isMerelySlow(attempt.storeId, nowMs)) return;
     const found = await locator.searchLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#request !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
@@ -200,6 +210,13 @@ export class Routed implements CallListener {
     if (this.method.needsLeader && !isRenewal) return;
     this.#giveUpAttempt();
     this.#handTo(found);
+  }
+
+  /** In an overload all calls are slow, and a search for each keyspace would cost more than serving them. */
+  #isMerelySlow(storeId: number, nowMs: number): boolean {
+    const { host, links } = this.#front;
+    const isAlive = storeId === host.storeId || nowMs - (links.to(storeId)?.heardAtMs ?? -Infinity) < DOUBT_MS;
+    return isAlive && (this.#front.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
   }
 
   /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */

@@ -25,13 +25,6 @@ const CALL_COST_MS = 0.05;
 /** Returns the last response. */
 export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
 
-/** How a method's calls are queued. */
-export interface Queueing {
-  readonly needsLeader: boolean;
-  /** An overloaded keyspace rejects it. False for calls that keep sessions alive or free resources. */
-  readonly isSheddable?: boolean;
-}
-
 interface Extras {
   readonly secret?: Uint8Array | undefined;
   readonly price?: Price;
@@ -41,11 +34,9 @@ export class Exchange implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
   readonly #reservation: MemoryBudget;
-  readonly #queueing: Queueing;
   #service: Service | undefined;
 
-  constructor(call: Handed, replica: Replica, service: Service, queueing: Queueing) {
-    this.#queueing = queueing;
+  constructor(call: Handed, replica: Replica, service: Service) {
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
     this.#reservation = replica.tenant.budgets[call.path === KEEP_ALIVE_PATH ? "leases" : "requests"].child();
@@ -55,14 +46,9 @@ export class Exchange implements CallListener {
   onMessage(request: Uint8Array): void {
     const { replica, outbox } = this;
     if (this.#service === undefined) return;
-    const { needsLeader, isSheddable = false } = this.#queueing;
-    const lane = firstLane(outbox.call, needsLeader, request.length);
+    const lane = firstLane(outbox.call, request.length);
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
-    if (isSheddable && replica.tenant.shouldReject(lane, needsLeader ? replica.proposals.waitingSinceMs : undefined)) {
-      outbox.fail(ERRORS.tooManyRequests);
-      return;
-    }
     const fail = (error: unknown) => outbox.fail(replica.statusOf(error));
     try {
       // Its first step counts the request, which may wait long for its lane.

@@ -13,7 +13,7 @@ describe("a replica that is removed", () => {
   });
 
   it("gives back a write that it has not proposed, which is then done once", async () => {
-    rig.peer(1).replica.tenant.run(() => (rig.time.stall(10), false), "writes");
+    rig.peer(1).replica.tenant.run(() => (rig.time.stall(10), false), "calls");
     const put = rig.at(1).begin("Put", { key: "k" });
     remove();
     assert.equal(rig.peer(1).replica.owesAnswers, false);

@@ -7,12 +7,15 @@ import type { Action } from "../state/commands.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { WatchStream } from "../watch/stream.js";
 import * as auth from "./auth-service.js";
-import { Exchange, type Queueing, type Service } from "./exchange.js";
+import { Exchange, type Service } from "./exchange.js";
 import * as kv from "./kv-service.js";
 import * as maintenance from "./maintenance-service.js";
 import type { Replica } from "./replica.js";
 
-export interface Method extends Queueing {
+export interface Method {
+  readonly needsLeader: boolean;
+  /** An overloaded keyspace may reject it. Never set for calls that keep leases and watches alive, or free resources. */
+  readonly isSheddable?: true;
   /** Another replica may be asked when one has failed without a word. */
   readonly isRepeatable: boolean;
   /** Once a replica has it, only the caller's own deadline counts. */
@@ -112,8 +115,6 @@ export function serveHere(replica: Replica | undefined, call: Handed, pressure: 
   else if (call.caller !== null && (pressure.isSuspended(replica.tenant) || !hasMemoryFor(call, replica)))
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
-    return method.service === undefined
-      ? new WatchStream(call, replica)
-      : new Exchange(call, replica, method.service, method);
+    return method.service === undefined ? new WatchStream(call, replica) : new Exchange(call, replica, method.service);
   return DEAF;
 }

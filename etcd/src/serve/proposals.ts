@@ -84,9 +84,10 @@ export class Proposals {
     this.#tenant = tenant;
   }
 
-  /** When the oldest write that waits for the log was queued, in monotonic time. */
-  get waitingSinceMs(): number | undefined {
-    return this.#waiting.first?.queuedAtMs;
+  /** How long the oldest write has waited for the log. */
+  get queueDelayMs(): number {
+    const { first } = this.#waiting;
+    return first === undefined ? 0 : this.#clock.monotonicMs() - first.queuedAtMs;
   }
 
   /** From 0 to 1: how much is under way of what may be. */

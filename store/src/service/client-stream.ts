@@ -105,7 +105,7 @@ export class ClientStream {
   readonly #wake = (): void => {
     if (this.#hasJob) return;
     this.#hasJob = true;
-    this.#user.tenant.run(this.#job, "writes");
+    this.#user.tenant.run(this.#job, "calls");
   };
   #isRestoreClient = false;
   #isWakeDue = false;
@@ -300,7 +300,7 @@ export class ClientStream {
     const guaranteedBytes = isLight ? open.limitBytes + LIGHT.extraBytes : length + GUARANTEED_BYTES;
     if (open.usedBytes > guaranteedBytes && !open.canReserve(0)) return OUT_OF_MEMORY;
     if (isUrgent || lateSinceMs === undefined) return undefined;
-    return tenant.shouldReject("writes", lateSinceMs) ? OVERLOADED : undefined;
+    return tenant.shedder.admitsQueued(lateSinceMs) ? undefined : OVERLOADED;
   }
 
   /** The caller's grants may have changed while its read was parked. */

@@ -11,7 +11,7 @@ describe("a store's admission metrics", () => {
     const engine = stores.engine(1);
     const ada = engine.admission.tenant("user", "ada");
     const tenants = [ada, engine.admission.tenant("keyspace", "made-up")];
-    const isRejected = () => tenants.filter((tenant) => tenant.shouldReject("writes", -60_000)).length > 0;
+    const isRejected = () => tenants.filter((tenant) => !tenant.shedder.admitsQueued(-60_000)).length > 0;
     await stores.time.until("each has had a call rejected", isRejected);
     for (const tenant of tenants) tenant.memory.reserve(100);
     ada.charge(250);

@@ -282,6 +282,7 @@ export class Connection implements StreamHost {
     if (this.#frames.length > 0) {
       const bytes = this.#frames.take(this.#link.writeBytes);
       this.#writingBytes = bytes.length;
+      this.pings.onSent(bytes.length);
       this.#link.write(bytes, this.#onWritten);
       return true;
     }

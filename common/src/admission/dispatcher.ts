@@ -12,11 +12,16 @@ const LEVELS = {
 /** All that the normal level gets in a turn while the high level has a backlog. So an overload queues up before calls start, where it can be shed. */
 const MIN_NORMAL_MS = 0.5;
 const MAX_STRETCHED_TURN_MS = 50;
+const SHARED_FOR_MS = 1_000;
 
 export class Dispatcher {
   readonly high: FairQueue;
   readonly normal: FairQueue;
+  /** Whether more than one tenant has been active recently, as of the last job. */
+  isShared = false;
   readonly #env: Pick<Environment, "clock" | "scheduler">;
+  #lastTenant: object | undefined;
+  #sharedUntilMs = -Infinity;
   #isRunning = false;
   /** When the next turn was scheduled. Undefined if none is. */
   #scheduledAtMs: number | undefined;
@@ -29,8 +34,11 @@ export class Dispatcher {
   }
 
   /** Queues a job. It starts within this call if its tenant has time left in this turn and no other job is running. */
-  submit(lane: Lane, step: Step): void {
+  submit(tenant: object, lane: Lane, step: Step): void {
     const nowMs = this.#env.clock.monotonicMs();
+    if (tenant !== (this.#lastTenant ?? tenant)) this.#sharedUntilMs = nowMs + SHARED_FOR_MS;
+    this.#lastTenant = tenant;
+    this.isShared = nowMs < this.#sharedUntilMs;
     lane.push(step, nowMs);
     if (!this.#isRunning) this.#dispatch(nowMs);
   }

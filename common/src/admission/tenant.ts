@@ -64,6 +64,11 @@ export class Tenant {
     this.#high.weight = this.#normal.weight = weight;
   }
 
+  /** Whether another tenant has been active on this store within the last second. */
+  get hasNeighbours(): boolean {
+    return this.#dispatcher.isShared;
+  }
+
   get jobCount(): number {
     return this.#high.jobCount + this.#normal.jobCount;
   }
@@ -82,7 +87,7 @@ export class Tenant {
 
   /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
   run(step: Step, lane: LaneName): void {
-    this.#dispatcher.submit(this.#lanes[lane], step);
+    this.#dispatcher.submit(this, this.#lanes[lane], step);
   }
 
   /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that lane's priority level. */

@@ -5,6 +5,7 @@ import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto"
 import type { Group, Proposer } from "../host.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS, type EtcdError } from "../status.js";
+import type { WriteWindow } from "./write-window.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
 /** In a price, it makes an operation of a transaction count as a command. */
@@ -37,6 +38,7 @@ export class Proposal implements Proposer {
   /** What it counts as while it is under way. */
   readonly bytes: number;
   readonly asker: Asker | undefined;
+  proposedAtMs = 0;
   #settle: ((answer: Reply | EtcdError) => void) | undefined;
 
   constructor(
@@ -69,6 +71,7 @@ export class Proposals {
   longBytes = 0;
   readonly #group: Group;
   readonly #tenant: Tenant;
+  readonly #window: WriteWindow | undefined;
   readonly #clock: Clock;
   readonly #waiting = new Queue<{ readonly proposal: Proposal; readonly queuedAtMs: number }>();
   #underWay = 0;
@@ -78,7 +81,8 @@ export class Proposals {
   /** One of its commands of this term was applied, and so all of earlier terms. */
   #appliedTerm = 0;
 
-  constructor(group: Group, tenant: Tenant, clock: Clock) {
+  constructor(group: Group, tenant: Tenant, clock: Clock, window?: WriteWindow) {
+    this.#window = window;
     this.#clock = clock;
     this.#group = group;
     this.#tenant = tenant;
@@ -104,6 +108,12 @@ export class Proposals {
     return Math.max(this.#underWay / UNDER_WAY.commands, this.#underWayBytes / UNDER_WAY.bytes);
   }
 
+  get #mayPropose(): boolean {
+    const { hasNeighbours, weight } = this.#tenant;
+    const size = hasNeighbours ? this.#window?.size(this.#underWay + this.#waiting.length, weight) : undefined;
+    return this.#underWayRatio < 1 && this.#underWay < (size ?? Infinity);
+  }
+
   /** Resolves to the command's response. Rejects with an EtcdError. */
   submit(init: KeyspaceCommandInit, price = PLAIN, asker?: Asker): Promise<Reply> {
     if (this.#waiting.length >= MAX_WAITING_COMMANDS) return Promise.reject(ERRORS.tooManyRequests);
@@ -123,12 +133,14 @@ export class Proposals {
         if (answer instanceof Error) reject(answer);
         else {
           this.#appliedTerm = term;
+          this.#window?.onApplied(proposal.proposedAtMs, this.#clock.monotonicMs());
           resolve(answer);
         }
         this.#feed();
       };
+      const proposal = new Proposal(command, bytes, asker, settle);
       this.#waiting.push({
-        proposal: new Proposal(command, bytes, asker, settle),
+        proposal,
         queuedAtMs: this.#clock.monotonicMs(),
       });
       this.#feed();
@@ -136,13 +148,13 @@ export class Proposals {
   }
 
   #feed(): void {
-    if (this.#isFeeding || this.#waiting.length === 0) return;
+    if (this.#isFeeding || this.#waiting.length === 0 || !this.#mayPropose) return;
     this.#isFeeding = true;
     this.#tenant.run(this.#step, "apply");
   }
 
   readonly #step = (): boolean => {
-    const proposal = this.#underWayRatio < 1 ? this.#waiting.shift()?.proposal : undefined;
+    const proposal = this.#mayPropose ? this.#waiting.shift()?.proposal : undefined;
     if (proposal !== undefined) {
       const { length } = proposal.command;
       this.#underWay++;
@@ -151,6 +163,7 @@ export class Proposals {
       if (proposal.asker?.isWanted() === false) proposal.answer(ERRORS.deadline);
       else {
         this.#tenant.charge(COST_MS.command + length * COST_MS.byte);
+        proposal.proposedAtMs = this.#clock.monotonicMs();
         this.#group.propose(proposal.command, proposal);
       }
     }

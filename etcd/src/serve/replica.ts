@@ -23,6 +23,7 @@ import type { Passwords } from "./passwords.js";
 import { COST_MS, Proposal, Proposals } from "./proposals.js";
 import { LEADERLESS_MS, Standing } from "./standing.js";
 import { Upkeep } from "./upkeep.js";
+import { WriteWindow } from "./write-window.js";
 
 /** A replica without calls, leases or new entries is looked at only so often. */
 const REST_MS = 1_000;
@@ -94,7 +95,7 @@ export class Replica implements Watched {
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
     this.backlog.onRoom = () => this.hub.wake();
-    this.proposals = new Proposals(group, this.tenant, this.host.clock);
+    this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#upkeep = new Upkeep(this);
     // Its load is over only with the entries that came meanwhile.

@@ -1,0 +1,28 @@
+/**
+ * How many of a keyspace's writes may be in raft at once while other tenants are active. Each replica replicates and applies a batch without a pause,
+ * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
+ */
+
+const MIN_WRITES = 16;
+/** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
+const WRITES_PER_MS = 5;
+/** A deep queue gets larger batches, which are cheaper per write. */
+const QUEUED_RATIO = 1 / 4;
+/** The shortest round trip is forgotten at this rate, in case the replicas have moved. */
+const DRIFT_MS_PER_MS = 1 / 2_000;
+
+export class WriteWindow {
+  #roundTripMs = 0;
+  #sampledAtMs = -Infinity;
+
+  /** `outstanding`: writes that are queued or in raft. */
+  size(outstanding: number, weight: number): number {
+    return weight * Math.max(MIN_WRITES, WRITES_PER_MS * this.#roundTripMs, QUEUED_RATIO * outstanding);
+  }
+
+  onApplied(proposedAtMs: number, nowMs: number): void {
+    const driftMs = DRIFT_MS_PER_MS * (nowMs - this.#sampledAtMs);
+    this.#roundTripMs = Math.min(this.#roundTripMs + driftMs, nowMs - proposedAtMs);
+    this.#sampledAtMs = nowMs;
+  }
+}

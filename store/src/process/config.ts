@@ -125,7 +125,7 @@ export const STORE_CONFIG = {
   },
   "leveldb.writeBufferBytes": {
     type: "integer",
-    default: 8_388_608,
+    default: 33_554_432,
     min: 65_536,
     doc: "bytes of LevelDB's write buffer",
   },

@@ -20,6 +20,8 @@ const LIMIT_MS = 7_000;
 const DOUBT_MS = 500;
 /** Thousands of watches may wait for as long as their keyspace is down. No keyspace pays for the lookup that a stranger causes. */
 const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
+/** Otherwise clients that retry at once would keep the store busy with rejections. */
+const REJECTION_DELAY_MS = 50;
 /** What a byte costs on a link, outside of its keyspace's steps. */
 const RELAY_MS = 5 / 2 ** 20;
 
@@ -107,14 +109,14 @@ export class Routed implements CallListener {
   onMessage(request: Uint8Array): void {
     if (this.#isWatch) this.#attempt?.listener?.onMessage(request);
     if (this.#isOver || this.#beganMs !== undefined) return;
+    this.#beganMs = this.#front.host.clock.monotonicMs();
     const shedder = this.method.isSheddable && this.origin.tenant?.shedder;
     if (shedder?.tryBeginCall(this.method.needsLeader) === false) {
-      this.end(ERRORS.tooManyRequests);
+      this.#front.host.scheduler.setTimer(REJECTION_DELAY_MS, () => this.end(ERRORS.tooManyRequests));
       return;
     }
     this.#shedder = shedder;
     this.#request = request;
-    this.#beganMs = this.#front.host.clock.monotonicMs();
     this.#front.track(this);
     this.#try();
   }

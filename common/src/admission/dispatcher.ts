@@ -6,7 +6,7 @@ import { FairQueue, type Lane, type Step } from "./fair-queue.js";
  * Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level.
  */
 const LEVELS = {
-  high: { turnMs: 32, tenantMs: 8, stretch: 0.5 },
+  high: { turnMs: 48, tenantMs: 8, stretch: 0.5 },
   normal: { turnMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
 /** All that the normal level gets in a turn while the high level has a backlog. So an overload queues up before calls start, where it can be shed. */

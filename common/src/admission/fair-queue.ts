@@ -14,7 +14,7 @@ const QUANTUM_MS = 0.25;
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
 
 /** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
-const BATCH_MS = 2;
+const BATCH_MS = 3;
 /** Each flow that works in a turn causes a raft round or a socket write, however few its calls are. */
 const BATCH_COST_MS = 0.2;
 

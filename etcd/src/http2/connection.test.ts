@@ -159,19 +159,21 @@ describe("an HTTP/2 connection", () => {
     assert.equal(ofType(peer, 7)[0]?.payload.readUInt32BE(4), 3);
   });
 
-  it("answers all pings in order: at once, unless it has just answered one", async () => {
+  it("acknowledges pings in order, and delays only grpc-go's BDP ping while little is sent", async () => {
     const peer = new Peer();
-    const answersAfter = (...pings: number[]) => {
-      peer.send(...pings.map((byte) => frame(6, 0, 0, Buffer.alloc(8, byte))));
+    const [plain, bdp] = [Buffer.alloc(8, 1), Buffer.of(2, 4, 16, 16, 9, 14, 7, 7)];
+    const acksAfter = (...pings: Buffer[]) => {
+      peer.send(...pings.map((payload) => frame(6, 0, 0, payload)));
       return ofType(peer, 6)
         .map(({ payload }) => payload[0])
         .join("");
     };
-    assert.deepEqual([answersAfter(1), answersAfter(2), answersAfter(3)], ["1", "1", "12"]);
-    await peer.time.advance(10);
-    assert.equal(answersAfter(), "123");
-    await peer.time.advance(10);
-    assert.equal(answersAfter(4), "1234");
+    assert.deepEqual([acksAfter(plain), acksAfter(bdp), acksAfter(plain, bdp)], ["1", "1", "121"]);
+    await peer.time.advance(2_000);
+    assert.equal(acksAfter(bdp), "1212");
+    peer.send(headers(1));
+    peer.calls[0]!.call.write(message(Buffer.alloc(40_000)));
+    assert.equal(acksAfter(), "12122");
   });
 
   it("ends if the port is full, its keyspace holds the most, and it the most of that", () => {

@@ -3,7 +3,7 @@
  * so smaller batches shorten the neighbours' waits. The window never falls below what keeps a slow network or disk busy.
  */
 
-const MIN_WRITES = 16;
+const MIN_WRITES = 20;
 /** Roughly what one thread can serve. Times the round trip, it is the bandwidth-delay product. */
 const WRITES_PER_MS = 5;
 /** A deep queue gets larger batches, which are cheaper per write. */

@@ -175,3 +175,22 @@ describe("raft host: who leads, who is told", () => {
     );
   });
 });
+
+describe("raft host: long turns", () => {
+  it("sends heartbeats on every late tick", async () => {
+    const world = new TestWorld();
+    await world.start(3);
+    await world.write("one");
+    const leader = world.leader(7) as TestStore;
+    await world.time.advance(20);
+    for (let tick = 0; tick < 4; tick++) {
+      world.net.counts.clear();
+      world.time.stall(200);
+      await world.time.advance(20);
+      ok(
+        [...world.net.counts.keys()].some((where) => where.startsWith(`${BATCHES} ${leader.name}>`)),
+        `tick ${tick}`,
+      );
+    }
+  });
+});

@@ -317,7 +317,7 @@ describe("clients' streams", () => {
     const lock = { acquirer: Buffer.alloc(16), claim: 1, leaseMs: 3_000 };
     const command = Command.encode({ kind: CommandKind.CMD_KEEP_LEASE, key, lock }).finish();
     const errors = [];
-    for (const delayMs of [1_000, 1_000, 1_000, 1_000, 0]) {
+    for (const delayMs of [600, 600, 600, 600, 0]) {
       const { wire, send, resume } = await stalled();
       send([...deletes(1), { command }]);
       send(deletes(1), 10_000);

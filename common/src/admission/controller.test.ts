@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { AdmissionController } from "./controller.js";
+import type { LaneName } from "./tenant.js";
+
+const STEP_MS = 0.1;
+
+describe("the admission controller", () => {
+  let nowMs: number;
+  let nextTurn: (() => void)[];
+  let admission: AdmissionController;
+  beforeEach(() => {
+    [nowMs, nextTurn] = [0, []];
+    admission = new AdmissionController({
+      clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
+      scheduler: { nextTurn: (run) => void nextTurn.push(run), setTimer: () => assert.fail("it must not idle") },
+      heapLimitBytes: Infinity,
+    });
+  });
+
+  const tenant = (name: string) => admission.tenant(name === "user" ? "user" : "keyspace", name);
+
+  function turn(): void {
+    for (const run of nextTurn.splice(0)) run();
+  }
+
+  /** Starts a job that never ends. */
+  function busy(name: string, lane: LaneName = "long", chargeMs = 0) {
+    const job = { ms: 0 };
+    tenant(name).run(() => {
+      nowMs += STEP_MS;
+      job.ms += STEP_MS;
+      tenant(name).charge(chargeMs);
+      return true;
+    }, lane);
+    return job;
+  }
+
+  /** Each job's share of the next turns, in tenths. */
+  function shares(jobs: { ms: number }[], otherWorkMs = 0): number[] {
+    const beganMs = nowMs;
+    for (const job of jobs) job.ms = 0;
+    for (let count = 0; count < 200; count++) {
+      nowMs += otherWorkMs;
+      turn();
+    }
+    return jobs.map(({ ms }) => Math.round((10 * ms) / (nowMs - beganMs)));
+  }
+
+  it("gives a busy tenant all the time that a quiet one leaves", () => {
+    tenant("quiet").run(() => false, "calls");
+    assert.deepEqual(shares([busy("a")]), [10]);
+  });
+
+  it("shares time between users and keyspaces by weight, whatever they used before", () => {
+    const first = busy("a");
+    shares([first]);
+    tenant("user").weight = 3;
+    assert.deepEqual(shares([first, busy("b"), busy("user")]), [2, 2, 6]);
+  });
+
+  it("gives a tenant nothing for having more jobs", () => {
+    for (let count = 0; count < 100; count++) busy("b");
+    assert.deepEqual(shares([busy("a")]), [5]);
+  });
+
+  it("counts work outside the steps", () => {
+    assert.deepEqual(shares([busy("a"), busy("b", "long", 3 * STEP_MS)]), [8, 2]);
+  });
+
+  it("shares a tenant's time among its lanes", () => {
+    for (let count = 0; count < 100; count++) busy("a", "bulk");
+    assert.deepEqual(shares([busy("a")]), [2]);
+  });
+
+  it("runs a quiet tenant's call within a turn, ahead of a hundred busy tenants", () => {
+    shares(Array.from({ length: 100 }, (_, at) => busy(`busy-${at}`)));
+    let hasRun = false;
+    tenant("quiet").run(() => !(hasRun = true), "calls");
+    turn();
+    assert.deepEqual([hasRun, tenant("quiet").queueDelayMs(), admission.queueDelayMs() > 100], [true, 0, true]);
+  });
+
+  for (const lane of ["apply", "leases"] as const)
+    it(`puts ${lane} first without starving calls`, () => {
+      assert.deepEqual(shares([busy("a", lane), busy("a")]), [9, 1]);
+    });
+
+  it("keeps applying when other work makes turns long", () => {
+    assert.deepEqual(shares([busy("a", "apply")], 40), [4]);
+  });
+
+  it("knows for a second that a tenant has neighbours", () => {
+    const job = (name: string) => (tenant(name).run(() => false, "calls"), tenant(name).hasNeighbours);
+    assert.deepEqual([job("a"), job("user"), job("a"), job("a")], [false, true, true, true]);
+    nowMs += 1_000;
+    assert.equal(job("a"), false);
+  });
+});

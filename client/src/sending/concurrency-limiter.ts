@@ -1,6 +1,6 @@
 /**
  * An adaptive limit on outstanding calls per store. An overload queues up in the client, which retries whatever a store rejects, so only the client can
- * fail calls early. The limit applies only once the backlog keeps growing: a burst, a fixed number of workers or an outage does not activate it.
+ * fail calls early. The limit applies only once the backlog keeps growing or calls time out: otherwise a burst, a fixed number of workers or an outage does not activate it.
  */
 import { RheaError } from "@rhea/common";
 

@@ -85,6 +85,19 @@ describe("the admission controller", () => {
       assert.deepEqual(shares([busy("a", lane), busy("a")]), [9, 1]);
     });
 
+  it("serves the neighbours of a tenant with a long apply", () => {
+    assert.deepEqual(shares([busy("a", "apply"), busy("b"), busy("c")]), [5, 2, 2]);
+  });
+
+  it("serves the neighbours of a tenant with huge estimates", () => {
+    assert.deepEqual(shares([busy("a", "apply", 10), busy("b")]), [8, 2]);
+  });
+
+  it("charges steps that are always slow in full", () => {
+    for (const name of ["c", "d", "e"]) tenant(name).run(() => (nowMs += 4) > 0, "long");
+    assert.deepEqual(shares([busy("a"), busy("b")]), [2, 2]);
+  });
+
   it("keeps applying when other work makes turns long", () => {
     assert.deepEqual(shares([busy("a", "apply")], 40), [4]);
   });

@@ -2,15 +2,11 @@
 import type { Environment } from "../env.js";
 import { FairQueue, type Lane, type Step } from "./fair-queue.js";
 
-/**
- * Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level.
- */
+/** Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level. */
 const LEVELS = {
   high: { turnMs: 48, tenantMs: 8, stretch: 0.5 },
   normal: { turnMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
-/** All that the normal level gets in a turn while the high level has a backlog. So an overload queues up before calls start, where it can be shed. */
-const MIN_NORMAL_MS = 0.5;
 const MAX_STRETCHED_TURN_MS = 50;
 const SHARED_FOR_MS = 1_000;
 
@@ -29,7 +25,7 @@ export class Dispatcher {
   constructor(env: Pick<Environment, "clock" | "scheduler">) {
     this.#env = env;
     this.high = new FairQueue(env.clock);
-    this.normal = new FairQueue(env.clock);
+    this.normal = new FairQueue(env.clock, this.high);
     this.#beginTurn(0);
   }
 
@@ -47,11 +43,7 @@ export class Dispatcher {
     const { high, normal } = this;
     let nowMs = beganMs;
     this.#isRunning = true;
-    for (;;) {
-      const endMs = high.runNext(nowMs) ?? normal.runNext(nowMs, high.backlogged.length > 0 ? MIN_NORMAL_MS : Infinity);
-      if (endMs === undefined) break;
-      nowMs = endMs;
-    }
+    for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
     this.#isRunning = false;
     // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
     if (this.#scheduledAtMs !== undefined || !(high.needsNewTurn || normal.needsNewTurn)) return;

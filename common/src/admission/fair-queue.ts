@@ -17,6 +17,8 @@ const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
 const BATCH_MS = 3;
 /** Each flow that works in a turn causes a raft round or a socket write, however few its calls are. */
 const BATCH_COST_MS = 0.2;
+/** All that a queue or flow gets in a turn while the one above it is saturated. So an overload queues up before calls start, where it can be shed. */
+const MIN_TURN_MS = 0.5;
 
 /** Does a small part of a job, and returns whether more remains. It must not throw. */
 export type Step = () => boolean;
@@ -28,6 +30,7 @@ export class Lane {
   readonly weight: number;
   /** Where a job continues if it needs more than one quantum. */
   readonly overflow: Lane;
+  lastRunMs = 0;
   virtualMs = 0;
 
   constructor(flow: Flow, { weight = 1, overflow }: { readonly weight?: number; readonly overflow?: Lane } = {}) {
@@ -51,6 +54,8 @@ export class Lane {
 /** One tenant's jobs at one priority level. */
 export class Flow {
   readonly queue: FairQueue;
+  /** The same tenant's flow at the higher priority. */
+  readonly above: Flow | undefined;
   readonly lanes: Lane[] = [];
   weight = 1;
   /** Includes the job that is running. */
@@ -61,7 +66,8 @@ export class Flow {
   /** All time that was ever counted. */
   totalMs = 0;
 
-  constructor(queue: FairQueue) {
+  constructor(queue: FairQueue, above?: Flow) {
+    this.above = above;
     this.queue = queue;
   }
 
@@ -76,6 +82,7 @@ export class Flow {
 export class FairQueue {
   /** Invariant: the flows with jobs. */
   readonly backlogged: Flow[] = [];
+  readonly #above: FairQueue | undefined;
   readonly #clock: Clock;
   /** The flows whose `turnMs` is above 0. */
   readonly #charged: Flow[] = [];
@@ -86,7 +93,8 @@ export class FairQueue {
   #turnMs = 0;
   #limits = { turnMs: 0, flowMs: 0 };
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, above?: FairQueue) {
+    this.#above = above;
     this.#clock = clock;
   }
 
@@ -108,7 +116,8 @@ export class FairQueue {
       this.#charged.push(flow);
       this.#turnMs += BATCH_COST_MS;
     }
-    this.#turnMs += ms;
+    // An estimate beyond the flow's own limit must not use up its neighbours' turn.
+    this.#turnMs += Math.min(ms, Math.max(0, this.#limits.flowMs - flow.turnMs) * flow.weight);
     flow.totalMs += ms;
     flow.turnMs += ms / flow.weight;
     const startMs = Math.max(flow.virtualMs, this.#virtualMs - MAX_LAG_MS.credit);
@@ -116,8 +125,8 @@ export class FairQueue {
   }
 
   /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this turn. */
-  runNext(beganMs: number, maxTurnMs = Infinity): number | undefined {
-    if (this.#turnMs >= Math.min(maxTurnMs, this.#limits.turnMs)) return undefined;
+  runNext(beganMs: number): number | undefined {
+    if (this.#isSpent) return undefined;
     const lane = this.#nextFlow()?.nextLane();
     const step = lane?.jobs.shift()?.step;
     if (lane === undefined || step === undefined) return undefined;
@@ -127,8 +136,9 @@ export class FairQueue {
       hasMore = step();
       nowMs = this.#clock.monotonicMs();
     } while (hasMore && nowMs - beganMs < QUANTUM_MS);
-    // An overrun is usually a garbage collection or a preemption, which the tenant did not cause.
-    const costMs = Math.min(nowMs - beganMs, QUANTUM_MS);
+    // An isolated overrun is usually a garbage collection or a preemption, which the tenant did not cause.
+    const costMs = Math.min(nowMs - beganMs, Math.max(QUANTUM_MS, lane.lastRunMs));
+    lane.lastRunMs = nowMs - beganMs;
     this.charge(flow, nowMs - beganMs, costMs);
     for (const other of flow.lanes) other.virtualMs = Math.max(other.virtualMs, lane.virtualMs);
     lane.virtualMs += costMs / lane.weight;
@@ -140,13 +150,20 @@ export class FairQueue {
     return nowMs;
   }
 
+  get #isSpent(): boolean {
+    return this.#turnMs >= (this.#above !== undefined && this.#above.#isSpent ? MIN_TURN_MS : this.#limits.turnMs);
+  }
+
+  #leftMs({ above, turnMs }: Flow): number {
+    return (above !== undefined && above.jobCount > 0 ? MIN_TURN_MS : this.#limits.flowMs) - turnMs;
+  }
+
   #nextFlow(): Flow | undefined {
-    const { flowMs } = this.#limits;
     let next = this.#current;
-    if (next !== undefined && next.turnMs < flowMs && next.virtualMs < this.#batchEndMs) return next;
+    if (next !== undefined && this.#leftMs(next) > 0 && next.virtualMs < this.#batchEndMs) return next;
     next = undefined;
     for (const flow of this.backlogged)
-      if (flow.turnMs < flowMs && flow.virtualMs < (next?.virtualMs ?? Infinity)) next = flow;
+      if (flow.virtualMs < (next?.virtualMs ?? Infinity) && this.#leftMs(flow) > 0) next = flow;
     this.#virtualMs = Math.max(this.#virtualMs, next?.virtualMs ?? 0);
     this.#batchEndMs = this.#virtualMs + BATCH_MS / (next?.weight ?? 1);
     return (this.#current = next);

@@ -41,6 +41,12 @@ describe("the load shedder", () => {
     assert.equal(admitted(10_000), 10_000);
   });
 
+  it("ends an overload although short delays go on", () => {
+    observe(500, 1_500);
+    observe(50, 2_000);
+    assert.equal(admitted(30), 30);
+  });
+
   it("admits the update that follows a served read", () => {
     admitted(10, false);
     observe(500, 1_500);

@@ -8,7 +8,7 @@ const TARGET_LATENCY_MS = 500;
 /** An overload begins when delays have kept exceeding `delayMs` for `forMs`. */
 const BEGIN = { delayMs: 400, forMs: 1_000 } as const;
 /** It ends when none has exceeded `delayMs` for `forMs`. */
-const END = { delayMs: 20, forMs: 2_000 } as const;
+const END = { delayMs: 100, forMs: 2_000 } as const;
 /** The time constant of the throughput's moving average. */
 const AVERAGING_MS = 1_000;
 /** A client may send a read and its update to different stores, so credit must outlast a few calls. */

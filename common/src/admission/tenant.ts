@@ -51,7 +51,7 @@ export class Tenant {
     this.#clock = clock;
     this.#dispatcher = dispatcher;
     this.#high = new Flow(dispatcher.high);
-    this.#normal = new Flow(dispatcher.normal);
+    this.#normal = new Flow(dispatcher.normal, this.#high);
     this.#lanes = createLanes(this.#high, this.#normal);
   }
 

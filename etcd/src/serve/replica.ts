@@ -291,7 +291,7 @@ export class Replica implements Watched {
   #chargeRow(bytes: number): void {
     const paid = Math.min(bytes, this.#paidBytes);
     this.#paidBytes -= paid;
-    this.tenant.charge((bytes - paid) * COST_MS.byte);
+    this.tenant.charge((bytes - paid) * COST_MS.byte, "apply");
   }
 
   async #load(): Promise<void> {

@@ -6,7 +6,7 @@
 import type { Scheduler, TimerHandle } from "@rhea/common";
 
 const COST_MS = { round: 0.5, operation: 0.05 } as const;
-/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. A single write still delays nothing. */
+/** etcd clients do not batch, so their writes trickle in, and only a longer wait makes large entries. One write stays below `WAIT_MS.least`, so nothing waits behind it. */
 const KEYSPACE_COST_MS = { round: 0, operation: 0.9 } as const;
 /** Timers cannot wait less than 1 ms. */
 const WAIT_MS = { least: 1, most: 10 } as const;

@@ -30,7 +30,9 @@ describe("an overloaded keyspace", () => {
       const client = rig.at(storeId);
       await client.must("LeaseGrant", { id: 1n, ttl: 60 });
       const queued = flood(storeId);
-      await rig.time.advance(2_000);
+      await rig.time.advance(1_000);
+      queued.push(...flood(storeId));
+      await rig.time.advance(1_000);
       const searches = mock.method(rig.store(storeId).locator, "searchLeader");
       const [rejected, renewal] = [
         client.begin("Put", { key: "rejected" }),

@@ -41,15 +41,22 @@ describe("the load shedder", () => {
     assert.equal(admitted(10_000), 10_000);
   });
 
+  it("lets a fixed number of workers queue", () => {
+    admitted(300);
+    observe(2_000, 10_000);
+    shedder.endCall(true, true);
+    assert.equal(admitted(1), 1);
+  });
+
   it("ends an overload although short delays go on", () => {
-    observe(500, 1_500);
+    observe(4_000, 1_500);
     observe(50, 2_000);
     assert.equal(admitted(30), 30);
   });
 
   it("admits the update that follows a served read", () => {
     admitted(10, false);
-    observe(500, 1_500);
+    observe(4_000, 1_500);
     assert.equal(admitted(5), 0);
     shedder.endCall(false, true);
     assert.deepEqual([admitted(5, false), admitted(5), shedder.rejected], [0, 1, 14]);

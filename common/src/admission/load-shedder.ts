@@ -5,9 +5,11 @@
 import type { Clock } from "../env.js";
 
 const TARGET_LATENCY_MS = 500;
-/** An overload begins when delays have kept exceeding `delayMs` for `forMs`. */
-const BEGIN = { delayMs: 400, forMs: 1_000 } as const;
-/** It ends when none has exceeded `delayMs` for `forMs`. */
+/** An overload begins when delays have kept exceeding `delayMs` for `forMs`, and the open calls have multiplied by `growth` meanwhile. */
+const BEGIN = { delayMs: 400, forMs: 1_000, growth: 1.4 } as const;
+/** A fixed number of workers slows down by itself, so a queue that does not grow is shed only beyond this delay. */
+const MAX_STEADY_DELAY_MS = 3_000;
+/** An overload ends when none has exceeded `delayMs` for `forMs`. */
 const END = { delayMs: 100, forMs: 2_000 } as const;
 /** The time constant of the throughput's moving average. */
 const AVERAGING_MS = 1_000;
@@ -18,7 +20,7 @@ export class LoadShedder {
   rejected = 0;
   readonly #clock: Clock;
   readonly #total: { rejected: number };
-  #firstAboveMs = 0;
+  #firstAbove = { atMs: 0, openCalls: 0 };
   #lastAboveMs = -Infinity;
   #overloadedUntilMs = -Infinity;
   #openCalls = 0;
@@ -35,14 +37,15 @@ export class LoadShedder {
   }
 
   /** Takes a sample of the tenant's queueing delay, on this store or another. */
-  observe(delayMs: number): void {
+  observe(delayMs: number, maxSteadyDelayMs = MAX_STEADY_DELAY_MS): void {
     if (delayMs <= END.delayMs) return;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < this.#overloadedUntilMs) this.#overloadedUntilMs = nowMs + END.forMs;
     if (delayMs <= BEGIN.delayMs) return;
-    if (nowMs - this.#lastAboveMs > BEGIN.forMs) this.#firstAboveMs = nowMs;
+    if (nowMs - this.#lastAboveMs > BEGIN.forMs) this.#firstAbove = { atMs: nowMs, openCalls: this.#openCalls };
     this.#lastAboveMs = nowMs;
-    if (nowMs - this.#firstAboveMs >= BEGIN.forMs) this.#overloadedUntilMs = nowMs + END.forMs;
+    const isExcessive = delayMs > maxSteadyDelayMs || this.#openCalls > 1 + BEGIN.growth * this.#firstAbove.openCalls;
+    if (isExcessive && nowMs - this.#firstAbove.atMs >= BEGIN.forMs) this.#overloadedUntilMs = nowMs + END.forMs;
   }
 
   /** For a call that is seen when it arrives. Unless it is rejected, {@link LoadShedder.endCall} must follow. */
@@ -66,7 +69,7 @@ export class LoadShedder {
   /** For a call in a batch, which is seen only when it leaves the queue. `queuedAtMs` is monotonic. */
   admitsQueued(queuedAtMs: number): boolean {
     const delayMs = this.#clock.monotonicMs() - queuedAtMs;
-    this.observe(delayMs);
+    this.observe(delayMs, 0);
     return delayMs <= TARGET_LATENCY_MS || !this.#isOverloaded || this.#reject();
   }
 

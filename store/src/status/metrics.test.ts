@@ -15,6 +15,7 @@ describe("a store's admission metrics", () => {
     await stores.time.until("each has had a call rejected", isRejected);
     for (const tenant of tenants) tenant.memory.reserve(100);
     ada.charge(250);
+    tenants.push(engine.admission.tenant("user", "system/anonymous"));
 
     const store = { engine, dataDirectory: "/kv", usedSize: () => 0, users: { tenants: [ada] } };
     const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
@@ -22,6 +23,7 @@ describe("a store's admission metrics", () => {
     for (const line of [
       'admission_rejected_total{kind="keyspace"} 1',
       "admission_memory_bytes 200",
+      'tenant_weight{kind="user",tenant="system/anonymous"} 1',
       'tenant_rejected_total{kind="user",tenant="ada"} 1',
       'tenant_memory_bytes{kind="user",tenant="ada"} 100',
       'tenant_busy_seconds_total{kind="user",tenant="ada"} 0.25',

@@ -281,7 +281,8 @@ export function createStoreMetrics(
     const space = await disk.space(dataDirectory);
     const uptimeMs = clock.monotonicMs() - startedMs;
     const keyspaces = hostedKeyspaces(engine).map(({ name = "" }) => engine.admission.tenant("keyspace", name));
-    const tenants = [...users.tenants, ...keyspaces];
+    const system = engine.admission.tenants().filter(({ name }) => /^(system|admin)\//.test(name));
+    const tenants = [...users.tenants, ...system, ...keyspaces];
     const source = { ...figures, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
     const registry = new Registry();
     let histograms = "";

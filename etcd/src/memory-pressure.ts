@@ -70,7 +70,7 @@ export class MemoryPressure {
     const { bytes, intervalMs } = SUSPENDED_PORT;
     this.#suspended.add(tenant);
     scheduler.setTimer(SUSPENSION_MS, () => this.#suspended.delete(tenant));
-    for (let ms = intervalMs; ms < SUSPENSION_MS; ms += intervalMs)
+    for (let ms: number = intervalMs; ms < SUSPENSION_MS; ms += intervalMs)
       scheduler.setTimer(ms, () => this.portLoads.get(tenant)?.shrinkTo(bytes));
   }
 }

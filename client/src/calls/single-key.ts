@@ -102,10 +102,8 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
     new Promise((resolve, reject) => {
       const { name, kind, value, expect, step } = input;
       if (value === undefined && "value" in input && kind !== CommandKind.CMD_COMPARE_AND_PUT) {
-        throw new RheaError(
-          "INVALID_ARGUMENT",
-          `${name}: no value given; use "" for an empty one; delete removes a key`,
-        );
+        const why = `${name}: no value given; use "" for an empty one; delete removes a key`;
+        throw new RheaError("INVALID_ARGUMENT", why);
       }
       const bytes = encodeKey(key);
       const context: CommandBody = {
@@ -132,11 +130,8 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
       const routeKey = toLatin1(bytes);
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
-      submit(
-        kit,
-        new Operation({ name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject }),
-        options,
-      );
+      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject };
+      submit(kit, new Operation(init), options);
     });
 
   return {

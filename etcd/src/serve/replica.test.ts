@@ -38,7 +38,7 @@ describe("a replica of a large keyspace", function () {
     assert.match(String(error), /is stopping/);
   });
 
-  it("finishes a large deletion in time beside a quiet neighbour, and further ones if their keys pay for them @slow", async () => {
+  it("finishes large deletions in time beside a quiet neighbour @slow", async () => {
     const rig = await Rig.start();
     await rig.manage({ action: KeyspaceAction.KEYSPACE_CREATE, name: "b", id: 2 });
     rig.peer(2).isStalled = rig.peer(3).isStalled = true;
@@ -52,7 +52,7 @@ describe("a replica of a large keyspace", function () {
       return rig.time.nowMs - beganMs;
     };
     const [firstMs, secondMs] = [await timeOf("must", "k20000"), await timeOf("ask", "k40000")];
-    assert.ok(firstMs < 4_000 && secondMs > 6_000, `${firstMs} and ${secondMs} ms`);
+    assert.ok(firstMs < 4_000 && secondMs < 4_000, `${firstMs} and ${secondMs} ms`);
     rig.tickMs = 0.125;
     await rig.time.until("its end", () => !rig.peer(1).replica.isApplying, 20_000);
     const thirdMs = await timeOf("ask", "l");

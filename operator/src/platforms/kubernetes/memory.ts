@@ -40,8 +40,8 @@ export class ClusterMemory {
   readonly runs = new Map<string, ContainerRun>();
   /** When each node was first seen to be gone, by name. */
   readonly goneNodes = new Map<string, number>();
-  /** The creation time of each new PD member's last unbound claim, by member. */
-  readonly pdClaimsCreated = new Map<string, string>();
+  /** The creation time of a new PD member's discarded claim, until the next claim is created. That may be for a member of another name. */
+  discardedPdClaimCreated: string | undefined;
   /** Actions of the last pass by description: an event is recorded for what is new. */
   lastActions = new Set<string>();
   /** What failed when it was tried last, by description. */

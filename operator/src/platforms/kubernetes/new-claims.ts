@@ -46,6 +46,7 @@ export async function createClaim(context: Context, member: Member, wanted: Memb
     if (RheaError.from(error).code !== "KUBE_FORBIDDEN" || fallbackSize === demand.size) throw error;
     await create(fallbackSize);
   }
+  if (member.component === "pd") context.memory.discardedPdClaimCreated = undefined;
 }
 
 /**
@@ -67,6 +68,7 @@ export async function discardUnboundClaims(
       const claims = outdatedClaims(context, { component, name });
       if (claims.length === 0 && !awaitsMissingClaim(context, { component, name }, pod)) continue;
       names.push(name);
+      if (component === "pd") context.memory.discardedPdClaimCreated ??= claims[0]?.metadata?.creationTimestamp;
       const discard = async () => {
         if (pod !== undefined && (await writer.remove(RESOURCES.pods, pod)) === "changed") return;
         for (const claim of claims) await writer.remove(CLAIMS, claim);
@@ -154,8 +156,7 @@ function awaitedSince(
   const { stores = [] } = object.status ?? {};
   if (component === "pd") {
     const created = claims.pd.get(claimName(name, "data"))?.metadata?.creationTimestamp;
-    if (created !== undefined) memory.pdClaimsCreated.set(name, created);
-    return memory.pdClaimsCreated.get(name);
+    return created ?? memory.discardedPdClaimCreated;
   }
   return stores.some(({ state }) => state === "Dead") ? records.get(name)?.metadata?.creationTimestamp : undefined;
 }

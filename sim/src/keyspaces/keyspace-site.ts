@@ -12,6 +12,8 @@ import { Ledger } from "./ledger.js";
 import { Port } from "./ports.js";
 
 /** The log is short, so that a replica that was away needs a snapshot. */
+/** Longer than a tenant's time per turn, so that even a short entry is sometimes applied over two. */
+const PREEMPTION = { ms: 10, everyReads: 10 } as const;
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];
@@ -52,11 +54,14 @@ export async function startKeyspaceSite(stage: Stage, readMs: number): Promise<K
 /** It goes on within a turn, so slices of work end. The store then stands still until the world has caught up with it. */
 function busyClock(store: SimStore, { env: { clock }, isOver }: Life, readMs: number): Clock {
   let busyUntilMs = 0;
+  let readsInApply = 0;
   return {
     wallMs: () => clock.wallMs(),
     monotonicMs() {
       const nowMs = clock.monotonicMs();
-      busyUntilMs = Math.max(busyUntilMs, nowMs) + readMs;
+      const isApplying = NAMES.some((name) => store.engine?.keyspaces.all.replicaOf(name)?.isApplying === true);
+      const isPreempted = isApplying && ++readsInApply % PREEMPTION.everyReads === 0;
+      busyUntilMs = Math.max(busyUntilMs, nowMs) + (isPreempted ? PREEMPTION.ms : readMs);
       if (!isOver()) store.pause(busyUntilMs - nowMs);
       return busyUntilMs;
     },

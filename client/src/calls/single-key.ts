@@ -130,7 +130,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
       const routeKey = toLatin1(bytes);
       const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
-      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject };
+      const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
       submit(kit, new Operation(init), options);
     });
 

@@ -64,6 +64,15 @@ describe("an overloaded keyspace", () => {
     });
   }
 
+  it("renews a lease ahead of the calls that wait to start", async () => {
+    await rig.at(1).must("LeaseGrant", { id: 1n, ttl: 60 });
+    const { tenant } = rig.peer(1).replica;
+    for (let count = 0; count < 1_000; count++) tenant.run(() => (rig.time.stall(1), false), "calls");
+    const renewal = rig.at(1).begin("LeaseKeepAlive", { id: 1n });
+    await rig.time.until("the renewal", () => renewal.responses.length > 0);
+    assert.ok(tenant.jobCount > 500, `${tenant.jobCount} calls still wait`);
+  });
+
   it("proposes small batches only beside an active neighbour", async () => {
     const batch = async () => {
       rig.log.isHeld = true;

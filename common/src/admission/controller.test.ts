@@ -98,6 +98,16 @@ describe("the admission controller", () => {
     assert.deepEqual(shares([busy("a"), busy("b")]), [2, 2]);
   });
 
+  it("does not hold a single pause of the process against a tenant", () => {
+    shares(Array.from({ length: 100 }, (_, at) => busy(`busy-${at}`)));
+    let hasRun = false;
+    tenant("quiet").run(() => ((nowMs += 100), false), "calls");
+    tenant("quiet").run(() => !(hasRun = true), "calls");
+    turn();
+    turn();
+    assert.ok(hasRun);
+  });
+
   it("keeps applying when other work makes turns long", () => {
     assert.deepEqual(shares([busy("a", "apply")], 40), [4]);
   });

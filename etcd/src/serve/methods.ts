@@ -14,7 +14,7 @@ import type { Replica } from "./replica.js";
 
 export interface Method {
   readonly needsLeader: boolean;
-  /** An overloaded keyspace may reject it. Never set for calls that keep leases and watches alive, or free resources. */
+  /** An overloaded keyspace may reject it. Never set for renewals, revocations, watches or compactions. */
   readonly isSheddable?: true;
   /** Another replica may be asked when one has failed without a word. */
   readonly isRepeatable: boolean;

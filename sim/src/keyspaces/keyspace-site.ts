@@ -11,9 +11,9 @@ import { leaders } from "../world/world-checks.js";
 import { Ledger } from "./ledger.js";
 import { Port } from "./ports.js";
 
-/** The log is short, so that a replica that was away needs a snapshot. */
 /** Longer than a tenant's time per turn, so that even a short entry is sometimes applied over two. */
 const PREEMPTION = { ms: 10, everyReads: 10 } as const;
+/** The log is short, so that a replica that was away needs a snapshot. */
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];

@@ -90,7 +90,7 @@ export interface ClientCertificate {
 }
 
 /** One connection's way into its keyspace. */
-export interface Entrance {
+export interface Session {
   /** Lets the store measure and close the keyspace's connections under memory pressure. */
   onConnected?(load: PortLoad): void;
   /** For metrics: the port has refused a call instead of serving it. */
@@ -105,17 +105,17 @@ export interface Entrance {
 }
 
 /** That of a connection with a certificate. */
-export interface CertifiedEntrance extends Entrance {
+export interface CertifiedSession extends Session {
   /** True only if the keyspace is known to trust the certificate's CA no more. */
   isLockedOut(): Promise<boolean>;
 }
 
 /** What a port serves. */
-export interface Door {
+export interface Authenticator {
   /** For a connection with TLS. Rejects with the reason for which it is to be closed. */
-  admit(certificate: ClientCertificate): Promise<CertifiedEntrance>;
+  admit(certificate: ClientCertificate): Promise<CertifiedSession>;
   /** For one without. Throws INVALID_ARGUMENT for what is no keyspace's name. */
-  enter(keyspace: string): Entrance;
+  enter(keyspace: string): Session;
 }
 
 /** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */

@@ -9,10 +9,10 @@ import { sweep } from "./state/compaction.js";
 import { revokeLease } from "./state/lease-commands.js";
 import { range } from "./state/range.js";
 import { rangeOperation, readTransaction } from "./state/requests.js";
-import { Rights } from "./state/rights.js";
+import { Authorizer } from "./state/authorizer.js";
 import { beginRun, execute } from "./state/transaction.js";
 import { encodeRequest } from "./testing/api.js";
-import { ALL, Rig, keysUpTo } from "./testing/rig.js";
+import { ALL, Rig, keysUpTo } from "./testing/test-cluster.js";
 
 const times = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 const TOO_MANY = "etcdserver: too many requests";
@@ -397,7 +397,7 @@ describe("a hostile tenant @slow", function () {
       const { state } = rig.peer(1).replica;
       const stepsWith = (compares: (typeof compare)[]) => {
         const request = encodeRequest("Txn", { success: times(50, () => ({ requestTxn: { compare: compares } })) });
-        return [...execute(beginRun(state, new Rights(state, null)), readTransaction(request), undefined)].length;
+        return [...execute(beginRun(state, new Authorizer(state, null)), readTransaction(request), undefined)].length;
       };
       assert.ok(stepsWith([compare]) >= stepsWith([]) + 50);
     });

@@ -9,14 +9,22 @@ import {
   type QueueDelay,
 } from "@rhea/proto";
 import { KEEP_ALIVE_PATH, WATCH_PATH, type PortLoad } from "./call.js";
-import type { Call, CallListener, CertifiedEntrance, ClientCertificate, Door, Entrance, Status } from "./call.js";
+import type {
+  Call,
+  CallListener,
+  CertifiedSession,
+  ClientCertificate,
+  Authenticator,
+  Session,
+  Status,
+} from "./call.js";
 import { Links } from "./front/link.js";
 import { Locator } from "./front/locator.js";
 import { Management } from "./front/management.js";
-import { Renewals } from "./front/own-calls.js";
+import { Renewals } from "./front/internal-calls.js";
 import { RelayService } from "./front/relay-service.js";
-import { Routed, type Front, type Origin } from "./front/routed.js";
-import { DEAF, outcomeOf, type Handed } from "./handed.js";
+import { RoutedCall, type Front, type Origin } from "./front/routed-call.js";
+import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "./replica-call.js";
 import type { Group, Host } from "./host.js";
 import { MemoryPressure, type LiveMemory } from "./memory-pressure.js";
 import { WatchCall } from "./resume/watch-call.js";
@@ -32,7 +40,7 @@ const TICK_MS = 250;
 /** When a store stops: how long a watch waits for its last word of progress, and a stream of renewals for its first answer. */
 const LEAVING_MS = { lastWord: 250, firstRenewal: 1_000 } as const;
 
-export class Keyspaces implements Door, Front {
+export class Keyspaces implements Authenticator, Front {
   readonly host: Host;
   readonly links: Links;
   readonly locator: Locator;
@@ -42,7 +50,7 @@ export class Keyspaces implements Door, Front {
   readonly #pressure: MemoryPressure;
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
-  readonly #calls = new Set<Routed>();
+  readonly #calls = new Set<RoutedCall>();
   readonly #streams = new Map<Renewals | WatchCall, Tenant>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
@@ -63,7 +71,7 @@ export class Keyspaces implements Door, Front {
     this.#pressure = new MemoryPressure(host);
     this.#management = new Management(
       host,
-      (keyspace) => (call) => new Routed(this, call, { keyspace, caller: null }, MANAGE),
+      (keyspace) => (call) => new RoutedCall(this, call, { keyspace, caller: null }, MANAGE),
     );
   }
 
@@ -115,7 +123,7 @@ export class Keyspaces implements Door, Front {
     });
   }
 
-  async admit(certificate: ClientCertificate): Promise<CertifiedEntrance> {
+  async admit(certificate: ClientCertificate): Promise<CertifiedSession> {
     const { issuer, commonName } = certificate;
     const signer = await this.#findAuthority(issuer, (ca) => certificate.isSignedBy(ca));
     if (signer === undefined)
@@ -125,13 +133,13 @@ export class Keyspaces implements Door, Front {
         (found) => found === undefined,
         () => false,
       );
-    return { ...this.#entrance(issuer, commonName, digestOf(signer)), isLockedOut };
+    return { ...this.#session(issuer, commonName, digestOf(signer)), isLockedOut };
   }
 
-  enter(keyspace: string): Entrance {
+  enter(keyspace: string): Session {
     const flaw = flawOfKeyspaceName(keyspace);
     if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
-    return this.#entrance(keyspace, "", "");
+    return this.#session(keyspace, "", "");
   }
 
   /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
@@ -178,25 +186,25 @@ export class Keyspaces implements Door, Front {
     return this.#replicas.get(keyspace);
   }
 
-  serveHere(call: Handed): CallListener {
+  serveHere(call: ReplicaCall): CallListener {
     // The call may have entered before the restore began, or at a store that has not heard of it.
     if (call.caller === null || !this.#isRestoring)
       return serveHere(this.#replicas.get(call.keyspace), call, this.#pressure);
     call.end(outcomeOf(ERRORS.restoring));
-    return DEAF;
+    return NOOP_LISTENER;
   }
 
   createDefault(): Promise<void> {
     return this.#isRestoring ? Promise.reject(ERRORS.restoring) : this.#management.createDefault();
   }
 
-  track(call: Routed): void {
+  track(call: RoutedCall): void {
     this.#calls.add(call);
     if (this.#isClosed) call.end(ERRORS.stopped);
     else this.#tickSoon();
   }
 
-  forget(call: Routed): void {
+  forget(call: RoutedCall): void {
     this.#calls.delete(call);
   }
 
@@ -218,7 +226,7 @@ export class Keyspaces implements Door, Front {
     return known?.find(fits) ?? (await this.#management.authoritiesOf(keyspace)).find(fits);
   }
 
-  #entrance(keyspace: string, user: string, authority: string): Entrance {
+  #session(keyspace: string, user: string, authority: string): Session {
     const tenant = this.#admission.tenant("keyspace", keyspace);
     const withoutToken = { keyspace, tenant, caller: { user, authority, token: "" } };
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
@@ -231,10 +239,10 @@ export class Keyspaces implements Door, Front {
         const status = method === undefined || refusal === undefined ? unknownMethod(path) : refusal;
         onRefused(path, status);
         call.end(status);
-        return DEAF;
+        return NOOP_LISTENER;
       }
       const origin = token === "" ? withoutToken : { keyspace, tenant, caller: { user, authority, token } };
-      return isStream ? this.#openStream(call, origin, method) : new Routed(this, call, origin, method);
+      return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
     const onConnected = (load: PortLoad): void => void this.#pressure.portLoads.set(tenant, load);
     return { keyspace, storeId: this.host.storeId, tenant, serve, onConnected, onRefused };
@@ -248,7 +256,7 @@ export class Keyspaces implements Door, Front {
 
   #openStream(call: Call, origin: Required<Origin>, method: Method): CallListener {
     const { keyspace, tenant } = origin;
-    const route = (one: Call) => new Routed(this, one, origin, method);
+    const route = (one: Call) => new RoutedCall(this, one, origin, method);
     const onOver = (): void => void this.#streams.delete(stream);
     const isWelcome = () => this.#refusal(tenant, true) === undefined;
     const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
@@ -267,10 +275,10 @@ export class Keyspaces implements Door, Front {
     if (stream instanceof Renewals) stream.leave();
   }
 
-  #serveRelayed(call: Handed): CallListener {
+  #serveRelayed(call: ReplicaCall): CallListener {
     if (this.#left === undefined) return this.serveHere(call);
     call.end(outcomeOf(ERRORS.misdirected));
-    return DEAF;
+    return NOOP_LISTENER;
   }
 
   async #locate(name: string): Promise<LocateKeyspaceResponseInit> {

@@ -4,7 +4,7 @@ import { KeyspaceAction } from "@rhea/proto";
 import { Load } from "./http2/load.js";
 import { MemoryPressure, SUSPENSION_MS, type LiveMemory } from "./memory-pressure.js";
 import { ERRORS } from "./status.js";
-import { Rig } from "./testing/rig.js";
+import { Rig } from "./testing/test-cluster.js";
 
 const NOTHING: LiveMemory = { heapBytes: 0, pageBytes: 0, bufferBytes: 0 };
 
@@ -37,9 +37,9 @@ describe("a store that measures its memory", () => {
 
   it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
     const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
-    const entrance = rig.store(4).enter("b");
+    const session = rig.store(4).enter("b");
     const connection = { destroy: () => load.note(connection, 0) };
-    entrance.onConnected?.(load);
+    session.onConnected?.(load);
     load.note(connection, 4 << 20);
     const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import { KeyspaceAction } from "@rhea/proto";
-import { Rig, keysUpTo } from "./testing/rig.js";
+import { Rig, keysUpTo } from "./testing/test-cluster.js";
 
 describe("an overloaded keyspace", () => {
   let rig: Rig;

@@ -11,7 +11,7 @@ import { TLSSocket, connect as connectTls, createSecureContext } from "node:tls"
 import * as grpc from "@grpc/grpc-js";
 import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
 import { VirtualTime, folderPerTest } from "@rhea/testkit";
-import type { Call, CertifiedEntrance, Door } from "../call.js";
+import type { Call, CertifiedSession, Authenticator } from "../call.js";
 import { message } from "../http2/testing/peer.js";
 import { Signatures, readClientCertificate } from "./client-certificate.js";
 import { openEtcdPort, type EtcdPort } from "./port.js";
@@ -45,7 +45,7 @@ describe("the etcd port", () => {
   let last: Call;
   let entered = "";
   let waiting = deferred();
-  const entrance: CertifiedEntrance = {
+  const session: CertifiedSession = {
     isLockedOut: async () => false,
     keyspace: "a",
     storeId: 1,
@@ -69,11 +69,11 @@ describe("the etcd port", () => {
       onCancel: () => undefined,
     }),
   };
-  async function open(tls?: TlsFiles, admit: Door["admit"] = async () => entrance): Promise<string> {
+  async function open(tls?: TlsFiles, admit: Authenticator["admit"] = async () => session): Promise<string> {
     port = await openEtcdPort({
       address: "127.0.0.1:0",
       tls,
-      door: { admit, enter: (name) => ((entered = name), entrance) },
+      authenticator: { admit, enter: (name) => ((entered = name), session) },
       logger: silentLogger,
     });
     if (tls === undefined) client = new grpc.Client(port.address, grpc.credentials.createInsecure());
@@ -165,9 +165,9 @@ describe("the etcd port", () => {
     const { own, files: tls } = selfSigned("a");
     const time = new VirtualTime();
     time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 60_000;
-    let admitted = entrance;
-    const door = { admit: async () => admitted, enter: () => entrance };
-    port = await openEtcdPort({ address: "127.0.0.1:0", tls, door, logger: silentLogger }, time);
+    let admitted = session;
+    const authenticator = { admit: async () => admitted, enter: () => session };
+    port = await openEtcdPort({ address: "127.0.0.1:0", tls, authenticator, logger: silentLogger }, time);
     const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", own).on("error", () => undefined);
     const beganMs = time.nowMs;
     const stranger = dial().resume();
@@ -178,7 +178,7 @@ describe("the etcd port", () => {
       return socket;
     };
     const known = await greet();
-    admitted = { ...entrance, isLockedOut: async () => time.nowMs > beganMs + 10_000 };
+    admitted = { ...session, isLockedOut: async () => time.nowMs > beganMs + 10_000 };
     const lockedOut = await greet();
     for (const [socket, ms] of [
       [stranger, 10_000],
@@ -236,7 +236,7 @@ describe("the etcd port", () => {
     this.timeout(60_000);
     const { own, files } = selfSigned("a");
     const admission = deferred();
-    const address = await open(files, () => admission.promise.then(() => entrance));
+    const address = await open(files, () => admission.promise.then(() => session));
     const socket = connectTls(Number(address.split(":")[1]), "127.0.0.1", own);
     let records = 0;
     TLSSocket.prototype.push = function (record: Buffer) {
@@ -276,7 +276,7 @@ describe("the etcd port", () => {
       const address = await open(files, async (certificate) => {
         seen.push(`${certificate.commonName} of ${certificate.issuer}`);
         assert.ok(certificate.isSignedBy(new X509Certificate(ca.cert).raw));
-        return entrance;
+        return session;
       });
       for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
         const served: boolean[] = [];

@@ -7,7 +7,7 @@ import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
 import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
-import type { Door, Entrance, Page, Status } from "../call.js";
+import type { Authenticator, Session, Page, Status } from "../call.js";
 import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
 import { http1Answer, readGreeting } from "../http2/greeting.js";
@@ -22,9 +22,9 @@ import { createTlsListener, type TlsListener } from "./tls-listener.js";
 export interface EtcdPortOptions {
   /** host:port; port 0 takes a free one. */
   readonly address: string;
-  /** The server's certificate. Clients are not judged by the CA file, but by `door`. */
+  /** The server's certificate. Clients are not judged by the CA file, but by `authenticator`. */
   readonly tls: TlsFiles | undefined;
-  readonly door: Door;
+  readonly authenticator: Authenticator;
   readonly logger: Logger;
 }
 
@@ -60,7 +60,7 @@ function mostConnections(): number {
 }
 
 class Port {
-  readonly #door: Door;
+  readonly #authenticator: Authenticator;
   readonly #logger: Logger;
   readonly #time: Time;
   readonly #tls: TlsListener | undefined;
@@ -75,8 +75,8 @@ class Port {
   #lookTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor({ tls, door, logger }: EtcdPortOptions, time: Time) {
-    this.#door = door;
+  constructor({ tls, authenticator, logger }: EtcdPortOptions, time: Time) {
+    this.#authenticator = authenticator;
     this.#logger = seldomLogger(logger, time.clock);
     this.#time = time;
     this.#tls = tls && createTlsListener(tls, this.#logger, (remote, why) => this.#logRefusal(remote, why));
@@ -126,21 +126,21 @@ class Port {
     this.#strangers.set(tcp, timer);
     // "close" follows each error.
     tcp.on("error", () => undefined).once("close", () => this.#forgetStranger(tcp));
-    if (this.#tls === undefined) this.#greet(tcp, tcp, (name) => this.#door.enter(name ?? DEFAULT_KEYSPACE));
+    if (this.#tls === undefined) this.#greet(tcp, tcp, (name) => this.#authenticator.enter(name ?? DEFAULT_KEYSPACE));
   }
 
-  /** Nothing reads from the socket until the door has answered. */
+  /** Nothing reads from the socket until the authenticator has answered. */
   async #onSecured(socket: TLSSocket): Promise<void> {
     const tcp = this.#limit.socketOf(socket);
     if (tcp === undefined || socket.destroyed) return;
     try {
       const certificate = readClientCertificate(socket.getPeerCertificate(), this.#time.clock, this.#signatures);
-      const entrance = await this.#door.admit(certificate);
+      const session = await this.#authenticator.admit(certificate);
       if (!isOpen(socket) || !isOpen(tcp)) return;
-      this.#tls?.charge(socket, entrance.keyspace);
-      this.#greet(socket, tcp, () => entrance, {
+      this.#tls?.charge(socket, session.keyspace);
+      this.#greet(socket, tcp, () => session, {
         endsMs: certificate.expiresMs,
-        isLockedOut: () => entrance.isLockedOut(),
+        isLockedOut: () => session.isLockedOut(),
       });
     } catch (error) {
       // Without a word: a Go client that has seen HTTP/2's settings would connect again without a pause.
@@ -148,7 +148,7 @@ class Port {
     }
   }
 
-  #greet(socket: Socket, tcp: Socket, enter: (keyspace: string | undefined) => Entrance, pass?: Pass): void {
+  #greet(socket: Socket, tcp: Socket, enter: (keyspace: string | undefined) => Session, pass?: Pass): void {
     let bytes = EMPTY_BYTES;
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
@@ -175,13 +175,13 @@ class Port {
     socket.on("data", onData);
   }
 
-  #open(socket: Socket, tcp: Socket, entrance: Entrance, pass?: Pass): Connection {
-    const name = entrance.keyspace;
+  #open(socket: Socket, tcp: Socket, session: Session, pass?: Pass): Connection {
+    const name = session.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
-    const means = { pages: pagesOf(entrance, residentBytes), load: keyspace, logger: this.#logger, time: this.#time };
-    const connection = new Connection(new SocketLink(socket, tcp), entrance, means);
+    const means = { pages: pagesOf(session, residentBytes), load: keyspace, logger: this.#logger, time: this.#time };
+    const connection = new Connection(new SocketLink(socket, tcp), session, means);
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, pass);

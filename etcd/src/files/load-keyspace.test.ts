@@ -4,7 +4,7 @@ import { KeyspaceAction as Action, KeyspaceState } from "@rhea/proto";
 import type { Permission } from "@rhea/proto/etcd";
 import type { Row } from "../host.js";
 import type { ImageAuth } from "../image.js";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 import { loadKeyspace, type LoadSource, type LoadTarget } from "./load-keyspace.js";
 import { readKeyspaceRows } from "./read-rows.js";
 

@@ -4,7 +4,7 @@ import { KeyspaceLease, KeyspaceRecord } from "@rhea/proto";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { Row } from "../host.js";
 import type { Image, ImageAuth, ImageLease } from "../image.js";
-import { Accounts } from "../state/accounts.js";
+import { AuthStore } from "../state/auth-store.js";
 import { ROW, leaseOfKey, versionOfRow } from "../state/rows.js";
 import { LiveRows } from "./live-rows.js";
 import type { LoadSource } from "./load-keyspace.js";
@@ -28,7 +28,7 @@ const corrupt = (why: string) => new RheaError("CORRUPTION", `the rows of a keys
  * @throws RheaError CORRUPTION.
  */
 export async function readKeyspaceRows(rows: RowStream): Promise<KeyspaceContents | undefined> {
-  const [accounts, live] = [new Accounts({ put: () => undefined }), new LiveRows()];
+  const [accounts, live] = [new AuthStore({ put: () => undefined }), new LiveRows()];
   const leases: ImageLease[] = [];
   let record: KeyspaceRecord | undefined;
   let [lastKey, newest] = ["", 1];

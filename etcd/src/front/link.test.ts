@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
-import { ALL, Rig } from "../testing/rig.js";
+import { ALL, Rig } from "../testing/test-cluster.js";
 
 describe("a link between two stores", () => {
   it("takes only so many requests of one keyspace's watches while it is jammed", async () => {

@@ -2,7 +2,7 @@
 import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
 import { WATCH_PATH, weightOfRequest, type CallListener } from "../call.js";
-import { DEAF, outcomeOf, type Handed } from "../handed.js";
+import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
@@ -29,7 +29,7 @@ class Link {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #clock: Clock;
   readonly #sender: FrameSender;
-  readonly #calls = new Map<number, { readonly call: Handed; readonly pipe: Pipe }>();
+  readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly pipe: Pipe }>();
   /** By keyspace: what its watches have sent since the link was last seen flowing. */
   readonly #jammed = new Map<string, number>();
   readonly #timer: TimerHandle;
@@ -53,10 +53,10 @@ class Link {
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
   }
 
-  serve(call: Handed): CallListener {
+  serve(call: ReplicaCall): CallListener {
     if (this.state !== "open" || this.#stream.queuedBytes > QUEUED_BYTES) {
       call.end(outcomeOf(ERRORS.misdirected));
-      return DEAF;
+      return NOOP_LISTENER;
     }
     const pipe = new Pipe(++this.#lastCall, this.#sender);
     const { keyspace, path, caller, requiresLeader } = call;
@@ -73,7 +73,7 @@ class Link {
         call.end(outcomeOf(ERRORS.tooManyRequests));
       } else if (!pipe.send(request)) call.hold(true);
     };
-    return { onMessage, onEnd: DEAF.onEnd, onDrain: () => pipe.pause(false), onCancel };
+    return { onMessage, onEnd: NOOP_LISTENER.onEnd, onDrain: () => pipe.pause(false), onCancel };
   }
 
   leave(): void {

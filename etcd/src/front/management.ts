@@ -13,7 +13,7 @@ import {
 import type { Host } from "../host.js";
 import { checkManagement } from "../state/manage.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
-import { askOnce, type Route } from "./own-calls.js";
+import { callUnary, type Route } from "./internal-calls.js";
 
 const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
 /** Strangers can name any keyspace. So many are looked up at a time, each once in that time. */
@@ -49,7 +49,7 @@ export class Management {
     try {
       checkManagement(request, this.#host.featureLevel());
       if (action === KeyspaceAction.KEYSPACE_CREATE) await this.#place(name);
-      return KeyspaceInfo.decode(await askOnce(this.#routeTo(name), KeyspaceMethods.Manage.path, bytes));
+      return KeyspaceInfo.decode(await callUnary(this.#routeTo(name), KeyspaceMethods.Manage.path, bytes));
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       const code = RHEA_CODES[error.code];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { queryObjects } from "node:v8";
 import type { Page } from "../call.js";
-import { Rig } from "../testing/rig.js";
+import { Rig } from "../testing/test-cluster.js";
 import { pagesOf } from "./pages.js";
 
 const WELL = '200 {"health":"true","reason":""}';

@@ -1,10 +1,10 @@
 /** What etcd answers to a plain GET, in its words. A page is made of calls to its keyspace, one at a time, which are routed and bounded as all others. */
 import { EMPTY_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";
-import { PREFIX_BYTES, type CallListener, type Entrance, type Page, type Pages } from "../call.js";
+import { PREFIX_BYTES, type CallListener, type Session, type Page, type Pages } from "../call.js";
 import { VERSION } from "../serve/maintenance-service.js";
 import { PROBE } from "../serve/methods.js";
-import { ownCall } from "./own-calls.js";
+import { internalCall } from "./internal-calls.js";
 
 /** A page makes two at most, and over HTTP/1.1 its connection lasts 10 s. */
 const PROBE_MS = 4_000;
@@ -113,21 +113,21 @@ function* pageAt(target: string, storeId: number, residentBytes: () => number): 
 }
 
 /** `residentBytes`: the memory of the process. */
-export function pagesOf(entrance: Entrance, residentBytes: () => number): Pages {
+export function pagesOf(session: Session, residentBytes: () => number): Pages {
   return (target, onPage) => {
-    const making = pageAt(target, entrance.storeId, residentBytes);
+    const making = pageAt(target, session.storeId, residentBytes);
     let probe: CallListener | undefined;
     let isCancelled = false;
     const ask = (path: string): void => {
-      const call = ownCall(path, PROBE_MS, ({ code, message }, response) => {
+      const call = internalCall(path, PROBE_MS, ({ code, message }, response) => {
         probe = undefined;
         goOn(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
       });
-      probe = entrance.serve(call);
+      probe = session.serve(call);
       probe.onMessage(EMPTY_BYTES);
     };
     const goOn = (found: Finding): void =>
-      entrance.tenant.run(() => {
+      session.tenant.run(() => {
         if (isCancelled) return false;
         const next = making.next(found);
         if (next.done === true) onPage(next.value);

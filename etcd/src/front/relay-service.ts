@@ -2,7 +2,7 @@
 import { RheaError, type RpcStream, type StreamListener } from "@rhea/common";
 import type { QueueDelay, RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 import type { CallListener } from "../call.js";
-import type { Handed } from "../handed.js";
+import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
@@ -10,7 +10,7 @@ import { Transit } from "./transit.js";
 
 interface Means {
   readonly host: Host;
-  readonly serve: (call: Handed) => CallListener;
+  readonly serve: (call: ReplicaCall) => CallListener;
   readonly onClose: () => void;
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { KeyspaceState } from "@rhea/proto";
 import { CODE } from "../status.js";
-import { ALL, Rig } from "../testing/rig.js";
+import { ALL, Rig } from "../testing/test-cluster.js";
 
 describe("the etcd API during a cluster restore", () => {
   let rig: Rig;

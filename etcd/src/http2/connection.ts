@@ -1,6 +1,6 @@
 /** One HTTP/2 connection after its preface: when it reads, writes and tells listeners, which calls it takes, and how it ends. */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
-import { resumable, type Entrance, type Pages, type Status } from "../call.js";
+import { resumable, type Session, type Pages, type Status } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
@@ -51,7 +51,7 @@ const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.l
 
 interface Means {
   readonly pages: Pages;
-  /** Of the entrance's keyspace. */
+  /** Of the session's keyspace. */
   readonly load: KeyspaceLoad;
   /** Gets a line for each connection that is ended for a reason. */
   readonly logger: Logger;
@@ -65,7 +65,7 @@ export class Connection implements StreamHost {
   heldBytes = 0;
   readonly streams = new Map<number, Stream>();
   readonly #link: Link;
-  readonly #entrance: Entrance;
+  readonly #session: Session;
   readonly #pages: Pages;
   readonly #load: KeyspaceLoad;
   readonly #logger: Logger;
@@ -89,12 +89,12 @@ export class Connection implements StreamHost {
   #cancels = 0;
   readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
 
-  constructor(link: Link, entrance: Entrance, { pages, load, logger, time }: Means) {
+  constructor(link: Link, session: Session, { pages, load, logger, time }: Means) {
     this.#link = link;
-    this.#entrance = entrance;
+    this.#session = session;
     this.#pages = pages;
     this.#load = load;
-    entrance.onConnected?.(load);
+    session.onConnected?.(load);
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
     this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);
@@ -170,7 +170,7 @@ export class Connection implements StreamHost {
     this.#lastTakenId = streamId;
     let head = readHead(fields);
     if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head) {
-      this.#entrance.onRefused?.(head.path, TOO_MANY);
+      this.#session.onRefused?.(head.path, TOO_MANY);
       head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isPage ? 503 : 200 };
     }
     if (head === undefined) {
@@ -185,7 +185,7 @@ export class Connection implements StreamHost {
       this.heldBytes += weightOf(stream);
       stream.hasAllRequests = isLast;
       if (head.isPage) stream.servePage(this.#pages);
-      else stream.serveAt(this.#entrance);
+      else stream.serveAt(this.#session);
       if (isLast) stream.afterFrame();
     }
   }
@@ -257,7 +257,7 @@ export class Connection implements StreamHost {
   #run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#entrance.tenant.run(this.#step, "network");
+    this.#session.tenant.run(this.#step, "network");
   }
 
   readonly #step = (): boolean => {
@@ -320,7 +320,7 @@ export class Connection implements StreamHost {
       return;
     }
     const { message, stack } = error instanceof Error ? error : RheaError.from(error);
-    this.#logger.log("error", "a call of an etcd client failed", { keyspace: this.#entrance.keyspace, message, stack });
+    this.#logger.log("error", "a call of an etcd client failed", { keyspace: this.#session.keyspace, message, stack });
     this.breakOff("an internal error", FAULT.internal);
     // It must stop the process, and a step must not throw.
     if (error instanceof InvariantError) {
@@ -343,7 +343,7 @@ export class Connection implements StreamHost {
   }
 
   #logEnd(why: string): void {
-    const { keyspace } = this.#entrance;
+    const { keyspace } = this.#session;
     this.#logger.log("warn", "ended a connection of an etcd client", { keyspace, remote: this.#link.remote, why });
   }
 }

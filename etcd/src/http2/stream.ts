@@ -1,6 +1,6 @@
 /** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
-import { DISTRUSTED, type Call, type CallListener, type Entrance, type Pages, type Status } from "../call.js";
-import { DEAF } from "../handed.js";
+import { DISTRUSTED, type Call, type CallListener, type Session, type Pages, type Status } from "../call.js";
+import { NOOP_LISTENER } from "../replica-call.js";
 import type { FrameReader } from "./frame-reader.js";
 import { Inbox, type InboxHost } from "./inbox.js";
 import { PER_CALL } from "./limits.js";
@@ -88,8 +88,8 @@ export class Stream implements Call {
     this.inbox.offerRoom();
   }
 
-  serveAt(entrance: Entrance): void {
-    this.#listener = entrance.serve(this);
+  serveAt(session: Session): void {
+    this.#listener = session.serve(this);
   }
 
   servePage(pages: Pages): void {
@@ -100,7 +100,7 @@ export class Stream implements Call {
       this.outbox.push(Buffer.from(page.body));
       this.end();
     });
-    this.#listener = { ...DEAF, onCancel };
+    this.#listener = { ...NOOP_LISTENER, onCancel };
   }
 
   /** Hands on one request of a frame at most. */

@@ -1,8 +1,8 @@
 /** One call's answers, sent in order as fast as its caller reads and its keyspace has time. */
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
-import { SUCCESS, outcomeOf, type Handed } from "../handed.js";
-import { laterLane } from "../lanes.js";
+import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
+import { laterLane } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
 import type { Backlog, Waiting } from "./backlog.js";
@@ -26,7 +26,7 @@ export interface Sender {
 }
 
 export class Outbox implements Waiting {
-  readonly call: Handed;
+  readonly call: ReplicaCall;
   /** Told whenever all that was queued has left, and once when the call is over. */
   onNews: (() => void) | undefined;
   /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
@@ -42,7 +42,7 @@ export class Outbox implements Waiting {
   #isPumping = false;
   #hasMoved = true;
 
-  constructor(call: Handed, sender: Sender, isOfWatch = false) {
+  constructor(call: ReplicaCall, sender: Sender, isOfWatch = false) {
     this.#isOfWatch = isOfWatch;
     this.call = call;
     this.#sender = sender;

@@ -6,8 +6,8 @@ import { FilterType, WatchRequest } from "@rhea/proto/etcd";
 import { createRandom } from "@rhea/testkit";
 import { ERRORS } from "../status.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
-import { WatchBook } from "./book.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
+import { WatcherRegistry } from "./watcher-registry.js";
 
 const keysOf = (call: TestCall<"Watch">, id = 0n) =>
   call.responses.flatMap(({ watchId = 0n, events = [] }) => (watchId === id ? events.map(({ kv }) => kv?.key) : []));
@@ -348,14 +348,14 @@ describe("a watch whose replica is lost", function () {
   });
 
   it("has 128 requests at its replica at most", () => {
-    const book = new WatchBook(rig.peer(1).replica.tenant.budgets);
+    const book = new WatcherRegistry(rig.peer(1).replica.tenant.budgets);
     const request = WatchRequest.decode(toBytes(WatchRequest, { createRequest: {} }));
     for (let count = 0; count < 200; count++) book.add(request);
     assert.equal(Array.from({ length: 200 }, () => book.nextRequest(undefined)).filter(Boolean).length, 128);
   });
 
   it("keeps neither repeated filters nor unknown fields of a request", () => {
-    const book = new WatchBook(rig.peer(1).replica.tenant.budgets);
+    const book = new WatcherRegistry(rig.peer(1).replica.tenant.budgets);
     const filters = new Array<FilterType>(200_000).fill(FilterType.NOPUT);
     const request = toBytes(WatchRequest, { createRequest: { key: Buffer.from("k"), filters } });
     const padded = Buffer.concat([request, Buffer.of(0x7a, 0x80, 0x80, 0x70), Buffer.alloc(0x70 << 14)]);

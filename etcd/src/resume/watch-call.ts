@@ -4,12 +4,12 @@ import type { Tenant } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest } from "@rhea/proto/etcd";
 import { resumable, type Call, type CallListener, type Status } from "../call.js";
-import { requireFewFields } from "../few-fields.js";
-import type { Route } from "../front/own-calls.js";
-import { SUCCESS } from "../handed.js";
+import { checkFieldCount } from "../field-limit.js";
+import type { Route } from "../front/internal-calls.js";
+import { SUCCESS } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS, EtcdError, decode } from "../status.js";
-import { WatchBook } from "./book.js";
+import { WatcherRegistry } from "./watcher-registry.js";
 import { Responses } from "./responses.js";
 
 /** The texts of the ends that say nothing about the call, only about its replica or the way there. */
@@ -42,7 +42,7 @@ interface Leg {
 export class WatchCall implements CallListener {
   readonly #call: Call;
   readonly #means: Means;
-  readonly #book: WatchBook;
+  readonly #book: WatcherRegistry;
   readonly #responses: Responses;
   readonly #deadlineMs: number;
   #leg: Leg | undefined;
@@ -54,7 +54,7 @@ export class WatchCall implements CallListener {
   constructor(call: Call, means: Means) {
     this.#call = call;
     this.#means = means;
-    this.#book = new WatchBook(means.tenant.budgets);
+    this.#book = new WatcherRegistry(means.tenant.budgets);
     this.#responses = new Responses(call, (head) => this.#book.hear(head));
     this.#deadlineMs = means.host.clock.monotonicMs() + call.timeoutMs;
   }
@@ -63,7 +63,7 @@ export class WatchCall implements CallListener {
     if (this.#state === "over") return;
     if (this.#state === "new") this.#state = "open";
     try {
-      requireFewFields(this.#call.path, request);
+      checkFieldCount(this.#call.path, request);
       this.#book.add(decode(WatchRequest, request));
     } catch (error) {
       this.#fail(error);

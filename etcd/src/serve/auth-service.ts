@@ -15,16 +15,16 @@ import {
 } from "@rhea/proto/etcd";
 import { BCRYPT, fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-hash.js";
 import type { Reply } from "../replies/reply.js";
-import { MAX_PERMISSIONS, ROOT } from "../state/accounts.js";
+import { MAX_PERMISSIONS, ROOT } from "../state/auth-store.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
 import type { Action } from "../state/commands.js";
 import { HEAP_BYTES } from "../state/keyspace-state.js";
-import { requireEntry, tokenFor } from "../state/rights.js";
+import { requireEntry, tokenFor } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
-import type { Exchange, Service } from "./exchange.js";
+import type { CallContext, Service } from "./call-context.js";
 import { withRoom } from "./kv-service.js";
-import { RECORD_PRICE } from "./prices.js";
+import { RECORD_PRICE } from "./write-cost.js";
 
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
 const TOO_MANY = new EtcdError(
@@ -35,52 +35,47 @@ const TOO_MANY = new EtcdError(
 const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
-export function* change(exchange: Exchange, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
-  exchange.replica.authChanges++;
+export function* change(context: CallContext, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
+  context.replica.authChanges++;
   try {
-    return yield* exchange.write(action, request, { secret, price: RECORD_PRICE });
+    return yield* context.write(action, request, { secret, cost: RECORD_PRICE });
   } finally {
-    exchange.replica.authChanges--;
+    context.replica.authChanges--;
   }
 }
 
-export const enable: Service = (exchange) =>
-  change(exchange, "enableAuth", EMPTY_BYTES, exchange.replica.host.rng.bytes(32));
+export const enable: Service = (context) =>
+  change(context, "enableAuth", EMPTY_BYTES, context.replica.host.rng.bytes(32));
 
 /** A command that makes users or roles larger. */
 export const growing =
   (action: Action, secret?: Uint8Array): Service =>
-  (exchange, request) =>
-    withRoom(
-      exchange,
-      HEAP_BYTES.accountsByte * request.length,
-      () => change(exchange, action, request, secret),
-      false,
-    );
+  (context, request) =>
+    withRoom(context, HEAP_BYTES.accountsByte * request.length, () => change(context, action, request, secret), false);
 
-export function* grantPermission(exchange: Exchange, request: Uint8Array): Work<Reply> {
-  const { replica } = exchange;
-  (yield* exchange.begin()).requireRoot();
+export function* grantPermission(context: CallContext, request: Uint8Array): Work<Reply> {
+  const { replica } = context;
+  (yield* context.begin()).requireRoot();
   let count = replica.grants;
   for (const { length } of replica.state.accounts.roles.values()) count += length;
   if (count >= MAX_PERMISSIONS) throw TOO_MANY;
   replica.grants++;
   try {
-    return yield* growing("grantPermission")(exchange, request);
+    return yield* growing("grantPermission")(context, request);
   } finally {
     replica.grants--;
   }
 }
 
 /** Nobody but root can make the store hash, unless it is to log in. */
-function* hashOf(exchange: Exchange, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
-  const { passwords, group } = exchange.replica;
+function* hashOf(context: CallContext, given: { password: string; hashedPassword: string }): Work<Uint8Array> {
+  const { passwords, group } = context.replica;
   const { password, hashedPassword } = given;
-  (yield* exchange.begin()).requireRoot();
+  (yield* context.begin()).requireRoot();
   const hasBcrypt = group.featureLevel >= KEYSPACE_AUTH_LEVEL;
   if (hashedPassword === "") {
     const format = hasBcrypt && fitsBcrypt(password) ? "bcrypt" : "scrypt";
-    return password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(exchange.outbox, password, format));
+    return password === "" ? EMPTY_BYTES : yield* waitFor(passwords.hash(context.outbox, password, format));
   }
   const invalid = (why: string) => new EtcdError(CODE.invalidArgument, `rhea: the hashed password ${why}`);
   if (!hasBcrypt) throw invalid(`needs feature level ${KEYSPACE_AUTH_LEVEL}: finish the upgrade, or send the password`);
@@ -102,28 +97,28 @@ function requireShort(name: string): void {
     );
 }
 
-export const addRole: Service = (exchange, request) => {
+export const addRole: Service = (context, request) => {
   requireShort(decode(AuthNameRequest, request).name);
-  return growing("addRole")(exchange, request);
+  return growing("addRole")(context, request);
 };
 
-export function* addUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* addUser(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name, options, ...given } = decode(AuthUserAddRequest, request);
   requireShort(name);
-  const hash = yield* hashOf(exchange, given);
-  return yield* growing("addUser", hash)(exchange, toBytes(AuthUserAddRequest, { name, options }));
+  const hash = yield* hashOf(context, given);
+  return yield* growing("addUser", hash)(context, toBytes(AuthUserAddRequest, { name, options }));
 }
 
-export function* changePassword(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* changePassword(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name, ...given } = decode(AuthUserChangePasswordRequest, request);
-  const hash = yield* hashOf(exchange, given);
-  return yield* change(exchange, "changePassword", toBytes(AuthNameRequest, { name }), hash);
+  const hash = yield* hashOf(context, given);
+  return yield* change(context, "changePassword", toBytes(AuthNameRequest, { name }), hash);
 }
 
 /** Looks at no token: the caller's may be an old one. */
-export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* authenticate(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name, password } = decode(AuthenticateRequest, request);
-  const { replica, outbox } = exchange;
+  const { replica, outbox } = context;
   const { state } = replica;
   yield* replica.standing.catchUp();
   requireEntry(state, outbox.call.caller);
@@ -132,14 +127,14 @@ export function* authenticate(exchange: Exchange, request: Uint8Array): Work<Rep
   if (user?.refusesPassword === true) throw NO_PASSWORD;
   const isRight = yield* waitFor(replica.passwords.matches(outbox, password, user?.password ?? EMPTY_BYTES));
   if (user === undefined || !isRight) throw ERRORS.authFailed;
-  yield* addBcryptHash(exchange, name, user, password);
+  yield* addBcryptHash(context, name, user, password);
   // For the password that was checked: if it has changed meanwhile, the token is worth nothing.
-  return exchange.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
+  return context.reply(AuthenticateResponse, { token: tokenFor(state, name, user) });
 }
 
 /** etcd cannot check an scrypt hash in a snapshot, and only a login shows the password from which to make a bcrypt hash. */
-function* addBcryptHash(exchange: Exchange, name: string, checked: KeyspaceUser, password: string): Work<void> {
-  const { replica, outbox } = exchange;
+function* addBcryptHash(context: CallContext, name: string, checked: KeyspaceUser, password: string): Work<void> {
+  const { replica, outbox } = context;
   const { group, passwords, rehashing } = replica;
   if (!isScryptHash(checked.password) || !fitsBcrypt(password) || group.featureLevel < KEYSPACE_AUTH_LEVEL) return;
   if (replica.state.accounts.users.get(name)?.bcryptHash !== null || rehashing.has(name)) return;
@@ -147,7 +142,7 @@ function* addBcryptHash(exchange: Exchange, name: string, checked: KeyspaceUser,
   rehashing.add(name);
   try {
     const hash = yield* waitFor(passwords.hash(outbox, password, "bcrypt"));
-    yield* change(exchange, "addBcryptHash", toBytes(StoredUser, { name, password: checked.password }), hash);
+    yield* change(context, "addBcryptHash", toBytes(StoredUser, { name, password: checked.password }), hash);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
     const fields = { keyspace: replica.name, user: name, error: error.message };
@@ -157,29 +152,29 @@ function* addBcryptHash(exchange: Exchange, name: string, checked: KeyspaceUser,
   }
 }
 
-export function* status(exchange: Exchange): Work<Reply> {
-  (yield* exchange.begin()).requireRoot();
-  const { isAuthEnabled, authRevision } = exchange.replica.state.record;
-  return exchange.reply(AuthStatusResponse, { enabled: isAuthEnabled, authRevision });
+export function* status(context: CallContext): Work<Reply> {
+  (yield* context.begin()).requireRoot();
+  const { isAuthEnabled, authRevision } = context.replica.state.record;
+  return context.reply(AuthStatusResponse, { enabled: isAuthEnabled, authRevision });
 }
 
 export const list = (what: "users" | "roles"): Service =>
-  function* (exchange) {
-    (yield* exchange.begin()).requireRoot();
-    return exchange.reply(AuthNamesResponse, { names: [...exchange.replica.state.accounts[what].keys()].sort() });
+  function* (context) {
+    (yield* context.begin()).requireRoot();
+    return context.reply(AuthNamesResponse, { names: [...context.replica.state.accounts[what].keys()].sort() });
   };
 
-export function* getUser(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* getUser(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name } = decode(AuthNameRequest, request);
-  const rights = yield* exchange.begin();
+  const rights = yield* context.begin();
   if (rights.name !== name) rights.requireRoot();
-  return exchange.reply(AuthNamesResponse, { names: userNamed(exchange.replica.state, name).roles });
+  return context.reply(AuthNamesResponse, { names: userNamed(context.replica.state, name).roles });
 }
 
-export function* getRole(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* getRole(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name } = decode(AuthNameRequest, request);
-  const rights = yield* exchange.begin();
+  const rights = yield* context.begin();
   if (!rights.hasRole(name)) rights.requireRoot();
-  const granted = roleNamed(exchange.replica.state, name);
-  return exchange.reply(AuthRoleGetResponse, { perm: name === ROOT ? [ALL_KEYS] : granted });
+  const granted = roleNamed(context.replica.state, name);
+  return context.reply(AuthRoleGetResponse, { perm: name === ROOT ? [ALL_KEYS] : granted });
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 const NO_SPACE = "8 etcdserver: mvcc: database space exceeded";
 

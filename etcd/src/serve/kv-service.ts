@@ -25,13 +25,13 @@ import {
   sumOver,
   type Operation,
 } from "../state/requests.js";
-import { Rights } from "../state/rights.js";
+import { Authorizer } from "../state/authorizer.js";
 import { single } from "../state/span.js";
 import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
-import type { Exchange, Service } from "./exchange.js";
-import { RECORD_PRICE, priceOf, priceOfPut, priceOfRevoke } from "./prices.js";
+import type { CallContext, Service } from "./call-context.js";
+import { RECORD_PRICE, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
 
 /** A request that lists up to so many keys waits for no other. */
 const SHORT_LIST = 100;
@@ -54,7 +54,7 @@ function isSerializable(operation: Operation): boolean {
 }
 
 /** Does work that takes much memory, when the keyspace has room for it. */
-export function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): Work<T> {
+export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>): Work<T> {
   const turn = backlog.beginList();
   try {
     if (turn !== undefined) yield turn;
@@ -65,10 +65,10 @@ export function* asList<T>({ replica: { backlog } }: Exchange, work: Work<T>): W
 }
 
 /** Reads at one revision while others write. It begins anew if a compaction has taken that away meanwhile. */
-function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation): Work<Reply> {
+function* readAtOneRevision({ replica, outbox }: CallContext, operation: Operation): Work<Reply> {
   const { state } = replica;
   for (;;) {
-    const [run, reply] = [beginRun(state, new Rights(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
+    const [run, reply] = [beginRun(state, new Authorizer(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
     try {
       // Not only at the end: it would keep compacted keys alive, which nothing counts.
       const isWhole = () => run.oldest >= state.record.compactedRevision;
@@ -80,17 +80,17 @@ function* readAtOneRevision({ replica, outbox }: Exchange, operation: Operation)
   }
 }
 
-function* read(exchange: Exchange, operation: Operation): Work<Reply> {
-  yield* exchange.begin(isSerializable(operation));
-  const work = readAtOneRevision(exchange, operation);
-  return yield* sumOver(operation, listedBy) > SHORT_LIST ? asList(exchange, work) : work;
+function* read(context: CallContext, operation: Operation): Work<Reply> {
+  yield* context.begin(isSerializable(operation));
+  const work = readAtOneRevision(context, operation);
+  return yield* sumOver(operation, listedBy) > SHORT_LIST ? asList(context, work) : work;
 }
 
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const indexedBy = (one: Operation): number => (one.kind === "put" ? heapBytesOfKey(one.request.key.length) : 0);
 
 /** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
-export function withRoom({ replica }: Exchange, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
+export function withRoom({ replica }: CallContext, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
   const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
@@ -114,75 +114,75 @@ export function withRoom({ replica }: Exchange, bytes: number, write: () => Work
   throw ERRORS.noSpace;
 }
 
-export const range: Service = (exchange, request) => read(exchange, rangeOperation(decode(RangeRequest, request)));
+export const range: Service = (context, request) => read(context, rangeOperation(decode(RangeRequest, request)));
 
-export const put: Service = (exchange, request) => {
+export const put: Service = (context, request) => {
   const operation = putOperation(decode(PutRequest, request));
-  return withRoom(exchange, indexedBy(operation), () =>
-    exchange.write("put", request, { price: priceOfPut(exchange, operation) }),
+  return withRoom(context, indexedBy(operation), () =>
+    context.write("put", request, { cost: costOfPut(context, operation) }),
   );
 };
 
-export function* deleteRange(exchange: Exchange, request: Uint8Array): Work<Reply> {
-  const price = yield* priceOf(exchange, deleteOperation(decode(DeleteRangeRequest, request)));
-  return yield* exchange.write("deleteRange", request, { price });
+export function* deleteRange(context: CallContext, request: Uint8Array): Work<Reply> {
+  const cost = yield* costOf(context, deleteOperation(decode(DeleteRangeRequest, request)));
+  return yield* context.write("deleteRange", request, { cost });
 }
 
-export function* txn(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* txn(context: CallContext, request: Uint8Array): Work<Reply> {
   const transaction = readTransaction(request);
-  exchange.keep(PART_BYTES * sumOver(transaction, partsOf));
+  context.keep(PART_BYTES * sumOver(transaction, partsOf));
   const puts = has(transaction, "put");
-  if (!puts && !has(transaction, "delete")) return yield* read(exchange, transaction);
+  if (!puts && !has(transaction, "delete")) return yield* read(context, transaction);
   if (transaction.success.length > 1 || transaction.failure.length > 1 || isNested(transaction))
     yield* checkDuplicates(transaction);
-  const price = yield* priceOf(exchange, transaction);
-  const write = () => exchange.write("txn", request, { price });
-  return yield* puts ? withRoom(exchange, sumOver(transaction, indexedBy), write) : write();
+  const cost = yield* costOf(context, transaction);
+  const write = () => context.write("txn", request, { cost });
+  return yield* puts ? withRoom(context, sumOver(transaction, indexedBy), write) : write();
 }
 
 const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>
   success[0]?.kind === "txn" || failure[0]?.kind === "txn";
 
-export function* compact(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* compact(context: CallContext, request: Uint8Array): Work<Reply> {
   const { physical } = decode(CompactionRequest, request);
-  const { replica } = exchange;
-  const reply = yield* exchange.write("compact", request, { price: RECORD_PRICE });
+  const { replica } = context;
+  const reply = yield* context.write("compact", request, { cost: RECORD_PRICE });
   // A replica that has left gets no more entries, and all its rows will go.
   while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;
 }
 
-export const grantLease: Service = (exchange, request) => {
+export const grantLease: Service = (context, request) => {
   decode(LeaseGrantRequest, request);
-  const write = () => exchange.write("grantLease", request, { secret: exchange.replica.host.rng.bytes(8) });
-  return withRoom(exchange, HEAP_BYTES.lease, write, false);
+  const write = () => context.write("grantLease", request, { secret: context.replica.host.rng.bytes(8) });
+  return withRoom(context, HEAP_BYTES.lease, write, false);
 };
 
-export const revokeLease: Service = (exchange, request) =>
-  exchange.write("revokeLease", request, { price: priceOfRevoke(exchange, decode(LeaseRequest, request).id) });
+export const revokeLease: Service = (context, request) =>
+  context.write("revokeLease", request, { cost: costOfRevoke(context, decode(LeaseRequest, request).id) });
 
-export const renewLease: Service = (exchange, request) =>
-  exchange.write("renewLease", toBytes(LeaseRequest, { id: decode(LeaseRequest, request).id }));
+export const renewLease: Service = (context, request) =>
+  context.write("renewLease", toBytes(LeaseRequest, { id: decode(LeaseRequest, request).id }));
 
-export function* timeToLive(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* timeToLive(context: CallContext, request: Uint8Array): Work<Reply> {
   const { id, keys } = decode(LeaseRequest, request);
-  const rights = yield* exchange.begin();
+  const rights = yield* context.begin();
   rights.requireUser();
-  return keys ? yield* asList(exchange, withKeys(exchange, rights, id)) : timeLeft(exchange, id);
+  return keys ? yield* asList(context, withKeys(context, rights, id)) : timeLeft(context, id);
 }
 
-function timeLeft(exchange: Exchange, id: bigint): Reply {
-  const { state, group } = exchange.replica;
+function timeLeft(context: CallContext, id: bigint): Reply {
+  const { state, group } = context.replica;
   const lease = state.leases.get(id);
-  if (lease === undefined) return exchange.reply(LeaseTimeToLiveResponse, { id, ttl: -1 });
+  if (lease === undefined) return context.reply(LeaseTimeToLiveResponse, { id, ttl: -1 });
   const ttl = Math.min(lease.ttlSeconds, Math.max(0, Math.floor((lease.endsAt - group.now()) / 1_000)));
-  return exchange.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
+  return context.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
 }
 
-function* withKeys(exchange: Exchange, rights: Rights, id: bigint): Work<Reply> {
-  const { replica } = exchange;
+function* withKeys(context: CallContext, rights: Authorizer, id: bigint): Work<Reply> {
+  const { replica } = context;
   const { reply, held } = yield* replica.betweenEntries(() => ({
-    reply: timeLeft(exchange, id),
+    reply: timeLeft(context, id),
     held: [...(replica.state.leases.get(id)?.keys ?? [])],
   }));
   const endsStep = keyCounter();
@@ -194,14 +194,14 @@ function* withKeys(exchange: Exchange, rights: Rights, id: bigint): Work<Reply> 
   return reply;
 }
 
-export function* listLeases(exchange: Exchange): Work<Reply> {
-  (yield* exchange.begin()).requireRoot();
-  return yield* asList(exchange, allLeases(exchange));
+export function* listLeases(context: CallContext): Work<Reply> {
+  (yield* context.begin()).requireRoot();
+  return yield* asList(context, allLeases(context));
 }
 
-function* allLeases(exchange: Exchange): Work<Reply> {
-  const reply = exchange.reply(HeaderResponse, {});
-  for (const [at, { id }] of [...exchange.replica.state.leases.values()].entries()) {
+function* allLeases(context: CallContext): Work<Reply> {
+  const reply = context.reply(HeaderResponse, {});
+  for (const [at, { id }] of [...context.replica.state.leases.values()].entries()) {
     reply.field(2, toBytes(LeaseRequest, { id }));
     if (at % STEP_KEYS === 0) yield;
   }

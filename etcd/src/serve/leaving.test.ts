@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 describe("a replica that is removed", () => {
   let rig: Rig;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Rig } from "../testing/rig.js";
+import { Rig } from "../testing/test-cluster.js";
 
 describe("a keyspace without a quorum", () => {
   it("gives a snapshot and a hash, also after a restart, but only when an election would be over", async () => {

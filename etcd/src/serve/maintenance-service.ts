@@ -33,10 +33,10 @@ import { requireRevision } from "../state/range.js";
 import { ROW, versionOfRow } from "../state/rows.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
-import type { Exchange, Service } from "./exchange.js";
+import type { CallContext, Service } from "./call-context.js";
 import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
-import { RECORD_PRICE } from "./prices.js";
+import { RECORD_PRICE } from "./write-cost.js";
 
 const MOVES_PER_HOUR = 10;
 
@@ -60,25 +60,25 @@ const OUTRUN_SNAPSHOT = new EtcdError(
   "rhea: the keyspace has written more than its quota during the snapshot: save it faster, or raise the quota",
 );
 
-export function* status(exchange: Exchange): Work<Reply> {
-  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireUser();
-  return statusNow(exchange);
+export function* status(context: CallContext): Work<Reply> {
+  (yield* context.replica.admitAsMember(context.outbox.call)).requireUser();
+  return statusNow(context);
 }
 
 /** The status, after waiting for all that a read of this kind waits for. As etcd's health and metrics, it needs no user. */
 export function probe(kind: "member" | "serializable" | "linearizable"): Service {
-  return function* (exchange) {
-    if (kind === "member") yield* exchange.replica.admitAsMember(exchange.outbox.call);
-    else yield* exchange.begin(kind === "serializable");
-    return statusNow(exchange);
+  return function* (context) {
+    if (kind === "member") yield* context.replica.admitAsMember(context.outbox.call);
+    else yield* context.begin(kind === "serializable");
+    return statusNow(context);
   };
 }
 
-function statusNow(exchange: Exchange): Reply {
-  const { state, group, isLearner } = exchange.replica;
+function statusNow(context: CallContext): Reply {
+  const { state, group, isLearner } = context.replica;
   const { leaderStoreId: leader, appliedIndex } = group;
   const alarms = state.record.isOutOfSpace ? [`memberID:${leader} alarm:NOSPACE `] : [];
-  return exchange.reply(StatusResponse, {
+  return context.reply(StatusResponse, {
     version: VERSION,
     storageVersion: VERSION,
     dbSize: state.bytes,
@@ -94,50 +94,50 @@ function statusNow(exchange: Exchange): Reply {
   });
 }
 
-export function* alarm(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const { action, alarm: type } = decode(AlarmRequest, request);
-  const { state, group } = exchange.replica;
-  const rights = yield* exchange.begin();
+  const { state, group } = context.replica;
+  const rights = yield* context.begin();
   if (action === AlarmAction.GET) rights.requireUser();
   else rights.requireRoot();
   const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
-  if (isAsked && action !== AlarmAction.GET) yield* exchange.write("setAlarm", request, { price: RECORD_PRICE });
+  if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_PRICE });
   const alarms = isListed ? [{ memberId: group.leaderStoreId, alarm: AlarmType.NOSPACE }] : [];
-  return exchange.reply(AlarmResponse, { alarms });
+  return context.reply(AlarmResponse, { alarms });
 }
 
-export function* defragment(exchange: Exchange): Work<Reply> {
-  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireRoot();
-  const { logger, name } = exchange.replica;
+export function* defragment(context: CallContext): Work<Reply> {
+  (yield* context.replica.admitAsMember(context.outbox.call)).requireRoot();
+  const { logger, name } = context.replica;
   logger.log("info", "defragmentation does nothing: compaction gives space back by itself", { keyspace: name });
-  return exchange.reply(HeaderResponse, {});
+  return context.reply(HeaderResponse, {});
 }
 
 /** A survivor's state is all that is left when the quorum is lost for good, so root gets it as in etcd. True: that is the case, and it may be old. */
-function* beginRescue(exchange: Exchange): Work<boolean> {
-  const { replica, outbox } = exchange;
+function* beginRescue(context: CallContext): Work<boolean> {
+  const { replica, outbox } = context;
   const isLeaderless = replica.standing.isLeaderless && !(yield* waitFor(replica.standing.doubt()));
-  (yield* isLeaderless ? replica.admitAsMember(outbox.call) : exchange.begin()).requireRoot();
+  (yield* isLeaderless ? replica.admitAsMember(outbox.call) : context.begin()).requireRoot();
   return isLeaderless;
 }
 
-export function* hash(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* hash(context: CallContext, request: Uint8Array): Work<Reply> {
   const asked = decode(HashKVRequest, request).revision;
-  yield* beginRescue(exchange);
-  return yield* asList(exchange, hashAt(exchange, asked));
+  yield* beginRescue(context);
+  return yield* asList(context, hashAt(context, asked));
 }
 
-function* hashAt(exchange: Exchange, asked: number): Work<Reply> {
-  const { state } = exchange.replica;
+function* hashAt(context: CallContext, asked: number): Work<Reply> {
+  const { state } = context.replica;
   requireRevision(state, asked, state.revision);
   const hashRevision = asked > 0 ? asked : state.revision;
   const compactRevision = state.record.compactedRevision || -1;
-  return exchange.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
+  return context.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
 }
 
 /** Each move of the leader interrupts that of a replica, so a tenant could keep a store from being drained. */
-function countMove(replica: Exchange["replica"]): void {
+function countMove(replica: CallContext["replica"]): void {
   const nowMs = replica.host.clock.monotonicMs();
   replica.movesAtMs = replica.movesAtMs.filter((atMs) => nowMs - atMs < 3_600_000);
   if (replica.movesAtMs.length >= MOVES_PER_HOUR)
@@ -148,27 +148,27 @@ function countMove(replica: Exchange["replica"]): void {
   replica.movesAtMs.push(nowMs);
 }
 
-export function* moveLeader(exchange: Exchange, request: Uint8Array): Work<Reply> {
+export function* moveLeader(context: CallContext, request: Uint8Array): Work<Reply> {
   const { targetId } = decode(MoveLeaderRequest, request);
-  const { group } = exchange.replica;
-  (yield* exchange.begin()).requireRoot();
+  const { group } = context.replica;
+  (yield* context.begin()).requireRoot();
   if (!group.members.some(({ storeId, isLearner }) => storeId === targetId && !isLearner)) throw ERRORS.badTransferee;
-  if (targetId === group.leaderStoreId) return exchange.reply(HeaderResponse, {});
-  countMove(exchange.replica);
+  if (targetId === group.leaderStoreId) return context.reply(HeaderResponse, {});
+  countMove(context.replica);
   try {
     yield group.transferTo(targetId);
   } catch {
     throw new EtcdError(CODE.unavailable, "etcdserver: request timed out, leader transfer took too long");
   }
-  return exchange.reply(HeaderResponse, {});
+  return context.reply(HeaderResponse, {});
 }
 
-export function* listMembers(exchange: Exchange): Work<Reply> {
-  (yield* exchange.replica.admitAsMember(exchange.outbox.call)).requireUser();
-  const { group, host } = exchange.replica;
+export function* listMembers(context: CallContext): Work<Reply> {
+  (yield* context.replica.admitAsMember(context.outbox.call)).requireUser();
+  const { group, host } = context.replica;
   const stores = host.stores();
   // Without a certificate the stores' URLs lead to the default keyspace: a client that followed them would read and write there.
-  const isProxied = exchange.outbox.call.caller?.authority === "" && exchange.replica.name !== DEFAULT_KEYSPACE;
+  const isProxied = context.outbox.call.caller?.authority === "" && context.replica.name !== DEFAULT_KEYSPACE;
   const members = group.members.map(({ storeId: id, isLearner }) => {
     const { name = "", address = "", etcdUrl = "" } = stores.find(({ storeId }) => storeId === id) ?? {};
     return {
@@ -179,21 +179,21 @@ export function* listMembers(exchange: Exchange): Work<Reply> {
       clientUrls: isProxied || etcdUrl === "" ? [] : [etcdUrl],
     };
   });
-  return exchange.reply(MemberListResponse, { members });
+  return context.reply(MemberListResponse, { members });
 }
 
-export function* snapshot(exchange: Exchange): Work<Reply> {
-  const { replica, outbox } = exchange;
-  if (yield* beginRescue(exchange)) {
+export function* snapshot(context: CallContext): Work<Reply> {
+  const { replica, outbox } = context;
+  if (yield* beginRescue(context)) {
     const fields = { keyspace: replica.name, revision: replica.state.revision };
     replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
   }
   // Between two entries, the rows are what the state says.
   while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
-  exchange.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
+  context.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
   const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
-  const stopLimiting = limitSnapshot(exchange);
+  const stopLimiting = limitSnapshot(context);
   const pieces = snapshotFile(imageOf(replica, [...walks]), () => replica.nextSlice());
   replica.snapshots++;
   try {
@@ -214,7 +214,7 @@ export function* snapshot(exchange: Exchange): Work<Reply> {
 }
 
 /** Ends the call when it has kept the disk's space for too long, or too much of it. Returns what stops that. */
-function limitSnapshot({ replica: { state, host }, outbox }: Exchange): () => void {
+function limitSnapshot({ replica: { state, host }, outbox }: CallContext): () => void {
   const endMs = host.clock.monotonicMs() + SNAPSHOT.leastMs + state.bytes / SNAPSHOT.bytesPerMs;
   const mostBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.leastWrittenBytes);
   const look = (): void => {
@@ -249,8 +249,8 @@ function imageOf(replica: Replica, walks: RowWalk[]): Image {
   };
 }
 
-export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
-  const { replica, outbox } = exchange;
+export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
+  const { replica, outbox } = context;
   const { state, group, name } = replica;
   const request = decode(ManageKeyspaceRequest, bytes);
   if (outbox.call.caller !== null || request.name !== name) throw ERRORS.permissionDenied;
@@ -272,7 +272,7 @@ export function* manage(exchange: Exchange, bytes: Uint8Array): Work<Reply> {
       `keyspace ${name}: this needs feature level ${KEYSPACE_AUTH_LEVEL}, and the cluster is at ${group.featureLevel}: upgrade all stores and PD members`,
     );
   if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
-  else yield* exchange.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
+  else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
   const stored = state.record.settings;
   const settings =

@@ -1,13 +1,13 @@
 /** Every call that a keyspace takes, with where it has to go and whether it may be sent twice. */
 import { KeyspaceMethods } from "@rhea/proto";
 import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
-import { DEAF, outcomeOf, type Handed } from "../handed.js";
+import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { MemoryPressure } from "../memory-pressure.js";
 import type { Action } from "../state/commands.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { WatchStream } from "../watch/stream.js";
 import * as auth from "./auth-service.js";
-import { Exchange, type Service } from "./exchange.js";
+import { CallContext, type Service } from "./call-context.js";
 import * as kv from "./kv-service.js";
 import * as maintenance from "./maintenance-service.js";
 import type { Replica } from "./replica.js";
@@ -33,7 +33,7 @@ const reads = (service: Service | undefined): Method => ({
 const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable: false, isPatient: false, service });
 const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
 const sheddable = (method: Method): Method => ({ ...method, isSheddable: true });
-const changesAuth = (action: Action): Method => writes((exchange, request) => auth.change(exchange, action, request));
+const changesAuth = (action: Action): Method => writes((context, request) => auth.change(context, action, request));
 
 /** The paths of the calls that pages are made of. */
 export const PROBE = {
@@ -99,11 +99,11 @@ export function unknownMethod(path: string): EtcdError {
 }
 
 /** Queued jobs hold memory even after their calls are cancelled. Lease renewals have their own budget. */
-const hasMemoryFor = ({ path }: Handed, { tenant }: Replica): boolean =>
+const hasMemoryFor = ({ path }: ReplicaCall, { tenant }: Replica): boolean =>
   path === KEEP_ALIVE_PATH || tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
 
 /** Lets this store's replica take a call, or says that it cannot. */
-export function serveHere(replica: Replica | undefined, call: Handed, pressure: MemoryPressure): CallListener {
+export function serveHere(replica: Replica | undefined, call: ReplicaCall, pressure: MemoryPressure): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));
   else if (
@@ -115,6 +115,8 @@ export function serveHere(replica: Replica | undefined, call: Handed, pressure: 
   else if (call.caller !== null && (pressure.isSuspended(replica.tenant) || !hasMemoryFor(call, replica)))
     call.end(outcomeOf(ERRORS.tooManyRequests, replica.leaderStoreId));
   else
-    return method.service === undefined ? new WatchStream(call, replica) : new Exchange(call, replica, method.service);
-  return DEAF;
+    return method.service === undefined
+      ? new WatchStream(call, replica)
+      : new CallContext(call, replica, method.service);
+  return NOOP_LISTENER;
 }

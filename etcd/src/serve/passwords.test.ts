@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
 import { compareSync, hashSync } from "bcryptjs";
-import { Rig } from "../testing/rig.js";
+import { Rig } from "../testing/test-cluster.js";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 

@@ -8,7 +8,7 @@ import { ERRORS, type EtcdError } from "../status.js";
 import type { WriteWindow } from "./write-window.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
-/** In a price, it makes an operation of a transaction count as a command. */
+/** In a cost, it makes an operation of a transaction count as a command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 /** Their bytes count against their calls' memory budgets. */
 const MAX_WAITING_COMMANDS = 16_384;
@@ -18,14 +18,14 @@ export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
 const INHERITED_UNITS = 1 << 14;
 
 /** See prices.ts. */
-export interface Price {
+export interface Cost {
   /** It counts as so much longer while it is under way. */
   readonly bytes: number;
   readonly puts: number;
   /** Of its long puts. */
   readonly longBytes?: number;
 }
-const PLAIN: Price = { bytes: 0, puts: 0 };
+const PLAIN: Cost = { bytes: 0, puts: 0 };
 
 /** The call that has caused a write. */
 interface Asker {
@@ -115,13 +115,13 @@ export class Proposals {
   }
 
   /** Resolves to the command's response. Rejects with an EtcdError. */
-  submit(init: KeyspaceCommandInit, price = PLAIN, asker?: Asker): Promise<Reply> {
+  submit(init: KeyspaceCommandInit, cost = PLAIN, asker?: Asker): Promise<Reply> {
     if (this.#waiting.length >= MAX_WAITING_COMMANDS) return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
-    const bytes = command.length + price.bytes;
-    const units = price.puts === 0 ? 0 : price.puts + (command.length >> 8);
+    const bytes = command.length + cost.bytes;
+    const units = cost.puts === 0 ? 0 : cost.puts + (command.length >> 8);
     const { term } = this.#group;
-    const { longBytes = 0 } = price;
+    const { longBytes = 0 } = cost;
     this.takenUnits += units;
     this.longBytes += longBytes;
     return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { queryObjects } from "node:v8";
 import { KeyspaceAction } from "@rhea/proto";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 describe("a replica of a large keyspace", function () {
   this.timeout(60_000);

@@ -3,7 +3,7 @@ import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@
 import type { LaneName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
-import type { Handed } from "../handed.js";
+import type { ReplicaCall } from "../replica-call.js";
 import type { Committed, Group, Host, Row, RowWalk } from "../host.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
@@ -11,18 +11,18 @@ import { Reply } from "../replies/reply.js";
 import { applyCommand } from "../state/commands.js";
 import type { Version } from "../state/key-index.js";
 import { KeyspaceState } from "../state/keyspace-state.js";
-import { Rights, requireEntry } from "../state/rights.js";
+import { Authorizer, requireEntry } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { Bookmarks } from "../watch/bookmarks.js";
 import { WatchHub } from "../watch/hub.js";
 import type { WatchStream, Watched } from "../watch/stream.js";
 import { perform, waitFor, type Work } from "../work.js";
-import { FollowerRoom } from "./follower-room.js";
+import { FollowerCapacity } from "./follower-capacity.js";
 import type { HeapGuard } from "./heap-guard.js";
 import type { Passwords } from "./passwords.js";
 import { COST_MS, Proposal, Proposals } from "./proposals.js";
-import { LEADERLESS_MS, Standing } from "./standing.js";
-import { Upkeep } from "./upkeep.js";
+import { LEADERLESS_MS, ReplicaHealth } from "./replica-health.js";
+import { LeaderTasks } from "./leader-tasks.js";
 import { WriteWindow } from "./write-window.js";
 
 /** A replica without calls, leases or new entries is looked at only so often. */
@@ -47,9 +47,9 @@ export class Replica implements Watched {
   readonly tenant: Tenant;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
-  readonly followerRoom: FollowerRoom;
+  readonly followerRoom: FollowerCapacity;
   readonly state: KeyspaceState;
-  readonly standing: Standing;
+  readonly standing: ReplicaHealth;
   readonly backlog: Backlog;
   readonly calls = new Set<Outbox>();
   readonly streams = new Set<WatchStream>();
@@ -69,7 +69,7 @@ export class Replica implements Watched {
   movesAtMs: number[] = [];
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
-  readonly #upkeep: Upkeep;
+  readonly #leaderTasks: LeaderTasks;
   readonly #bookmarks: Bookmarks;
   /** Undefined once the state is in memory. */
   #loading: Promise<void> | undefined;
@@ -89,7 +89,7 @@ export class Replica implements Watched {
     ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = means);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.tenant.budgets.responses);
-    this.followerRoom = new FollowerRoom(group, this.host.storeId, means.askIndexLimit);
+    this.followerRoom = new FollowerCapacity(group, this.host.storeId, means.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
     this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
@@ -97,10 +97,15 @@ export class Replica implements Watched {
     this.backlog.onRoom = () => this.hub.wake();
     this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
-    this.#upkeep = new Upkeep(this);
+    this.#leaderTasks = new LeaderTasks(this);
     // Its load is over only with the entries that came meanwhile.
     const onCaughtUp = () => this.#isClosed || group.setLoading(false);
-    this.standing = new Standing({ group, clock: this.host.clock, isLedElsewhere: means.isLedElsewhere, onCaughtUp });
+    this.standing = new ReplicaHealth({
+      group,
+      clock: this.host.clock,
+      isLedElsewhere: means.isLedElsewhere,
+      onCaughtUp,
+    });
     this.#loading = this.#load();
     this.#loading.catch((error: unknown) => this.#isClosed || group.fail(RheaError.from(error)));
   }
@@ -121,7 +126,7 @@ export class Replica implements Watched {
     return [...this.calls].some(({ isBound }) => isBound);
   }
 
-  lacksLeaderFor({ requiresLeader }: Pick<Handed, "requiresLeader">): boolean {
+  lacksLeaderFor({ requiresLeader }: Pick<ReplicaCall, "requiresLeader">): boolean {
     return requiresLeader && this.isServing && this.standing.isLeaderless && !this.standing.isStranded;
   }
 
@@ -157,12 +162,12 @@ export class Replica implements Watched {
   }
 
   /** Before {@link Replica.admit}: what another store has answered is not known here. */
-  noteRequest({ isRelayed }: Handed): void {
+  noteRequest({ isRelayed }: ReplicaCall): void {
     if (isRelayed === true && !this.group.isLeader && !this.standing.isLeaderless) this.standing.noteAnswerElsewhere();
   }
 
   /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
-  *admit(call: Handed): Work<Rights> {
+  *admit(call: ReplicaCall): Work<Authorizer> {
     if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
     if (this.standing.isLeaderless) this.standing.doubtSeldom();
     const rights = yield* this.admitAsMember(call);
@@ -171,15 +176,15 @@ export class Replica implements Watched {
   }
 
   /** For questions about this member, which have to be answered without a quorum too. */
-  *admitAsMember({ caller }: Handed): Work<Rights> {
+  *admitAsMember({ caller }: ReplicaCall): Work<Authorizer> {
     const ownAnswers = this.standing.ownAnswers();
     if (ownAnswers !== undefined) yield ownAnswers;
     try {
-      return new Rights(this.state, caller);
+      return new Authorizer(this.state, caller);
     } catch {
       // The keyspace, its CA or the user may be newer than what is applied here.
       yield* this.standing.catchUp();
-      return new Rights(this.state, caller);
+      return new Authorizer(this.state, caller);
     }
   }
 
@@ -237,7 +242,7 @@ export class Replica implements Watched {
     this.state.forgetFresh();
     this.hub.forgetIdleTrail();
     this.backlog.tick(nowMs);
-    this.#upkeep.tick(nowMs);
+    this.#leaderTasks.tick(nowMs);
     this.followerRoom.tick(nowMs, this.state.heapBytes);
     if (this.calls.size + this.state.leases.size === 0 && this.standing.rest(nowMs, REST_MS))
       this.#restsUntilMs = nowMs + REST_MS;
@@ -340,7 +345,7 @@ export class Replica implements Watched {
     this.isApplying = false;
     this.hub.handOut(state.takeChanges());
     if (state.record !== before) this.#applyWeight();
-    if (state.record !== before) this.#upkeep.sweep();
+    if (state.record !== before) this.#leaderTasks.sweep();
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
     this.#endWaits();
     finish();

@@ -12,10 +12,10 @@ import {
   type Permission,
 } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
-import { ROOT } from "./accounts.js";
+import { ROOT } from "./auth-store.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
-import { Rights } from "./rights.js";
+import { Authorizer } from "./authorizer.js";
 import { spanOf } from "./span.js";
 
 const TYPES: readonly number[] = Object.values(PermissionType);
@@ -26,7 +26,7 @@ function change<Request>(
   apply: (state: KeyspaceState, request: Request, secret: Uint8Array) => unknown,
 ) {
   return ({ state, caller, request, secret }: Application): void => {
-    new Rights(state, caller).requireRoot();
+    new Authorizer(state, caller).requireRoot();
     const isCounted = apply(state, decode(codec, request), secret) !== false;
     if (isCounted) state.update({ authRevision: state.record.authRevision + 1 });
   };

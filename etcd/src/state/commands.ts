@@ -9,16 +9,16 @@ import { compact, sweep } from "./compaction.js";
 import { expireLease, grantLease, renewLease, revokeLease } from "./lease-commands.js";
 import { manage } from "./manage.js";
 import { deleteOperation, putOperation, readTransaction, type Operation } from "./requests.js";
-import { Rights } from "./rights.js";
+import { Authorizer } from "./authorizer.js";
 import { beginRun, execute } from "./transaction.js";
 
 const writing =
   (read: (request: Uint8Array) => Operation) =>
   ({ state, caller, request, reply }: Application): Work<void> =>
-    execute(beginRun(state, new Rights(state, caller), true), read(request), reply);
+    execute(beginRun(state, new Authorizer(state, caller), true), read(request), reply);
 
 function setAlarm({ state, caller, request }: Application): void {
-  new Rights(state, caller).requireRoot();
+  new Authorizer(state, caller).requireRoot();
   state.update({ isOutOfSpace: decode(AlarmRequest, request).action === AlarmAction.ACTIVATE });
 }
 

@@ -7,14 +7,14 @@ import { STEP_KEYS, type Work } from "../work.js";
 import type { Application } from "./command.js";
 import { obsoleteCount, type History } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
-import { Rights } from "./rights.js";
+import { Authorizer } from "./authorizer.js";
 import { NO_END } from "./span.js";
 
 /** What one sweep does at most. All replicas must have the same numbers, so changing one takes a feature level. */
 const SWEEP = { keys: 8_192, rows: 512 } as const;
 
 export function compact({ state, request, caller }: Application): void {
-  new Rights(state, caller).requireRoot();
+  new Authorizer(state, caller).requireRoot();
   const { revision } = decode(CompactionRequest, request);
   const { compactedRevision } = state.record;
   if (revision === 0 && compactedRevision === 0) return;

@@ -9,7 +9,7 @@ import { KeyValue, type KeyValueInit } from "@rhea/proto/etcd";
 import type { Row, Rows } from "../host.js";
 import { IdMap } from "../id-map.js";
 import { ERRORS } from "../status.js";
-import { Accounts } from "./accounts.js";
+import { AuthStore } from "./auth-store.js";
 import { KeyIndex, liveAt, type History, type Version } from "./key-index.js";
 import { ROW, ROW_OVERHEAD, leaseKey, leaseOfKey, subOfKey, versionKey } from "./rows.js";
 
@@ -53,7 +53,7 @@ export function changeOf(history: History, version: Version): Change {
 export class KeyspaceState {
   readonly index = new KeyIndex();
   readonly leases = new IdMap<Lease>();
-  readonly accounts: Accounts;
+  readonly accounts: AuthStore;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;
   /** Of all rows that this replica has put, also those that are gone again. */
@@ -84,7 +84,7 @@ export class KeyspaceState {
         onWrite(value?.length ?? 0);
       },
     };
-    this.accounts = new Accounts(this.#rows);
+    this.accounts = new AuthStore(this.#rows);
   }
 
   get record(): Readonly<KeyspaceRecord> {

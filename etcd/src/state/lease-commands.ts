@@ -6,7 +6,7 @@ import { ERRORS, decode } from "../status.js";
 import { costOfKey, keyCounter, sortInSteps, type Work } from "../work.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState, Lease } from "./keyspace-state.js";
-import { Rights } from "./rights.js";
+import { Authorizer } from "./authorizer.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import { compareKeys } from "./span.js";
 import { requireLease } from "./transaction.js";
@@ -17,7 +17,7 @@ const STEP_DELETIONS = 32;
 
 /** `secret`: 8 random bytes. Ids that we choose fit a JavaScript number. */
 export function grantLease({ state, request, caller, secret, stamp, reply }: Application): void {
-  new Rights(state, caller).requireUser();
+  new Authorizer(state, caller).requireUser();
   const asked = decode(LeaseGrantRequest, request);
   if (asked.ttl > LEASE_TTL.max) throw ERRORS.leaseTooLong;
   const id = asked.id === 0n ? (asBuffer(secret).readBigUInt64BE() >> 11n) | (1n << 52n) : asked.id;
@@ -34,7 +34,7 @@ export function startLease(state: KeyspaceState, id: bigint, ttlSeconds: number,
 
 /** One that is past its end, and not revoked yet, is renewed too. One that is gone has no time to live. */
 export function renewLease({ state, request, caller, stamp, reply }: Application): void {
-  new Rights(state, caller).requireUser();
+  new Authorizer(state, caller).requireUser();
   const { id } = decode(LeaseRequest, request);
   const ttl = state.leases.get(id)?.ttlSeconds ?? 0;
   if (ttl > 0) startLease(state, id, ttl, stamp);
@@ -43,7 +43,7 @@ export function renewLease({ state, request, caller, stamp, reply }: Application
 
 export function* revokeLease({ state, request, caller }: Application): Work<void> {
   const { id } = decode(LeaseRequest, request);
-  yield* requireLease(state, new Rights(state, caller), id);
+  yield* requireLease(state, new Authorizer(state, caller), id);
   const lease = state.leases.get(id);
   if (lease === undefined) throw ERRORS.leaseNotFound;
   yield* end(state, lease);
@@ -51,7 +51,7 @@ export function* revokeLease({ state, request, caller }: Application): Work<void
 
 /** The leader's word that a lease is over. A renewal may have come in between. */
 export function* expireLease({ state, request, stamp }: Application): Work<void> {
-  new Rights(state, null).requireRoot();
+  new Authorizer(state, null).requireRoot();
   const lease = state.leases.get(decode(LeaseRequest, request).id);
   if (lease !== undefined && lease.endsAt <= stamp) yield* end(state, lease);
 }

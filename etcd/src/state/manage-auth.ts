@@ -4,7 +4,7 @@ import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/p
 import { flawOfBcryptHash, isScryptHash } from "../password-hash.js";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
-import { Accounts, MAX_PERMISSIONS } from "./accounts.js";
+import { AuthStore, MAX_PERMISSIONS } from "./auth-store.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 
 const TYPES: readonly number[] = Object.values(PermissionType);
@@ -22,7 +22,7 @@ export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, 
   if (state.record.state !== Phase.KEYSPACE_LOADING) throw refused(name, "it is not being loaded");
   if (auth === null || !Number.isSafeInteger(auth.revision)) throw invalid(name, "its auth state is malformed");
   try {
-    yield* saveAll(new Accounts({ put: () => undefined }), name, auth);
+    yield* saveAll(new AuthStore({ put: () => undefined }), name, auth);
   } catch (error) {
     // Clients would retry this code.
     throw error instanceof EtcdError && error.code === CODE.resourceExhausted ? refused(name, error.message) : error;
@@ -37,7 +37,7 @@ export function* loadAuth(state: KeyspaceState, request: ManageKeyspaceRequest, 
   state.update({ isAuthEnabled: auth.isEnabled, authRevision: Math.max(1, auth.revision), tokenSecret });
 }
 
-function* saveAll(accounts: Accounts, keyspace: string, auth: KeyspaceAuth): Work<void> {
+function* saveAll(accounts: AuthStore, keyspace: string, auth: KeyspaceAuth): Work<void> {
   let permissionCount = 0;
   for (const bytes of auth.roles) {
     const { name, permissions } = decode(StoredRole, bytes);

@@ -11,7 +11,7 @@ import { KeyValue, LeaseGrantRequest, type KeyValueInit } from "@rhea/proto/etcd
 import { rejection } from "@rhea/testkit";
 import { encodeRequest } from "../testing/api.js";
 import { eventsOf } from "../testing/caller.js";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 import { numberOf, type Action } from "./commands.js";
 
 const { KEYSPACE_CREATE: CREATE, KEYSPACE_DELETE: DELETE, KEYSPACE_LOAD: LOAD, KEYSPACE_OPEN: OPEN } = KeyspaceAction;

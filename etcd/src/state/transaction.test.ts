@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createRandom } from "@rhea/testkit";
 import { eventsOf } from "../testing/caller.js";
 import type { MemoryPeer } from "../testing/memory-group.js";
-import { ALL, Rig } from "../testing/rig.js";
+import { ALL, Rig } from "../testing/test-cluster.js";
 import { Rounds } from "../testing/rounds.js";
 
 /** What a replica has in memory. */

@@ -4,12 +4,12 @@ import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, keyCounter, type Work } from "../work.js";
-import { isTooMuchEffort } from "./effort.js";
+import { isTooMuchEffort } from "./txn-cost.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { eachLive, range, requireRevision } from "./range.js";
 import type { Operation, OperationOf, Transaction } from "./requests.js";
-import type { Rights } from "./rights.js";
+import type { Authorizer } from "./authorizer.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import { single } from "./span.js";
 
@@ -29,7 +29,7 @@ type Step =
 /** One request on its way through the state. */
 export interface Run {
   readonly state: KeyspaceState;
-  readonly rights: Rights;
+  readonly rights: Authorizer;
   /** What it compares at; it reads there too, until it has written. */
   readonly revision: number;
   /** It is a command of the log, which waits for it. */
@@ -41,7 +41,7 @@ export interface Run {
   hasWritten: boolean;
 }
 
-export function beginRun(state: KeyspaceState, rights: Rights, isApplied = false): Run {
+export function beginRun(state: KeyspaceState, rights: Authorizer, isApplied = false): Run {
   const { revision } = state;
   return { state, rights, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
 }
@@ -77,7 +77,7 @@ export function* authorize(run: Run, operation: Operation, checkedLeases = new I
 }
 
 /** Whoever may use a lease may end its keys. */
-export function* requireLease(state: KeyspaceState, rights: Rights, id: bigint): Work<void> {
+export function* requireLease(state: KeyspaceState, rights: Authorizer, id: bigint): Work<void> {
   rights.requireUser();
   if (rights.isRoot) return;
   const endsStep = keyCounter();

@@ -1,7 +1,7 @@
-/** A client at a store's door. */
+/** A client at a store's authenticator. */
 import assert from "node:assert/strict";
 import type { VirtualTime } from "@rhea/testkit";
-import type { Call, CallListener, Entrance, Status } from "../call.js";
+import type { Call, CallListener, Session, Status } from "../call.js";
 import { Passwords } from "../serve/passwords.js";
 import { answerOf, encodeRequest, pathOf, type Answer, type Name, type Request } from "./api.js";
 
@@ -41,7 +41,7 @@ export class TestCall<N extends Name> implements Call {
   #isBlocked = false;
   #unread: Buffer = Buffer.alloc(0);
 
-  constructor(name: N, entrance: Entrance, time: VirtualTime, manner: Manner) {
+  constructor(name: N, session: Session, time: VirtualTime, manner: Manner) {
     this.path = pathOf(name);
     this.token = manner.token ?? "";
     this.requiresLeader = manner.requiresLeader ?? false;
@@ -49,7 +49,7 @@ export class TestCall<N extends Name> implements Call {
     this.#readMs = manner.readMs ?? 0;
     this.#name = name;
     this.#time = time;
-    this.#listener = entrance.serve(this);
+    this.#listener = session.serve(this);
   }
 
   send(request: Request<N>): this {
@@ -122,16 +122,16 @@ export class TestCall<N extends Name> implements Call {
 }
 
 export class Caller {
-  readonly #entrance: Entrance;
+  readonly #session: Session;
   readonly #time: VirtualTime;
 
-  constructor(entrance: Entrance, time: VirtualTime) {
-    this.#entrance = entrance;
+  constructor(session: Session, time: VirtualTime) {
+    this.#session = session;
     this.#time = time;
   }
 
   open<N extends Name>(name: N, manner: Manner = {}): TestCall<N> {
-    return new TestCall(name, this.#entrance, this.#time, manner);
+    return new TestCall(name, this.#session, this.#time, manner);
   }
 
   begin<N extends Name>(name: N, request: Request<N>, manner: Manner = {}): TestCall<N> {

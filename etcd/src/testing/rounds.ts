@@ -5,9 +5,9 @@ import { KeyspaceCommand } from "@rhea/proto";
 import type { SimRandom } from "@rhea/testkit";
 import { ERRORS } from "../status.js";
 import { encodeRequest, type Ask } from "./api.js";
-import { randomAsk } from "./random-asks.js";
+import { randomAsk } from "./random-requests.js";
 import { Reference } from "./reference.js";
-import { keysUpTo, type Rig } from "./rig.js";
+import { keysUpTo, type Rig } from "./test-cluster.js";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 

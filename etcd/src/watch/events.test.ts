@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Rig } from "../testing/rig.js";
+import { Rig } from "../testing/test-cluster.js";
 
 describe("a response with events", () => {
   it("has the bytes of all earlier versions, since one store may finish what another has begun", async () => {

@@ -5,7 +5,7 @@ import { createRandom, type SimRandom } from "@rhea/testkit";
 import { Reply } from "../replies/reply.js";
 import type { Request } from "../testing/api.js";
 import { eventsOf, type TestCall } from "../testing/caller.js";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 import { Rounds } from "../testing/rounds.js";
 import { WatchStream } from "./stream.js";
 

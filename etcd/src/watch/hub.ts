@@ -13,7 +13,7 @@ import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, perform, type Work } from "../work.js";
 import { pagesOf, since, tasteKey, type Page, type Taste } from "./events.js";
-import { Trail } from "./trail.js";
+import { ChangeHistory } from "./change-history.js";
 
 /** One stream, as its watchers see it. */
 export interface Listener {
@@ -83,7 +83,7 @@ class Feed {
   ended: number;
   isRunning = false;
   /** For those who are behind. */
-  trail: Trail | undefined;
+  trail: ChangeHistory | undefined;
   readonly awaitingProgress = new Set<Listener>();
 
   constructor(revision: number) {
@@ -321,9 +321,10 @@ export class WatchHub {
     return hasRoom && listener.behind.has(watcher) && trail?.covers(span, next) === true;
   }
 
-  #trailFor({ span, next }: Watcher): Trail {
+  #trailFor({ span, next }: Watcher): ChangeHistory {
     const feed = this.#feed;
-    const trail = feed?.trail?.covers(span, next) === true ? feed.trail : new Trail(this.#means.state, span, next);
+    const trail =
+      feed?.trail?.covers(span, next) === true ? feed.trail : new ChangeHistory(this.#means.state, span, next);
     if (feed !== undefined) feed.trail = trail;
     return trail;
   }

@@ -9,13 +9,13 @@ import {
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
 import { CALL_BYTES, weightOfRequest, type CallListener, type Status } from "../call.js";
-import type { Handed } from "../handed.js";
+import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { IdMap } from "../id-map.js";
 import { Outbox, type Sender } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
-import { Rights } from "../state/rights.js";
+import { Authorizer } from "../state/authorizer.js";
 import { spanOf, type Span } from "../state/span.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { unpooled } from "../unpooled.js";
@@ -34,9 +34,9 @@ export interface Watched extends Sender {
   readonly hub: WatchHub;
   readonly streams: Set<WatchStream>;
   header(revision: number): Reply;
-  noteRequest(call: Handed): void;
+  noteRequest(call: ReplicaCall): void;
   /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
-  admit(call: Handed): Work<Rights>;
+  admit(call: ReplicaCall): Work<Authorizer>;
   readonly standing: { catchUp(): Work<void>; noteAnswerElsewhere(): void };
 }
 
@@ -79,7 +79,7 @@ export class WatchStream implements CallListener, Listener {
   #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
   #isTakenOver = false;
 
-  constructor(call: Handed, replica: Watched) {
+  constructor(call: ReplicaCall, replica: Watched) {
     this.#replica = replica;
     this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
     this.#reservation = replica.tenant.budgets.requests.child();
@@ -201,7 +201,7 @@ export class WatchStream implements CallListener, Listener {
   *review(): Work<void> {
     const endsStep = keyCounter();
     try {
-      const rights = new Rights(this.#replica.state, this.outbox.call.caller);
+      const rights = new Authorizer(this.#replica.state, this.outbox.call.caller);
       for (const { span } of rights.isRoot ? [] : this.#watchers.values()) {
         rights.requireRead(span);
         if (endsStep(span.start) || endsStep(span.end)) yield;
@@ -267,7 +267,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** etcd's reason for not creating a watcher, where it is about the user. Throws what ends the whole call. */
-  *#refusal(admission: Work<Rights>, span?: Span): Work<string | undefined> {
+  *#refusal(admission: Work<Authorizer>, span?: Span): Work<string | undefined> {
     try {
       const rights = yield* admission;
       if (span !== undefined) rights.requireRead(span);
@@ -281,7 +281,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Catches up with what the replica before has told. Without a leader it may serve all the same, but not mend: it could have missed a compaction. */
-  *#takeOver(isMending: boolean): Work<Rights> {
+  *#takeOver(isMending: boolean): Work<Authorizer> {
     const { standing } = this.#replica;
     if (isMending) yield* standing.catchUp();
     else if (!this.#isTakenOver) {
@@ -289,7 +289,7 @@ export class WatchStream implements CallListener, Listener {
       yield* this.#replica.admit(this.outbox.call);
     }
     this.#isTakenOver = true;
-    return new Rights(this.#replica.state, this.outbox.call.caller);
+    return new Authorizer(this.#replica.state, this.outbox.call.caller);
   }
 
   #freeId(least: bigint): bigint {

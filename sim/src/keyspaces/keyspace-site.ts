@@ -38,8 +38,8 @@ export async function startKeyspaceSite(stage: Stage, readMs: number): Promise<K
   const ports: Port[] = [];
   const equip: StoreSetting["equip"] = (store, life) => ({
     env: readMs === 0 ? life.env : { ...life.env, clock: busyClock(store, life, readMs) },
-    openEtcdPort(address, door) {
-      const port = new Port(store.node, life, door, names);
+    openEtcdPort(address, authenticator) {
+      const port = new Port(store.node, life, authenticator, names);
       ports.push(port);
       return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
     },

@@ -1,6 +1,6 @@
 /** Stands for the stores' etcd ports: calls as bytes, without HTTP/2. What a client does reaches a store only when that one's loop runs. */
 import { deferred, type Deferred } from "@rhea/common";
-import type { Call, CallListener, Door, Entrance, Status } from "@rhea/etcd";
+import type { Call, CallListener, Authenticator, Session, Status } from "@rhea/etcd";
 import type { Life } from "../world/sim-process.js";
 
 /** gRPC's, as far as clients here tell them apart. */
@@ -31,14 +31,14 @@ export class Port {
   readonly node: string;
   readonly #life: Life;
   /** Held from the start, so that no garbage collection decides when a keyspace's share of time begins anew. */
-  readonly #entrances: ReadonlyMap<string, Entrance>;
+  readonly #sessions: ReadonlyMap<string, Session>;
   readonly #lines = new Set<Line>();
   #closing: Deferred | undefined;
 
-  constructor(node: string, life: Life, door: Door, names: readonly string[]) {
+  constructor(node: string, life: Life, authenticator: Authenticator, names: readonly string[]) {
     this.node = node;
     this.#life = life;
-    this.#entrances = new Map(names.map((name) => [name, door.enter(name)]));
+    this.#sessions = new Map(names.map((name) => [name, authenticator.enter(name)]));
   }
 
   get isOpen(): boolean {
@@ -89,7 +89,7 @@ export class Port {
       },
     };
     this.#lines.add(line);
-    inStore(() => (listener = this.#entrances.get(keyspace)?.serve(call)));
+    inStore(() => (listener = this.#sessions.get(keyspace)?.serve(call)));
     return line;
   }
 

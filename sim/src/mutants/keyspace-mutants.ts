@@ -31,7 +31,7 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "keyspaceRepeatsWrites",
-    file: "etcd/src/front/routed.ts",
+    file: "etcd/src/front/routed-call.ts",
     find: "code === CODE.unavailable && this.method.isRepeatable",
     replace: "code === CODE.unavailable",
     breaks: "a store sends a keyspace's write again that may have been applied",
@@ -47,7 +47,7 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "keyspaceForgetsBookmarks",
-    file: "etcd/src/resume/book.ts",
+    file: "etcd/src/resume/watcher-registry.ts",
     find: "else if (isBookmark || isProgress) for",
     replace: "else if (isBookmark) return; else if (isProgress) for",
     breaks: "a quiet watcher goes on at another replica from its last event, which is compacted",

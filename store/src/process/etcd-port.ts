@@ -1,12 +1,12 @@
 /** A store's port for etcd's clients, and its orderly end. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { Door, Keyspaces } from "@rhea/etcd";
+import type { Authenticator, Keyspaces } from "@rhea/etcd";
 import type { StoreConfig } from "./config.js";
 
 /** Listens; throws UNAVAILABLE where the address is taken. */
 export type OpenEtcdPort = (
   address: string,
-  door: Door,
+  authenticator: Authenticator,
 ) => Promise<{ readonly address: string; close(graceMs: number): Promise<void> }>;
 
 export interface ServedEtcd {

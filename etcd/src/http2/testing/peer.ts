@@ -63,8 +63,8 @@ export class Peer {
       this.pages.add(onPage);
       return () => this.pages.delete(onPage);
     };
-    const entrance = { keyspace: "a", storeId: 1, tenant: { run }, serve };
-    this.connection = new Connection(link, entrance, {
+    const session = { keyspace: "a", storeId: 1, tenant: { run }, serve };
+    this.connection = new Connection(link, session, {
       pages,
       load,
       logger: { ...silentLogger, log },

@@ -56,7 +56,7 @@ function advance(watcher: Creation | undefined, revision: number): void {
 }
 
 /** An entry moves from `#unsent` over `#sent` to `#watchers`, and back to the start when its replica is lost. */
-export class WatchBook {
+export class WatcherRegistry {
   readonly #unsent = new Queue<Entry>();
   /** Begins with a creation, since only those are sure to be answered. */
   readonly #sent = new Queue<Entry>();

@@ -12,7 +12,7 @@ import { changesSince, since, type Stride } from "./events.js";
 const FOLLOWED_KEYS = 32_768;
 
 /** Only one `read` runs at a time. After one that was not finished, the trail covers nothing. */
-export class Trail {
+export class ChangeHistory {
   /** It gets all that is applied, without a gap. */
   #isFollowing = true;
   readonly #state: KeyspaceState;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { KeyspaceAction } from "@rhea/proto";
 import { eventsOf } from "../testing/caller.js";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 const versionOf = async (rig: Rig, storeId = 1) =>
   (await rig.at(storeId).must("Range", { key: "k" })).kvs?.[0]?.version;

@@ -2,7 +2,7 @@
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { CALL_BYTES, PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
-import { SUCCESS } from "../handed.js";
+import { SUCCESS } from "../replica-call.js";
 import { ERRORS, EtcdError } from "../status.js";
 import { unpooled } from "../unpooled.js";
 
@@ -21,7 +21,11 @@ interface Renewal {
 export type Route = (call: Call) => CallListener;
 
 /** `onEnd` gets the response as gRPC frames it. */
-export function ownCall(path: string, timeoutMs: number, onEnd: (status: Status, response: Uint8Array) => void): Call {
+export function internalCall(
+  path: string,
+  timeoutMs: number,
+  onEnd: (status: Status, response: Uint8Array) => void,
+): Call {
   const pieces: Uint8Array[] = [];
   return {
     path,
@@ -37,7 +41,7 @@ export function ownCall(path: string, timeoutMs: number, onEnd: (status: Status,
 /** Resolves to the response, as gRPC frames it. Rejects with an EtcdError. */
 function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    const call = ownCall(path, Infinity, ({ code, message }, response) =>
+    const call = internalCall(path, Infinity, ({ code, message }, response) =>
       code === 0 ? resolve(response) : reject(new EtcdError(code, message)),
     );
     route(call).onMessage(request);
@@ -45,7 +49,7 @@ function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Arra
 }
 
 /** The same without gRPC's prefix. */
-export async function askOnce(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
+export async function callUnary(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return (await ask(route, path, request)).subarray(PREFIX_BYTES);
 }
 

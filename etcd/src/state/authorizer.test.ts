@@ -3,7 +3,7 @@ import { mock } from "node:test";
 import { KeyspaceAction } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { Caller, eventsOf } from "../testing/caller.js";
-import { ALL, Rig } from "../testing/rig.js";
+import { ALL, Rig } from "../testing/test-cluster.js";
 
 /** Two CAs named `a`. */
 const [OLD, NEW] = [
@@ -229,12 +229,12 @@ describe("a client CA that is removed", () => {
 
   it("is found out by stores with and without a replica, but not from silence", async () => {
     const rig = await Rig.start(trusting(OLD, NEW));
-    const entrances = await rig.time.finish(
+    const sessions = await rig.time.finish(
       Promise.all([2, 4].flatMap((storeId) => [OLD, NEW].map((ca) => rig.store(storeId).admit(signedBy(ca, "root"))))),
     );
     const look = async () => {
       await rig.time.advance(1_000);
-      return rig.time.finish(Promise.all(entrances.map((entrance) => entrance.isLockedOut())));
+      return rig.time.finish(Promise.all(sessions.map((session) => session.isLockedOut())));
     };
     rig.log.elect(0);
     assert.deepEqual(await look(), [false, false, false, false]);

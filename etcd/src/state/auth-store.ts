@@ -26,7 +26,7 @@ export interface Reach {
   readonly writable: readonly Span[];
 }
 
-export class Accounts {
+export class AuthStore {
   readonly users = new Map<string, KeyspaceUser>();
   readonly roles = new Map<string, readonly Permission[]>();
   readonly #rows: Pick<Rows, "put">;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { eventsOf } from "../testing/caller.js";
-import { ALL, Rig } from "../testing/rig.js";
+import { ALL, Rig } from "../testing/test-cluster.js";
 
 const LOCAL = { key: "k", serializable: true };
 

@@ -21,7 +21,7 @@ const NESTINGS = new Map<string, Nesting>([
 ]);
 
 /** Throws an EtcdError. */
-export function requireFewFields(path: string, request: Uint8Array): void {
+export function checkFieldCount(path: string, request: Uint8Array): void {
   if (request.length <= MOST_FIELDS.other) return;
   const nesting = NESTINGS.get(path) ?? FLAT;
   const most = nesting === TXN ? MOST_FIELDS.txn : MOST_FIELDS.other;

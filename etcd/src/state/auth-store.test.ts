@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PermissionType } from "@rhea/proto/etcd";
-import { Rig, keysUpTo } from "../testing/rig.js";
+import { Rig, keysUpTo } from "../testing/test-cluster.js";
 
 describe("a keyspace's users and roles", () => {
   it("count against the heap, and what many users share is not kept once for each", async () => {

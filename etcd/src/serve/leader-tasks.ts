@@ -26,7 +26,7 @@ interface Kept {
   readonly urgent: Proposals;
 }
 
-export class Upkeep {
+export class LeaderTasks {
   readonly #kept: Kept;
   /** When this replica was at which revision, oldest first. Every replica keeps them: it may be the next leader. */
   #marks: { readonly atMs: number; readonly revision: number }[] = [];

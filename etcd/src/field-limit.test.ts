@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PutRequest } from "@rhea/proto/etcd";
-import { Rig } from "./testing/rig.js";
+import { Rig } from "./testing/test-cluster.js";
 
 const fields = (count: number) => Buffer.alloc(2 * count, "7800", "hex");
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Rig } from "../testing/rig.js";
+import { Rig } from "../testing/test-cluster.js";
 
 describe("renewals that wait on their streams", () => {
   it("leave room for other calls, and give all of it back", async () => {

@@ -4,16 +4,16 @@ import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
-import { requireFewFields } from "../few-fields.js";
-import type { Handed } from "../handed.js";
-import { firstLane, laterLane } from "../lanes.js";
+import { checkFieldCount } from "../field-limit.js";
+import type { ReplicaCall } from "../replica-call.js";
+import { firstLane, laterLane } from "../call-queues.js";
 import { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import { numberOf, type Action } from "../state/commands.js";
-import { Rights } from "../state/rights.js";
+import { Authorizer } from "../state/authorizer.js";
 import { ERRORS } from "../status.js";
 import { perform, waitFor, type Work } from "../work.js";
-import type { Price } from "./proposals.js";
+import type { Cost } from "./proposals.js";
 import type { Replica } from "./replica.js";
 
 /** etcd's limit for what enters the log. */
@@ -23,20 +23,20 @@ const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 const CALL_COST_MS = 0.05;
 
 /** Returns the last response. */
-export type Service = (exchange: Exchange, request: Uint8Array) => Work<Reply>;
+export type Service = (context: CallContext, request: Uint8Array) => Work<Reply>;
 
 interface Extras {
   readonly secret?: Uint8Array | undefined;
-  readonly price?: Price;
+  readonly cost?: Cost;
 }
 
-export class Exchange implements CallListener {
+export class CallContext implements CallListener {
   readonly replica: Replica;
   readonly outbox: Outbox;
   readonly #reservation: MemoryBudget;
   #service: Service | undefined;
 
-  constructor(call: Handed, replica: Replica, service: Service) {
+  constructor(call: ReplicaCall, replica: Replica, service: Service) {
     this.replica = replica;
     this.outbox = new Outbox(call, replica);
     this.#reservation = replica.tenant.budgets[call.path === KEEP_ALIVE_PATH ? "leases" : "requests"].child();
@@ -81,13 +81,13 @@ export class Exchange implements CallListener {
   }
 
   /** The caller's rights, in a state that has all that was acknowledged before the call; or, if `isLocal`, in what this replica has. */
-  *begin(isLocal = false): Work<Rights> {
+  *begin(isLocal = false): Work<Authorizer> {
     if (isLocal) {
       this.replica.noteRequest(this.outbox.call);
       return yield* this.replica.admit(this.outbox.call);
     }
     yield* this.replica.standing.catchUp();
-    return new Rights(this.replica.state, this.outbox.call.caller);
+    return new Authorizer(this.replica.state, this.outbox.call.caller);
   }
 
   /** Counts memory until the work has ended, which may be long after the call was cancelled. Throws `tooManyRequests`, but never at an administrator. */
@@ -96,12 +96,12 @@ export class Exchange implements CallListener {
   }
 
   /** Has a command applied, and returns its response. */
-  write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, price }: Extras = {}): Work<Reply> {
+  write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, cost }: Extras = {}): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
     const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;
-    const applied = line.submit({ action: numberOf(action), request, caller, secret }, price, this);
+    const applied = line.submit({ action: numberOf(action), request, caller, secret }, cost, this);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }
 
@@ -128,7 +128,7 @@ export class Exchange implements CallListener {
       this.keep(CALL_BYTES + 2 * request.length);
       yield;
       this.replica.tenant.charge(CALL_COST_MS);
-      if (this.outbox.call.caller !== null) requireFewFields(this.outbox.call.path, request);
+      if (this.outbox.call.caller !== null) checkFieldCount(this.outbox.call.path, request);
       this.outbox.send(yield* service(this, request));
       this.outbox.finish();
     } finally {

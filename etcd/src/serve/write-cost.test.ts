@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CompareTarget, SortTarget } from "@rhea/proto/etcd";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
 const requestPut = { key: "k" };

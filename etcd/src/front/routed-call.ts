@@ -5,7 +5,7 @@
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
 import { DISTRUSTED, KEEP_ALIVE_PATH, resumable, type Call, type CallListener, type Status } from "../call.js";
-import type { Handed, Outcome } from "../handed.js";
+import type { ReplicaCall, Outcome } from "../replica-call.js";
 import type { Host } from "../host.js";
 import type { Method } from "../serve/methods.js";
 import type { Replica } from "../serve/replica.js";
@@ -31,11 +31,11 @@ export interface Front {
   readonly links: Links;
   readonly locator: Locator;
   replicaOf(keyspace: string): Replica | undefined;
-  serveHere(call: Handed): CallListener;
+  serveHere(call: ReplicaCall): CallListener;
   /** Resolves when it exists; rejects with a Status. */
   createDefault(): Promise<void>;
-  track(call: Routed): void;
-  forget(call: Routed): void;
+  track(call: RoutedCall): void;
+  forget(call: RoutedCall): void;
 }
 
 /** Whose a call is. */
@@ -47,7 +47,7 @@ export interface Origin {
 }
 
 /** The call at one replica. What is said of it after it was given up is not heard. */
-class Attempt implements Handed {
+class Attempt implements ReplicaCall {
   readonly keyspace: string;
   readonly caller: KeyspaceCaller | null;
   readonly path: string;
@@ -55,9 +55,9 @@ class Attempt implements Handed {
   readonly storeId: number;
   readonly deadlineMs: number;
   listener: CallListener | undefined;
-  routed: Routed | undefined;
+  routed: RoutedCall | undefined;
 
-  constructor(routed: Routed, storeId: number, deadlineMs: number) {
+  constructor(routed: RoutedCall, storeId: number, deadlineMs: number) {
     this.deadlineMs = deadlineMs;
     ({ keyspace: this.keyspace, caller: this.caller } = routed.origin);
     ({ path: this.path, requiresLeader: this.requiresLeader } = routed.call);
@@ -80,7 +80,7 @@ class Attempt implements Handed {
   }
 }
 
-export class Routed implements CallListener {
+export class RoutedCall implements CallListener {
   readonly call: Call;
   readonly origin: Origin;
   readonly method: Method;

@@ -3,8 +3,8 @@ import { EMPTY_BYTES } from "@rhea/common";
 import { KeyspaceState, type Change } from "../state/keyspace-state.js";
 import { contains } from "../state/span.js";
 import { eventsOf } from "../testing/caller.js";
-import { Rig, keysUpTo } from "../testing/rig.js";
-import { Trail } from "./trail.js";
+import { Rig, keysUpTo } from "../testing/test-cluster.js";
+import { ChangeHistory } from "./change-history.js";
 
 const SPAN = { start: "k", end: "k99", isSingle: false };
 
@@ -25,7 +25,7 @@ describe("the trail of a watcher that is behind", function () {
   it("has each change once, in bounded strides of one walk, whatever is applied meanwhile @slow", () => {
     const state = emptyState();
     const [expected, counts] = [[] as Change[], countWalks(state)];
-    let trail: Trail | undefined;
+    let trail: ChangeHistory | undefined;
     const write = (size: number): void => {
       for (let n = 0; n < size; n++) state.put(`k${(n * 7_919 + state.revision) % 70_001}`, EMPTY_BYTES, 0n, undefined);
       state.endRevision();
@@ -42,7 +42,7 @@ describe("the trail of a watcher that is behind", function () {
     for (let from = 1, reads = 0; reads < 16; reads++) {
       // Each begins in the middle of an entry.
       write(2_000);
-      if (trail?.covers(SPAN, from) !== true) [trail, trails] = [new Trail(state, SPAN, from), trails + 1];
+      if (trail?.covers(SPAN, from) !== true) [trail, trails] = [new ChangeHistory(state, SPAN, from), trails + 1];
       const work = trail.read(from);
       let step = work.next();
       for (const size of [1, reads === 8 ? 40_000 : 500, 1]) {
@@ -66,7 +66,7 @@ describe("the trail of a watcher that is behind", function () {
       return state.takeChanges();
     };
     entryOf(1);
-    const trail = new Trail(state, SPAN, 2);
+    const trail = new ChangeHistory(state, SPAN, 2);
     void Array.from(trail.read(2));
     for (const size of [5_000, 30_000, 1]) trail.follow(entryOf(size));
     assert.deepEqual(
@@ -88,7 +88,7 @@ describe("the trail of a watcher that is behind", function () {
     const visitChanged = state.index.visitChanged.bind(state.index);
     let visits = 0;
     state.index.visitChanged = (span, from, visit) => visitChanged(span, from, (one) => (visits++, visit(one)));
-    new Trail(state, SPAN, 1).read(1).next();
+    new ChangeHistory(state, SPAN, 1).read(1).next();
     assert.equal(visits, 1);
   });
 

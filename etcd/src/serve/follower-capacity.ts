@@ -7,7 +7,7 @@ import type { Group } from "../host.js";
 /** It asks whenever the index has grown so much, and so often while it has over half of what it may. */
 const ASK_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
 
-export class FollowerRoom {
+export class FollowerCapacity {
   /** The least that any of them allows. */
   limitBytes = Infinity;
   /** Who that is. */

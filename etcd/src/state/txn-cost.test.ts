@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SortTarget } from "@rhea/proto/etcd";
-import { ALL, Rig, keysUpTo } from "../testing/rig.js";
+import { ALL, Rig, keysUpTo } from "../testing/test-cluster.js";
 
 describe("the effort of a transaction", () => {
   it("holds for a sort in which one value is above all others", async () => {

@@ -22,7 +22,7 @@ interface Means {
   readonly onCaughtUp: () => void;
 }
 
-export class Standing {
+export class ReplicaHealth {
   /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
   hasCaughtUp = false;
   /** Another store leads, and this replica cannot catch up with it. It may have been removed without hearing of it. */
@@ -111,7 +111,7 @@ export class Standing {
     this.#isProbing = false;
   }
 
-  /** As {@link Standing.doubt}, unless that was done lately. */
+  /** As {@link ReplicaHealth.doubt}, unless that was done lately. */
   doubtSeldom(): void {
     const nowMs = this.#means.clock.monotonicMs();
     if (nowMs - this.#doubtedAtMs < LEADERLESS_MS) return;

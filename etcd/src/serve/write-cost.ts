@@ -2,14 +2,14 @@
  * What a write may cost when it is applied, beyond what its length shows. That decides how many are in the log together, where nothing overtakes them:
  * no renewal, no administrator, and no restart. Only the leader reckons it, so these numbers may change.
  */
-import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/effort.js";
+import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/txn-cost.js";
 import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
-import { Rights } from "../state/rights.js";
+import { Authorizer } from "../state/authorizer.js";
 import { authorize, beginRun } from "../state/transaction.js";
 import { ERRORS } from "../status.js";
 import type { Work } from "../work.js";
-import type { Exchange } from "./exchange.js";
-import { COMMAND_BYTES, type Price } from "./proposals.js";
+import type { CallContext } from "./call-context.js";
+import { COMMAND_BYTES, type Cost } from "./proposals.js";
 
 /** A put that keeps its value counts as so many bytes. How many it copies is known only when it is applied. */
 const COPY_BYTES = 256 << 10;
@@ -23,23 +23,23 @@ const BLOCK_RATIO = 1 / 8;
 const MAX_LONG_BYTES = 8 << 20;
 
 /** For auth, alarms and compactions. They write the record anew, which can hold a long key; auth may also write all users, and has all watchers checked. */
-export const RECORD_PRICE: Price = { bytes: 128 << 10, puts: 0 };
+export const RECORD_PRICE: Cost = { bytes: 128 << 10, puts: 0 };
 
 /** Root's rights to a lease's keys are not checked. */
-function staysRoot({ replica, outbox }: Exchange): boolean {
+function staysRoot({ replica, outbox }: CallContext): boolean {
   try {
-    return replica.authChanges === 0 && new Rights(replica.state, outbox.call.caller).isRoot;
+    return replica.authChanges === 0 && new Authorizer(replica.state, outbox.call.caller).isRoot;
   } catch {
     return false;
   }
 }
 
-function leasedKeys({ replica: { state, proposals } }: Exchange, id: bigint): number {
+function leasedKeys({ replica: { state, proposals } }: CallContext, id: bigint): number {
   return id === 0n ? 0 : (state.leases.get(id)?.keys.size ?? 0) + proposals.takenUnits - proposals.seenUnits;
 }
 
-const bytesToCheck = (exchange: Exchange, keys: number): number =>
-  keys === 0 || staysRoot(exchange) ? 0 : LEASED_KEY_BYTES * keys;
+const bytesToCheck = (context: CallContext, keys: number): number =>
+  keys === 0 || staysRoot(context) ? 0 : LEASED_KEY_BYTES * keys;
 const copiedBy = (one: Operation): number => (one.kind === "put" && one.request.ignoreValue ? COPY_BYTES : 0);
 
 function longBytesOf(one: Operation): number {
@@ -47,17 +47,17 @@ function longBytesOf(one: Operation): number {
   return bytes > LONG_BYTES ? bytes : 0;
 }
 
-export function priceOfRevoke(exchange: Exchange, id: bigint): Price {
-  return { bytes: bytesToCheck(exchange, leasedKeys(exchange, id)), puts: 0 };
+export function costOfRevoke(context: CallContext, id: bigint): Cost {
+  return { bytes: bytesToCheck(context, leasedKeys(context, id)), puts: 0 };
 }
 
-export function priceOfPut(exchange: Exchange, put: OperationOf<"put">): Price {
-  const bytes = copiedBy(put) + bytesToCheck(exchange, leasedKeys(exchange, put.request.lease));
+export function costOfPut(context: CallContext, put: OperationOf<"put">): Cost {
+  const bytes = copiedBy(put) + bytesToCheck(context, leasedKeys(context, put.request.lease));
   return { bytes, puts: 1, longBytes: longBytesOf(put) };
 }
 
 /** Throws where the bound that all replicas check would be too wide. */
-function* effortAhead({ replica: { state, proposals }, outbox }: Exchange, operation: Operation): Work<number> {
+function* effortAhead({ replica: { state, proposals }, outbox }: CallContext, operation: Operation): Work<number> {
   const { seenUnits, longBytes } = proposals;
   const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
   const effort = yield* effortOf(state, operation, blockBytes);
@@ -66,19 +66,19 @@ function* effortAhead({ replica: { state, proposals }, outbox }: Exchange, opera
     throw ERRORS.tooManyRequests;
   if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
     // Or the refusal would tell how many keys a forbidden range has.
-    yield* authorize(beginRun(state, new Rights(state, outbox.call.caller)), operation);
+    yield* authorize(beginRun(state, new Authorizer(state, outbox.call.caller)), operation);
     throw ERRORS.tooMuchEffort;
   }
   return effort + effortOnUnseen(operation, unseen);
 }
 
 /** Submit it at once: it holds for the writes that are ahead of it now, which may fill a range that is still empty. */
-export function* priceOf(exchange: Exchange, operation: Operation): Work<Price> {
-  const effort = yield* effortAhead(exchange, operation);
-  const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(exchange, one.request.lease) : 0));
+export function* costOf(context: CallContext, operation: Operation): Work<Cost> {
+  const effort = yield* effortAhead(context, operation);
+  const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(context, one.request.lease) : 0));
   const parts = sumOver(operation, (one) => (one.kind === "txn" ? 0 : COMMAND_BYTES + copiedBy(one)));
   return {
-    bytes: effort + parts + bytesToCheck(exchange, keys),
+    bytes: effort + parts + bytesToCheck(context, keys),
     puts: sumOver(operation, ({ kind }) => Number(kind === "put")),
     longBytes: sumOver(operation, longBytesOf),
   };

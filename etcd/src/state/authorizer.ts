@@ -3,12 +3,12 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { firstWhere } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
 import { ERRORS } from "../status.js";
-import { ROOT } from "./accounts.js";
+import { ROOT } from "./auth-store.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { Span } from "./span.js";
 
 /** Each `require` throws etcd's error. */
-export class Rights {
+export class Authorizer {
   /** Everything is allowed: auth is off, or the caller is root or the store itself. */
   readonly isRoot: boolean;
   readonly name: string;

@@ -6,7 +6,7 @@ import { ERRORS } from "./status.js";
 /** How it has ended there. */
 export type Outcome = Readonly<RelayEnd>;
 
-export interface Handed extends Pick<Call, "path" | "requiresLeader" | "write" | "hold"> {
+export interface ReplicaCall extends Pick<Call, "path" | "requiresLeader" | "write" | "hold"> {
   readonly keyspace: string;
   /** Null: the store itself, for an administrator. */
   readonly caller: KeyspaceCaller | null;
@@ -34,7 +34,7 @@ export function outcomeOf(status: Status, leaderStoreId = 0): Outcome {
 }
 
 /** For a call that has ended at once. */
-export const DEAF = {
+export const NOOP_LISTENER = {
   onMessage: (): void => undefined,
   onEnd: (): void => undefined,
   onDrain: (): void => undefined,

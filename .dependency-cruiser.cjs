@@ -108,7 +108,7 @@ module.exports = {
       name: "standalone-is-on-top",
       comment: "Who reads the host does not meet what only users of the library alone need.",
       severity: "error",
-      from: { path: "^raft/src/(?:node|transport|admission)/", pathNot: "\\.test\\.ts$" },
+      from: { path: "^raft/src/(?:node|transport|stale-disk)/", pathNot: "\\.test\\.ts$" },
       to: { path: "^raft/src/standalone/" },
     },
     {

@@ -1,7 +1,7 @@
 import type { Model } from "./model.js";
 import type { History, Operation } from "./record.js";
 import { searchLinearization } from "./search.js";
-import { witnessOf } from "./witness.js";
+import { witnessOf } from "./counterexample.js";
 
 /** The judgement over a history. `undecided` means that the search was given up: neither proof nor violation. */
 export type Verdict =

@@ -36,9 +36,9 @@ export {
 export type { ClaimedIdentity, Identity, IdentityDirectories } from "./identity/identity.js";
 export { watchIdentity } from "./identity/identity-watch.js";
 export type { IdentityWatch } from "./identity/identity-watch.js";
-export { LifeBook, type Doubt, type LifeBookPlace } from "./identity/life-book.js";
-export type { ListedStore, WaitingGroup } from "./admission/admission.js";
-export type { Authority } from "./admission/judge.js";
+export { LifeBook, type Doubt, type LifeBookPlace } from "./identity/incarnation-registry.js";
+export type { ListedStore, WaitingGroup } from "./stale-disk/stale-disk-check.js";
+export type { Authority } from "./stale-disk/start-decision.js";
 export { openLog, openMemoryLog } from "./log/index.js";
 export type {
   GroupLifecycle,

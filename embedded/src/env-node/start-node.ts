@@ -4,8 +4,8 @@ import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, typ
 import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
 import { openStoreKv, readProcedures } from "@rhea/store/env-node";
-import { Fuse } from "../fuse.js";
-import { fusedDisk, fusedNet, openFusedKv } from "../fused.js";
+import { Fuse } from "../kill-switch.js";
+import { fusedDisk, fusedNet, openFusedKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
 import { defaultKeyFile, takeFolders, type Folders } from "./folders.js";

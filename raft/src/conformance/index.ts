@@ -3,6 +3,6 @@
  * (`npm run conformance -- DIR...`), the test beside it runs what is at hand. Nothing in production calls it; it judges, it never
  * rewrites expectations.
  */
-export { OWN_TRANSCRIPTS, publishedTranscripts } from "./places.js";
+export { OWN_TRANSCRIPTS, publishedTranscripts } from "./transcript-paths.js";
 export { runConformance } from "./run.js";
 export type { FileReport } from "./run.js";

@@ -7,7 +7,7 @@ import { isLocalMessage, isResponseMessage, makeMessage } from "./message.js";
 import { checkPriorities } from "./priority.js";
 import { Raft } from "./raft.js";
 import { announceCommit, broadcastHeartbeat } from "./replication.js";
-import { isElectionDue, isFollowerSettled, isMajority, isSettled, resume } from "./rest.js";
+import { isElectionDue, isFollowerSettled, isMajority, isSettled, resume } from "./quiesce.js";
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NO_PEER } from "./types.js";
 import type {
   BasicStatus,

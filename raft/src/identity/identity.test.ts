@@ -18,7 +18,7 @@ import {
 } from "./identity.js";
 import { watchIdentity, type IdentityWatch } from "./identity-watch.js";
 import { bootNonceAfter, type Life } from "./boots.js";
-import { LifeBook } from "./life-book.js";
+import { LifeBook } from "./incarnation-registry.js";
 
 const NEW = { clusterId: 1, storeId: 7, name: "a", uuid: "00".repeat(16) };
 

@@ -5,7 +5,7 @@
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { addBoot, addUnproven, marksOf, namedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
-import { sealJson, unsealJson } from "./sealed-json.js";
+import { sealJson, unsealJson } from "./checksummed-json.js";
 
 const FILE = "identity.json";
 const VERSION = 1;

@@ -1,7 +1,7 @@
 /** The host of many groups as its owner sees it: what it needs, its limits, its figures. */
-import type { Authority } from "../admission/judge.js";
-import type { ListedStore, WaitingGroup } from "../admission/admission.js";
-import type { LifeBook } from "../identity/life-book.js";
+import type { Authority } from "../stale-disk/start-decision.js";
+import type { ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
+import type { LifeBook } from "../identity/incarnation-registry.js";
 import type { Clock, Disk, Logger, Net, RheaError, Rng, RpcServer, Scheduler } from "@rhea/common";
 import type { Entry, HardState, PeerId } from "../core/types.js";
 import type { RaftLog } from "../log/api.js";

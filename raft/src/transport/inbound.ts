@@ -1,7 +1,7 @@
 /** The receiving side of the message streams: handshake first, then batches until the stream breaks or a newer one replaces it. */
 import { RheaError, type Logger, type RpcServer, type RpcStream, errorToWire } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } from "@rhea/proto";
-import type { IdentityBook } from "./identity.js";
+import type { IdentityBook } from "./handshake.js";
 
 /** Whom the receiving side tells. */
 export interface InboundOptions {

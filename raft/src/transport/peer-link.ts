@@ -14,7 +14,7 @@ import {
 } from "@rhea/common";
 import { RaftMethods, type RaftBatchInit, type RaftBatchReply, type RaftMessageInit } from "@rhea/proto";
 import { Outbox } from "./outbox.js";
-import type { IdentityBook } from "./identity.js";
+import type { IdentityBook } from "./handshake.js";
 
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 2_000;

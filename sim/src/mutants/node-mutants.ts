@@ -100,7 +100,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "snapshotNotSynced",
-    file: `${NODE}/snapshots/reception.ts`,
+    file: `${NODE}/snapshots/chunk-writer.ts`,
     find: "      await file.datasync();\n      await file.close();",
     replace: "      await file.close();",
     breaks: "a snapshot is installed whose files are not durable",
@@ -109,7 +109,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "cutBeyondDurable",
-    file: `${NODE}/snapshots/log-cutter.ts`,
+    file: `${NODE}/snapshots/log-truncator.ts`,
     find: "const durable = Math.min(applied, durableIndex);",
     replace: "const durable = Math.max(applied, durableIndex);",
     breaks: "the log is cut above what the state machine has stored",
@@ -127,17 +127,17 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "staleIdentityAccepted",
-    file: "raft/src/identity/life-book.ts",
+    file: "raft/src/identity/incarnation-registry.ts",
     find: "if (known !== undefined && incarnation < known.incarnation) {",
     replace: "if (known !== undefined && incarnation < 0) {",
     also: [
       {
-        file: "raft/src/identity/life-book.ts",
+        file: "raft/src/identity/incarnation-registry.ts",
         find: "if (heard !== undefined && logEnd > 0 &&",
         replace: "if (heard !== undefined && logEnd < 0 &&",
       },
       {
-        file: "raft/src/identity/life-book.ts",
+        file: "raft/src/identity/incarnation-registry.ts",
         find: "isOfAnotherDisk(life, known)",
         replace: "storeId < 0",
       },

@@ -31,7 +31,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "olderDiskTakesPart",
-    file: "raft/src/admission/admission.ts",
+    file: "raft/src/stale-disk/stale-disk-check.ts",
     find: `return this.#isNoted && (this.#state === "open" || this.#judge(groupId).kind === "admitted");`,
     replace: "return groupId > 0;",
     also: [
@@ -47,7 +47,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "pdVouchesForCopy",
-    file: "raft/src/identity/life-book.ts",
+    file: "raft/src/identity/incarnation-registry.ts",
     find: "bornMs !== file.bornMs",
     replace: "bornMs < 0",
     breaks: "copied files take part on the word of PD and a store that were both away",

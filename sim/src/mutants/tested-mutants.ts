@@ -21,11 +21,11 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "copyVotesByItsLog",
-    file: "raft/src/admission/admission.ts",
+    file: "raft/src/stale-disk/stale-disk-check.ts",
     find: "wantsLogEnds: this.#doubt.isCopy",
     replace: "wantsLogEnds: false",
     breaks: "a copy too young to be known elects a leader that lacks what it had acknowledged",
-    test: ["raft/src/node/admission.test.ts", "copies too young to be known"],
+    test: ["raft/src/node/stale-disk.test.ts", "copies too young to be known"],
   },
   {
     name: "forkIsFollowed",
@@ -33,11 +33,11 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: "core?.findFork(message) ?? 0",
     replace: "0",
     breaks: "a follower acknowledges a log that contradicts what it has committed",
-    test: ["raft/src/node/admission.test.ts", "whose leader lacks what it has committed"],
+    test: ["raft/src/node/stale-disk.test.ts", "whose leader lacks what it has committed"],
   },
   {
     name: "fullStoreLeads",
-    file: "raft/src/node/conditions.ts",
+    file: "raft/src/node/store-conditions.ts",
     find: 'if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;',
     replace: "return false;",
     breaks: "a store below its disk reserve keeps its leaderships",
@@ -69,7 +69,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "leaversTakeLeaders",
-    file: "raft/src/node/conditions.ts",
+    file: "raft/src/node/store-conditions.ts",
     find: "{ ...this.#own, ...condition }",
     replace: "{ ...this.#own, ...condition, isLeaving: false }",
     breaks: "stores that stop pass leaderships back and forth",

@@ -6,7 +6,7 @@ import type { Task } from "../api.js";
 import type { PeerPlace } from "../group-host.js";
 import type { HostTime } from "../messages/contacts.js";
 import { leadershipLost, noLeader, notApplied, notLeader } from "../node-errors.js";
-import type { Notices } from "../reports/notices.js";
+import type { Notices } from "../reports/callback-queue.js";
 import type { ProposalBudget } from "./proposal-budget.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadRounds } from "./read-index.js";

@@ -6,7 +6,7 @@ import type { ChangeOptions, HostLimits, NodeStatus, PeerInfo, RaftHostOptions }
 import { ConfChanges, type ChangeTarget } from "./conf-changes.js";
 import type { Present, Wanted } from "./conf-goals.js";
 import { GroupReset, type ResetTarget } from "./group-reset.js";
-import { pickSuccessor } from "../elections/leader-hand-over.js";
+import { pickSuccessor } from "../elections/leader-transfer.js";
 import { noSuccessor, notLeader, takesNoLeadership } from "../node-errors.js";
 import { cutOffError, judgeAfterReset } from "./reset-peers.js";
 import { Transfers } from "./transfers.js";

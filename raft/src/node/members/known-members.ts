@@ -1,5 +1,5 @@
 /** What a process knows of the members of groups, for those that ask: of a group that runs here, or that it was removed. */
-import type { KnownMembers } from "../../admission/judge.js";
+import type { KnownMembers } from "../../stale-disk/start-decision.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "./membership.js";
 

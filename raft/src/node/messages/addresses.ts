@@ -1,5 +1,5 @@
 /** Where other processes are: what the embedder's directory says, else what the members of a group are known by, else what they said themselves. */
-import type { IdentityBook } from "../../transport/identity.js";
+import type { IdentityBook } from "../../transport/handshake.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "../members/membership.js";
 

@@ -2,7 +2,7 @@
 import type { RheaError, TimerHandle } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
-import type { IdentityBook } from "../../transport/identity.js";
+import type { IdentityBook } from "../../transport/handshake.js";
 import type { Outbox } from "../../transport/outbox.js";
 import { PeerLink } from "../../transport/peer-link.js";
 import type { LinkStats, RaftHostOptions } from "../api.js";

@@ -3,7 +3,7 @@ import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";
 import type { Contacts } from "../messages/contacts.js";
 import type { MemberList } from "../members/membership.js";
-import type { Notices } from "./notices.js";
+import type { Notices } from "./callback-queue.js";
 import { ReplicatorWatch } from "./replicator-watch.js";
 import { RoleWatch, type RoleChange } from "./role-watch.js";
 

@@ -3,12 +3,12 @@ import { createHash } from "node:crypto";
 import { RheaError, type Caller, type Logger, type RpcServer, type Scheduler } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftMessage, type SnapshotChunk } from "@rhea/proto";
 import { checkSnapshotFileName } from "../../snapshot/snapshot-files.js";
-import type { IdentityBook } from "../../transport/identity.js";
+import type { IdentityBook } from "../../transport/handshake.js";
 import type { SavedSnapshot } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import { snapshotMetaFromWire } from "../messages/message-codec.js";
-import { answerAndClose, Arrival, type ChunkStream } from "./arrival.js";
-import { Reception } from "./reception.js";
+import { answerAndClose, Arrival, type ChunkStream } from "./incoming-snapshot.js";
+import { Reception } from "./chunk-writer.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
 /** Transfers that are remembered as done, for senders that did not hear it. */

@@ -2,11 +2,11 @@
 import { RheaError, type DiskFile, type Environment } from "@rhea/common";
 import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";
-import type { IdentityBook } from "../../transport/identity.js";
+import type { IdentityBook } from "../../transport/handshake.js";
 import type { GroupDescription } from "../api.js";
 import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
 import type { Delivery } from "./deliveries.js";
-import { SendingPace } from "./sending-pace.js";
+import { SendingPace } from "./rate-limiter.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 import { Transfer, type SentFile } from "./transfer.js";
 

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
 import type { Delivery } from "./deliveries.js";
-import { senderPatienceMs } from "./patience.js";
-import type { SendingPace } from "./sending-pace.js";
+import { senderPatienceMs } from "./timeouts.js";
+import type { SendingPace } from "./rate-limiter.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /**

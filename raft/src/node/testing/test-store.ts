@@ -5,7 +5,7 @@ import { createRandom, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
 import type { ConfState } from "../../core/types.js";
 import { bootNonceAfter } from "../../identity/boots.js";
 import { claimIdentity, createIdentity, noteTakingPart } from "../../identity/identity.js";
-import { LifeBook } from "../../identity/life-book.js";
+import { LifeBook } from "../../identity/incarnation-registry.js";
 import { openLog } from "../../log/index.js";
 import type { RaftLog } from "../../log/api.js";
 import { fileSnapshotStorage } from "../../snapshot/index.js";

@@ -3,7 +3,7 @@
  * the group's first record; what the application says later is not looked at.
  */
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
-import { sealJson, unsealJson } from "../../identity/sealed-json.js";
+import { sealJson, unsealJson } from "../../identity/checksummed-json.js";
 import type { PeerInfo } from "../../node/api.js";
 
 const VERSION = 1;

@@ -1,6 +1,6 @@
 import { deepEqual } from "node:assert/strict";
-import { NO_DOUBT } from "../identity/life-book.js";
-import { judgeAdmission, type AdmissionCase, type KnownMembers, type StoreAnswer } from "./judge.js";
+import { NO_DOUBT } from "../identity/incarnation-registry.js";
+import { judgeAdmission, type AdmissionCase, type KnownMembers, type StoreAnswer } from "./start-decision.js";
 
 /** A membership: its number, then the stores of its voters; 1 is the store that asks. */
 const members = (confVer: number, ...voterStores: number[]): KnownMembers => ({

@@ -1,7 +1,7 @@
 import { equal, match, notEqual, rejects } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
-import { LifeBook } from "./life-book.js";
+import { LifeBook } from "./incarnation-registry.js";
 
 describe("life book", () => {
   const failures: RheaError[] = [];

@@ -2,7 +2,7 @@
 import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
-import { LifeBook } from "../identity/life-book.js";
+import { LifeBook } from "../identity/incarnation-registry.js";
 
 /** Version of the messages between hosts. */
 const PROTOCOL_VERSION = 1;

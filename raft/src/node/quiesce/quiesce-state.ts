@@ -1,7 +1,7 @@
 /** What is kept per group about resting. */
 import type { PeerId } from "../../core/types.js";
-import type { LedEntry, LedSet } from "./quiet-led.js";
-import type { FollowedEntry, FollowedSet } from "./quiet-followed.js";
+import type { LedEntry, LedSet } from "./leader-set.js";
+import type { FollowedEntry, FollowedSet } from "./follower-set.js";
 
 /** A follower's word that it rests, at this term and commit index. */
 export interface Agreement {

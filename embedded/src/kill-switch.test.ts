@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { deferred, type RheaError } from "@rhea/common";
 import { TestDisk, VirtualTime } from "@rhea/testkit";
-import { Fuse } from "./fuse.js";
-import { fusedDisk } from "./fused.js";
+import { Fuse } from "./kill-switch.js";
+import { fusedDisk } from "./killable-env.js";
 
 describe("a fuse", () => {
   function make() {

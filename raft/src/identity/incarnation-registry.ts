@@ -4,7 +4,7 @@
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
-import { sealJson, unsealJson } from "./sealed-json.js";
+import { sealJson, unsealJson } from "./checksummed-json.js";
 
 const FILE = "lives.json";
 const VERSION = 1;

@@ -6,10 +6,10 @@
 import type { ProcessCondition } from "@rhea/proto";
 import type { Message, PeerId } from "../core/types.js";
 import type { DiskSpace } from "./api.js";
-import { CommitPace } from "./commit-pace.js";
+import { CommitPace } from "./commit-watermark.js";
 import type { Group } from "./group.js";
 import type { Membership } from "./group-host.js";
-import { giveUpLeadership } from "./elections/leader-hand-over.js";
+import { giveUpLeadership } from "./elections/leader-transfer.js";
 import type { Links } from "./messages/links.js";
 
 /** What a process can take on. */

@@ -1,14 +1,14 @@
 /** What comes from other stores, handed to the groups it is for: batches of messages, and snapshots once they are staged. */
 import { RheaError, seldomLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
-import type { VoteFloors } from "../../admission/vote-floors.js";
+import type { VoteFloors } from "../../stale-disk/vote-floors.js";
 import { makeMessage } from "../../core/index.js";
 import type { RaftHostOptions, UnknownPeerMessage } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import type { Group } from "../group.js";
 import { mayBeCreated } from "../lifecycle.js";
 import { isFromItsStore, requirePossible } from "./message-check.js";
-import type { QuietGroups } from "../quiet/quiet-groups.js";
+import type { QuietGroups } from "../quiesce/quiescer.js";
 import {
   ackFromWire,
   descriptionFromWire,

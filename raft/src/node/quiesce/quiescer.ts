@@ -7,8 +7,8 @@ import type { Message, PeerId } from "../../core/types.js";
 import type { HostLimits, HostStats } from "../api.js";
 import type { Group } from "../group.js";
 import type { Links } from "../messages/links.js";
-import { FollowedSet, type FollowedEntry } from "./quiet-followed.js";
-import { LedSet, type LedEntry } from "./quiet-led.js";
+import { FollowedSet, type FollowedEntry } from "./follower-set.js";
+import { LedSet, type LedEntry } from "./leader-set.js";
 
 /**
  * Groups that silence wakes with one tick, in a process that keeps up with its ticks and in one that does not. Thousands at once would make this process

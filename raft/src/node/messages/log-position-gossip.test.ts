@@ -1,7 +1,7 @@
 import { deepEqual, ifError } from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
-import { LifeBook, witnessSets } from "../../identity/life-book.js";
-import { LogNews } from "./log-news.js";
+import { LifeBook, witnessSets } from "../../identity/incarnation-registry.js";
+import { LogNews } from "./log-position-gossip.js";
 
 describe("the witnesses of a disk", () => {
   it("are noted for the groups that run while others wait, and the older ones are kept until all run", async () => {

@@ -1,7 +1,7 @@
 /** Disk, key-value engine and network behind a {@link Fuse}. */
 import type { Disk, DiskFile, Net, RpcChannel, RpcServer } from "@rhea/common";
 import type { KvEngine } from "@rhea/store";
-import type { Fuse } from "./fuse.js";
+import type { Fuse } from "./kill-switch.js";
 import { LocalServer } from "./local-server.js";
 
 type KvIterator = ReturnType<KvEngine["iterate"]>;

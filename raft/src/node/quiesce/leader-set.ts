@@ -1,5 +1,5 @@
 /** The leader's side of resting: of the groups led here, those that rest with a follower on one store. */
-import { BUCKETS, RenewedSet, type RestingEntry } from "./quiet-set.js";
+import { BUCKETS, RenewedSet, type RestingEntry } from "./digest-set.js";
 
 /** One resting group and follower. */
 export interface LedEntry<G> extends RestingEntry<G> {

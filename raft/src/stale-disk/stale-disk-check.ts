@@ -12,9 +12,9 @@ import {
 } from "@rhea/proto";
 import type { GroupLog } from "../log/api.js";
 import type { Life } from "../identity/boots.js";
-import { NO_DOUBT, witnessSets, type Doubt, type LifeBook } from "../identity/life-book.js";
-import type { IdentityBook } from "../transport/identity.js";
-import { isLater, judgeAdmission, type Authority, type KnownMembers, type StoreAnswer } from "./judge.js";
+import { NO_DOUBT, witnessSets, type Doubt, type LifeBook } from "../identity/incarnation-registry.js";
+import type { IdentityBook } from "../transport/handshake.js";
+import { isLater, judgeAdmission, type Authority, type KnownMembers, type StoreAnswer } from "./start-decision.js";
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;

@@ -1,6 +1,6 @@
 import { deepEqual, equal, notDeepEqual } from "node:assert/strict";
 import { createRandom } from "@rhea/testkit";
-import { RestSet, type RestTerms } from "./quiet-set.js";
+import { RestSet, type RestTerms } from "./digest-set.js";
 
 const terms = (groupId: number, change: Partial<RestTerms> = {}): RestTerms => ({
   groupId,

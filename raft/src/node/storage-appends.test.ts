@@ -4,7 +4,7 @@ import { LOCAL_APPEND_THREAD, makeMessage } from "../core/index.js";
 import type { Entry, EntryType, HardState } from "../core/types.js";
 import type { GroupLog, LogRecord } from "../log/api.js";
 import { StagedSlot } from "./snapshots/staged-slot.js";
-import { StoreOrders } from "./store-orders.js";
+import { StoreOrders } from "./storage-appends.js";
 
 const entry = (index: number, type: EntryType = "normal"): Entry => ({ term: 2, index, type, data: EMPTY_BYTES });
 

@@ -1,5 +1,5 @@
 /** The follower's side of resting: of the groups followed here, those that rest under a leader on one store. */
-import { RenewedSet, type RestingEntry } from "./quiet-set.js";
+import { RenewedSet, type RestingEntry } from "./digest-set.js";
 
 /** One group that rests here, or that its leader still believes to rest here. */
 export interface FollowedEntry<G> extends RestingEntry<G> {

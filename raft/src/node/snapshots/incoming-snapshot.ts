@@ -10,8 +10,8 @@ import {
 } from "@rhea/common";
 import type { SnapshotChunk, SnapshotReplyInit } from "@rhea/proto";
 import type { InstalledSnapshot } from "../apply.js";
-import { receiverPatienceMs } from "./patience.js";
-import type { Reception } from "./reception.js";
+import { receiverPatienceMs } from "./timeouts.js";
+import type { Reception } from "./chunk-writer.js";
 import type { StagedDone } from "./staged-slot.js";
 
 export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;

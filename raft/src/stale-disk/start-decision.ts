@@ -1,5 +1,5 @@
 /** Whether a peer may take part again after a restart of its process, judged from what is known of its group. Pure. */
-import { witnessSets, type Doubt } from "../identity/life-book.js";
+import { witnessSets, type Doubt } from "../identity/incarnation-registry.js";
 
 /** Who has a vote in a group, as far as somebody knows. */
 export interface KnownMembers {

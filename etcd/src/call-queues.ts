@@ -1,9 +1,9 @@
-/** Which of its keyspace's lanes a call runs in. */
+/** Chooses the admission queue in which a call runs. Each keyspace has one queue per class of work. */
 import type { LaneName } from "@rhea/common/admission";
 import { KEEP_ALIVE_PATH } from "./call.js";
 import type { ReplicaCall } from "./replica-call.js";
 
-/** Larger requests have their own lane, so that hundreds of them delay no small one. */
+/** Larger requests have their own queue, so that hundreds of them delay no small request. */
 const SMALL_REQUEST_BYTES = 1 << 10;
 
 /** Where a new call waits to start. Administrators must be able to manage an overloaded keyspace. */
@@ -12,7 +12,7 @@ export function firstLane(call: Pick<ReplicaCall, "path" | "caller">, requestByt
   return call.path === KEEP_ALIVE_PATH || call.caller === null ? laterLane(call) : "calls";
 }
 
-/** Where it continues. */
+/** The queue in which a call continues once it has started. */
 export function laterLane({ path }: Pick<ReplicaCall, "path">): LaneName {
   return path === KEEP_ALIVE_PATH ? "leases" : "started";
 }

@@ -1,11 +1,11 @@
 /**
- * A request is decoded in one step, and a write again by each replica. One of 2 MiB can have two million fields, for which all keyspaces would wait.
- * They are counted where a request comes in, not where it is applied: all versions must take the same commands.
+ * Limits the number of protobuf fields in a request. Decoding cannot be interrupted, and a 2 MiB request can have two million fields, which would stall
+ * every keyspace. The limit is checked on arrival and not at apply, because all versions must apply the same commands.
  */
 import { hasManyFields, type Nesting } from "@rhea/proto";
 import { ERRORS, decode } from "./status.js";
 
-/** A transaction has room for 4,096 ranges with all their options. */
+/** The transaction limit allows 4,096 ranges with all their options. */
 const MOST_FIELDS = { txn: 1 << 16, other: 1 << 12 } as const;
 
 const FLAT: Nesting = {};

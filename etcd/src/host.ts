@@ -8,7 +8,7 @@ export interface Row {
   readonly value: Buffer;
 }
 
-/** The rows of one moment. */
+/** An iterator over a snapshot of the rows. */
 export interface RowWalk {
   /** The next few, in key order; none at the end. */
   next(): Promise<readonly Row[]>;
@@ -18,12 +18,12 @@ export interface RowWalk {
 /** One keyspace's ordered map on one store. Reads throw CORRUPTION. */
 export interface Rows {
   get(key: string): Buffer | undefined;
-  /** Only while an entry is applied. `get` shows it at once, a walk when the entry has been published. Undefined deletes. */
+  /** Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined deletes. */
   put(key: string, value: Uint8Array | undefined): void;
   walk(prefix: string): RowWalk;
 }
 
-/** Who waits for a command on the leader's store. The first word counts. */
+/** Waits for a command on the leader's store. Only the first notification counts. */
 export interface Proposer {
   /** It is not applied here with this proposer. `isUnsure`: it may be applied all the same. */
   onDropped(isUnsure: boolean): void;
@@ -58,7 +58,7 @@ export interface Group {
   readonly members: readonly GroupMember[];
   /** The cluster's active feature level. It decides what may be proposed, never how a command is applied. */
   readonly featureLevel: number;
-  /** Whether the disks have no room for more. */
+  /** Whether the disks are too full for more data. */
   readonly isShortOfSpace: boolean;
   /** The group's time, ms: it never runs faster than real time, and no wall clock moves it. */
   now(): number;
@@ -67,7 +67,7 @@ export interface Group {
   readIndex(): Promise<void>;
   /** Resolves when the peer on that store leads. */
   transferTo(storeId: number): Promise<void>;
-  /** While this replica reads its index, another had better lead. */
+  /** While this replica loads its index, it avoids leadership. */
   setLoading(isLoading: boolean): void;
   /** For the schedulers of PD. */
   noteRead(bytes: number): void;

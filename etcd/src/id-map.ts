@@ -1,7 +1,7 @@
-/** No number as text either: V8 hashes those by their value. */
+/** The prefix matters, because V8 hashes numeric strings by their value. */
 const nameOf = (id: bigint): string => `#${id.toString(32)}`;
 
-/** A map by ids that callers choose. V8 hashes a bigint without a seed, so in a plain Map they could make every lookup walk all entries. */
+/** A map keyed by client-chosen IDs. V8 hashes a bigint without a seed, so a plain Map would be open to hash flooding. */
 export class IdMap<T> {
   readonly #byName = new Map<string, T>();
 

@@ -1,10 +1,10 @@
-/** All that a keyspace holds at one revision, as etcd's snapshot files have it. */
+/** The contents of a keyspace at one revision, as stored in etcd's snapshot files. */
 import type { StoredRole, StoredUser } from "@rhea/proto/etcd";
 
 /** One put or deletion. */
 export interface ImageVersion {
   readonly revision: number;
-  /** Its place among those of its revision. */
+  /** The sub-revision: its position within its revision. */
   readonly sub: number;
   readonly isDeletion: boolean;
   /** An encoded `KeyValue`. That of a deletion has the key and `modRevision`. */
@@ -31,7 +31,7 @@ export interface Image {
   readonly revision: number;
   /** 0: nothing was ever compacted. Versions that this has made obsolete may still be among `versions`. */
   readonly compactedRevision: number;
-  /** May give them only once. */
+  /** May be iterable only once. */
   readonly leases: Iterable<ImageLease>;
   /** In slices, by revision and sub. May be called twice, and gives the same both times. */
   versions(): AsyncIterable<readonly ImageVersion[]>;

@@ -1,4 +1,7 @@
-/** All that one store does for keyspaces: its replicas, its callers' way in, and its part in other stores' calls. */
+/**
+ * A store's entry point for etcd keyspaces (virtual etcd clusters). It owns the local replicas, opens client sessions, and serves calls that other
+ * stores forward.
+ */
 import { RheaError, deferred, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
 import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
@@ -37,7 +40,7 @@ import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
 
 const TICK_MS = 250;
-/** When a store stops: how long a watch waits for its last word of progress, and a stream of renewals for its first answer. */
+/** At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first response. */
 const LEAVING_MS = { lastWord: 250, firstRenewal: 1_000 } as const;
 
 export class Keyspaces implements Authenticator, Front {
@@ -55,7 +58,7 @@ export class Keyspaces implements Authenticator, Front {
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
   #timer: TimerHandle | undefined;
-  /** Set once it takes no new streams; resolved when no other store has a call here. */
+  /** Set when draining starts, and resolved when no forwarded calls remain. */
   #left: Deferred | undefined;
   #isClosed = false;
 
@@ -95,14 +98,14 @@ export class Keyspaces implements Authenticator, Front {
     return replica;
   }
 
-  /** Its rows are gone, or about to be replaced. */
+  /** Closes a replica whose rows are deleted or about to be replaced. */
   drop(name: string): void {
     const replica = this.#replicas.get(name);
     this.#replicas.delete(name);
     replica?.close();
   }
 
-  /** The keyspaces with a replica here, as that has them. */
+  /** Describes each keyspace from its local replica. */
   *hosted(): Iterable<KeyspaceInfoInit> {
     for (const [name, { state, leaderStoreId, isServing }] of this.#replicas)
       if (isServing && state.record.id !== 0) yield { ...describe(state), name, leaderStoreId };
@@ -142,7 +145,10 @@ export class Keyspaces implements Authenticator, Front {
     return this.#session(keyspace, "", "");
   }
 
-  /** Ends the streams, whose clients go on elsewhere, and has other stores send no more calls. A promise stands for those that they still have. */
+  /**
+   * Starts draining: ends streams, so that clients reconnect elsewhere, and tells other stores to stop forwarding. The promise resolves when their calls
+   * have ended.
+   */
   leave(): Promise<void> | undefined {
     this.#left ??= deferred();
     this.links.leave();

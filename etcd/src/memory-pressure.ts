@@ -9,7 +9,7 @@ const USAGE_RATIO = { largest: 0.7, all: 0.85 } as const;
 const SMALL_RATIO = 1 / 256;
 /** Buffers are outside the heap, whose limit is at most half of the container's memory. */
 const WITH_BUFFERS_RATIO = 1.5;
-/** V8's limit is for its pages. They usually have room for more, but objects of 128 KiB leave half of each empty for good. */
+/** V8's limit applies to pages. Their free space is usually reusable, but 128 KiB objects waste half of each page. */
 const PAGES_RATIO = 1.15;
 /** How long a keyspace's new calls are refused, since the memory of its ended calls takes time to be freed. */
 export const SUSPENSION_MS = 5_000;
@@ -19,7 +19,7 @@ const SUSPENDED_PORT = { bytes: 256 << 10, intervalMs: 250 } as const;
 /** What a full garbage collection has left. */
 export interface LiveMemory {
   readonly heapBytes: number;
-  /** The heap with its gaps. */
+  /** The heap including fragmentation. */
   readonly pageBytes: number;
   readonly bufferBytes: number;
 }

@@ -1,9 +1,9 @@
-/** A call on its way from the store that has its connection to a replica, which is on that store or another. */
+/** A call as a replica receives it from the store that holds the client's connection. Both may be the same store. */
 import type { KeyspaceCaller, RelayEnd } from "@rhea/proto";
 import type { Call, Status } from "./call.js";
 import { ERRORS } from "./status.js";
 
-/** How it has ended there. */
+/** The call's final status at the replica, with routing hints. */
 export type Outcome = Readonly<RelayEnd>;
 
 export interface ReplicaCall extends Pick<Call, "path" | "requiresLeader" | "write" | "hold"> {
@@ -14,7 +14,7 @@ export interface ReplicaCall extends Pick<Call, "path" | "requiresLeader" | "wri
   readonly deadlineMs: number;
   /** Another store has its connection. */
   readonly isRelayed?: true;
-  /** For a call that shares its way with other keyspaces. False: wait for `onDrain`. */
+  /** Backpressure of the relay stream, which keyspaces share. If it returns false, wait for `onDrain`. */
   mayWrite?(): boolean;
   /** Called once, unless the call was cancelled. */
   end(outcome: Outcome): void;

@@ -20,7 +20,7 @@ export const CODE = {
   unauthenticated: 16,
 } as const;
 
-/** What a call ends with. Thrown while a command is applied, it is that command's answer on every replica. */
+/** A call's error status. If a command throws it during apply, it is that command's result on every replica. */
 export class EtcdError extends Error implements Status {
   readonly code: number;
 
@@ -109,7 +109,7 @@ export const ERRORS = {
   loading: new EtcdError(CODE.failedPrecondition, "rhea: this keyspace is still being imported"),
 } as const;
 
-/** Reads a request. Throws what etcd answers to bytes that are none. */
+/** Decodes a request. Throws etcd's error for a malformed one. */
 export function decode<T>(codec: { decode(bytes: Uint8Array): T }, bytes: Uint8Array): T {
   try {
     return codec.decode(bytes);

@@ -1,16 +1,16 @@
-/** Work that may take long is a generator: at each `yield` others may have their turn. */
+/** Cooperative scheduling. Long-running work is a generator, and other tenants may run at each `yield`. A step is the code between two yields. */
 import type { LaneName, Tenant } from "@rhea/common/admission";
 
-/** Yields nothing to step aside, or a promise to go on when that is settled; its rejection is thrown at the `yield`. */
+/** Yields undefined to let others run, or a promise to wait for it. A rejection is thrown at the `yield`. */
 export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
 
-/** Keys that one step looks at in memory. */
+/** Keys that one step may visit in memory. */
 export const STEP_KEYS = 256;
 
-/** As how many it counts: a key can be as long as a request. */
+/** A key's cost in short keys, since a key can be as long as a request. */
 export const costOfKey = ({ length }: string): number => 1 + (length >> 6);
 
-/** For work that compares or copies keys: the result counts one, and says whether the step is over. */
+/** Returns a function that counts one processed key, and returns true when it is time to yield. */
 export function keyCounter(perStep = STEP_KEYS): (key: string) => boolean {
   let seen = 0;
   return (key) => {
@@ -26,7 +26,7 @@ export function* waitFor<T>(promise: Promise<T>): Work<T> {
   return (yield promise) as T;
 }
 
-/** Does work that waits for no promise, and drops it at the first step before which it is of no use. Then the result is undefined. */
+/** Runs work that yields no promises while a condition holds. Returns undefined if it was abandoned. */
 export function* asLongAs<T>(isOfUse: () => boolean, work: Work<T>): Work<T | undefined> {
   for (; isOfUse(); yield) {
     const step = work.next();
@@ -35,7 +35,7 @@ export function* asLongAs<T>(isOfUse: () => boolean, work: Work<T>): Work<T | un
   return undefined;
 }
 
-/** Sorts stably, in steps. `costOf`: as how many keys an item's comparison counts. The array is used up. */
+/** A stable merge sort that yields. `costOf` gives the cost of comparing an item, in keys. Overwrites `items`. */
 export function* sortInSteps<T>(
   items: T[],
   compare: (a: T, b: T) => number,
@@ -68,7 +68,7 @@ interface PerformOptions {
   readonly isWanted?: () => boolean;
 }
 
-/** Runs work to its end in its tenant's time. */
+/** Runs work to completion on its tenant's queues. */
 export function perform(
   tenant: Tenant,
   work: Work<void>,

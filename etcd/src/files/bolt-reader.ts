@@ -1,4 +1,4 @@
-/** Reads the buckets of a bbolt file that nobody vouches for. A walk reads no byte twice, so its work is bounded by the file's size. */
+/** Reads the buckets of an untrusted bbolt file. A scan reads no byte twice, so its work is bounded by the file's size. */
 import { RheaError } from "@rhea/common";
 import {
   BUCKET_BYTES,
@@ -38,7 +38,7 @@ export function damaged(file: FileBytes, flaw: string): RheaError {
 
 const numberAt = (bytes: Buffer, at: number): number => Number(bytes.readBigUInt64LE(at));
 
-/** All of it throws CORRUPTION where the file is damaged. */
+/** Every method throws CORRUPTION if the file is damaged. */
 export class BoltReader {
   readonly #file: FileBytes;
   readonly #pageBytes: number;
@@ -55,7 +55,7 @@ export class BoltReader {
     }
     this.#pageBytes = start.readUInt32LE(META.pageBytes);
     if (!PAGE_SIZES.includes(this.#pageBytes)) throw damaged(file, `its pages have ${this.#pageBytes} bytes`);
-    // bbolt would do with one of the two, and might then show older data without a word.
+    // Both meta pages must be valid. bbolt accepts one, and might then silently return older data.
     const [first, second] = [this.#meta(0), this.#meta(1)];
     const meta = numberAt(first, META.transaction) > numberAt(second, META.transaction) ? first : second;
     this.#root = numberAt(meta, META.root);

@@ -35,7 +35,7 @@ function blankNode(page: number, kind: number, count: number, pages: number): Bu
   return node;
 }
 
-/** The first pages of a file of so many, whose last one is the root. */
+/** The meta and freelist pages of a file of `pages` pages, whose last page is the root. */
 export function firstPages(pages: number): Buffer[] {
   const metas = [0, 1].map((page) => {
     const meta = blankNode(page, KIND.meta, 0, 1);
@@ -69,7 +69,7 @@ export class BoltWriter {
     this.#onNode = onNode;
   }
 
-  /** Its key is above those added to this bucket before. */
+  /** Keys must be added in ascending order. */
   add(row: Row): void {
     const bytes = ELEMENT_BYTES + row.key.length + row.value.length;
     const room = pagesFor(this.#leafBytes) * PAGE_BYTES;

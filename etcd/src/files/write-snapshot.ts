@@ -15,7 +15,7 @@ const LEASES_PER_STEP = 256;
  *
  * The file begins with its length, so all versions are gone through before the first piece comes.
  *
- * @param pause is awaited after each slice of that first pass, where there is no piece by which the caller could pace the work.
+ * @param pause is awaited after each batch of that first pass, which yields no chunks by which the caller could throttle it.
  */
 export async function* snapshotFile(
   image: Image,
@@ -49,7 +49,7 @@ export async function* snapshotFile(
   yield { blob: hash.digest(), remainingBytes };
 }
 
-/** No objects: a slow reader keeps these long after the leases have ended. */
+/** Typed arrays, to save memory: a slow reader retains them long after the leases have ended. */
 interface SortedLeases {
   /** Unsigned, as their keys compare. */
   readonly ids: BigUint64Array;

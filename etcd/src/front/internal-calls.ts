@@ -1,4 +1,4 @@
-/** Calls that a store makes itself: for administrators, for pages, and for the renewals of a LeaseKeepAlive stream. */
+/** Calls that a store issues itself: for administrators, for health checks, and for each renewal of a LeaseKeepAlive stream. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { CALL_BYTES, PREFIX_BYTES, type Call, type CallListener, type Status } from "../call.js";
@@ -6,21 +6,24 @@ import { SUCCESS } from "../replica-call.js";
 import { ERRORS, EtcdError } from "../status.js";
 import { unpooled } from "../unpooled.js";
 
-/** For one stream. With so many unanswered requests it is held. */
+/** Per stream. At `unanswered` requests, backpressure pauses the client. */
 const MOST = { underWay: 256, unanswered: 8_192 } as const;
-/** Memory of a request, which may have come as 5 bytes. */
+/** Estimated memory per request, which may be only 5 bytes on the wire. */
 const BYTES = { renewal: 512, repeat: 32 } as const;
 
-/** Answers all equal requests that came before it began. Go's client repeats an unanswered one every 500 ms, so one delay would multiply the load for good. */
+/**
+ * One renewal answers all identical requests received before it started. Go's client resends every 500 ms, so one delay would otherwise multiply the
+ * load indefinitely.
+ */
 interface Renewal {
   requests: number;
   response?: Uint8Array;
 }
 
-/** Begins a call. */
+/** Starts a call and routes it to a replica. */
 export type Route = (call: Call) => CallListener;
 
-/** `onEnd` gets the response as gRPC frames it. */
+/** `onEnd` receives the response with its gRPC frame prefix. */
 export function internalCall(
   path: string,
   timeoutMs: number,

@@ -1,4 +1,4 @@
-/** This store's way to another one, for calls that a replica there is to serve. */
+/** Client side of the relay stream, over which this store forwards etcd calls to replicas on another store. */
 import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
 import { WATCH_PATH, weightOfRequest, type CallListener } from "../call.js";
@@ -8,20 +8,20 @@ import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
 
 const HELLO_MS = 1_000;
-/** After a failure a store is left alone for so long. */
+/** How long to wait before reconnecting after a failure. */
 const REST_MS = 50;
-/** With so much unsent, new calls wait where they are. */
+/** With this much unsent data, new calls are refused and retried by their router. */
 const QUEUED_BYTES = 32 << 20;
-/** While so much is unsent, the watches of one keyspace may add so much. */
+/** While `fromBytes` are unsent, each keyspace may add `watchBytes` of watch requests. */
 const JAM = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
 const CANCELLED = outcomeOf({ code: 1, message: "" });
 
 type OnDelay = (delay: QueueDelay) => void;
 
-/** No call is sent before the other store has answered: if it is gone, it is certain that nothing was done. */
+/** No call is sent before the other store has answered the handshake, so a failed connect proves that nothing was applied. */
 class Link {
   readonly channel: RpcChannel;
-  /** Resolves when it takes calls, or never will. */
+  /** Resolves when the link is open or has failed. */
   readonly opening: Promise<void>;
   state: "opening" | "open" | "leaving" | "closed" = "opening";
   /** When the last message came from the other store, in monotonic time. */
@@ -30,7 +30,7 @@ class Link {
   readonly #clock: Clock;
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly pipe: Pipe }>();
-  /** By keyspace: what its watches have sent since the link was last seen flowing. */
+  /** By keyspace: the bytes of watch requests since the link became congested. */
   readonly #jammed = new Map<string, number>();
   readonly #timer: TimerHandle;
   readonly #onUseless: () => void;
@@ -94,7 +94,7 @@ class Link {
     for (const { call } of calls) call.end(outcomeOf(ERRORS.connectionLost));
   }
 
-  /** The port bounds other calls' requests until they are answered. Those of a watch need no answer. */
+  /** Watch requests need no response, so the port's limit on unanswered requests does not bound them. */
   #takesOfWatch(keyspace: string, request: Uint8Array): boolean {
     if (this.#stream.queuedBytes < JAM.fromBytes) this.#jammed.clear();
     const bytes = (this.#jammed.get(keyspace) ?? 0) + weightOfRequest(request);
@@ -124,7 +124,7 @@ class Link {
     const { call, pipe } = found;
     if (taken > 0 && pipe.onTaken(taken)) call.hold(false);
     if (data !== null) {
-      // A copy, or one small answer that is not read would keep the whole message in memory.
+      // Copy, because one small unread response would otherwise pin the whole message in memory.
       if (!call.write(Buffer.from(data))) pipe.pause(true);
       pipe.onData(data);
     }
@@ -151,7 +151,7 @@ export class Links {
     this.#host = host;
   }
 
-  /** Undefined: not now. */
+  /** The link to a store, opened on demand. Undefined while its address is unknown or during backoff. */
   to(storeId: number): Link | undefined {
     const known = this.#links.get(storeId);
     if (known !== undefined || this.#isClosed) return known;

@@ -1,9 +1,9 @@
-/** Finds the store that leads a keyspace by asking the stores, so it works while PD is away. What it remembers is a hint: the replica has the last word. */
+/** Finds the store that leads a keyspace by asking all stores, so routing works without PD. Cached results are only hints, which the replica checks. */
 import { KeyspaceMethods, type LocateKeyspaceResponseInit } from "@rhea/proto";
 import type { Host } from "../host.js";
 import type { Links } from "./link.js";
 
-/** A store's id; or that the keyspace has no region, for certain; or that nobody knows. */
+/** A store ID, "absent" if the keyspace provably has no region, or "unknown". */
 export type Whereabouts = number | "absent" | "unknown";
 
 const ASK_MS = 500;
@@ -22,31 +22,31 @@ export class Locator {
     this.#askHere = askHere;
   }
 
-  /** 0: none. */
+  /** The cached store ID, or 0. */
   hint(keyspace: string): number {
     return this.#hints.get(keyspace) ?? 0;
   }
 
-  /** 0 forgets. So does this store: a hint is the way past its own replica. */
+  /** Caches a hint. 0 or this store's ID clears it, because hints serve to bypass the local replica. */
   note(keyspace: string, storeId: number): void {
     if (this.#hints.size >= KEPT_HINTS) this.#hints.clear();
     if (storeId === 0 || storeId === this.#host.storeId) this.#hints.delete(keyspace);
     else this.#hints.set(keyspace, storeId);
   }
 
-  /** Never rejects. A search that is under way may have begun before the keyspace was created: only one's own can prove it absent. */
+  /** Never rejects. A search in flight may predate the keyspace's creation, so only a new search can prove its absence. */
   async search(keyspace: string): Promise<Whereabouts> {
     const earlier = this.#searches.get(keyspace);
     const found = earlier === undefined ? "absent" : await earlier;
     return found === "absent" ? this.#join(keyspace, false) : found;
   }
 
-  /** Names only a store that says that it leads. Its "absent" proves nothing. */
+  /** Accepts only a store that reports itself as leader. "absent" may be stale here. */
   searchLeader(keyspace: string): Promise<Whereabouts> {
     return this.#join(keyspace, true);
   }
 
-  /** How large that store lets the keyspace's index grow; 0 if it does not say. */
+  /** The size to which that store lets the keyspace's index grow, or 0 if it does not answer. */
   async indexLimitAt(storeId: number, keyspace: string): Promise<number> {
     return (await this.#ask(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
   }
@@ -65,7 +65,7 @@ export class Locator {
         const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
         if (isAbsent === true) resolve("absent");
         else if (hasReplica === true && leaderStoreId === storeId) resolve(storeId);
-        // One that knows a leader can serve reads, even if this store cannot reach that.
+        // A follower that knows a leader can serve reads, even if this store cannot reach that leader.
         else if (hasReplica === true && !needsLeader && (leaderStoreId !== 0 || best === "unknown")) best = storeId;
       });
       void Promise.allSettled(answers).then(() => resolve(best));

@@ -1,4 +1,7 @@
-/** What etcd answers to a plain GET, in its words. A page is made of calls to its keyspace, one at a time, which are routed and bounded as all others. */
+/**
+ * etcd's HTTP endpoints: /health, /livez, /readyz, /version and /metrics. Each is built from internal probe calls, which are routed and limited like any
+ * other call.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { StatusResponse } from "@rhea/proto/etcd";
 import { PREFIX_BYTES, type CallListener, type Session, type Page, type Pages } from "../call.js";
@@ -6,7 +9,7 @@ import { VERSION } from "../serve/maintenance-service.js";
 import { PROBE } from "../serve/methods.js";
 import { internalCall } from "./internal-calls.js";
 
-/** A page makes two at most, and over HTTP/1.1 its connection lasts 10 s. */
+/** The timeout of one probe. An endpoint makes at most two. */
 const PROBE_MS = 4_000;
 const READY_CHECKS = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
 const CHECKS = new Map([
@@ -15,7 +18,7 @@ const CHECKS = new Map([
 ]);
 const NOT_FOUND = "404 page not found: this port has gRPC, /health, /livez, /readyz, /version and /metrics\n";
 
-/** A replica's status, or why there is none. */
+/** A replica's status, or an error message. */
 type Finding = StatusResponse | string;
 /** Yields the paths of probes. */
 type Probing<T> = Generator<string, T, Finding>;
@@ -28,7 +31,7 @@ interface Query {
   readonly excluded: readonly string[];
 }
 
-/** It keeps nothing of the caller's text: parsed, that can take 32 times its length. */
+/** Retains none of the caller's text, which can take 32 times its length once parsed. */
 function readQuery(search: string): Query {
   const given = new URLSearchParams(search);
   return {
@@ -38,10 +41,10 @@ function readQuery(search: string): Query {
   };
 }
 
-/** Empty if the keyspace is healthy. */
+/** The reason for which the keyspace is unhealthy, or "". */
 function* ailment(query: Query): Probing<string> {
   const { isSerializable, excluded } = query;
-  // The first tells of an alarm or a missing leader at once.
+  // The first probe reports an alarm or a missing leader without waiting.
   for (const probe of [PROBE.member, isSerializable ? PROBE.serializable : PROBE.linearizable]) {
     const found = yield probe;
     if (typeof found === "string") return `RANGE ERROR:${found}`;

@@ -1,19 +1,22 @@
-/** The frames of one stream between two stores. Each call has a window of its own in both directions, so a caller who does not read holds up nobody else. */
+/**
+ * Multiplexes forwarded calls over one relay stream between two stores. Each call has its own flow-control window in both directions, so a slow reader
+ * blocks no other call.
+ */
 import type { RpcStream, Scheduler } from "@rhea/common";
 import type { RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 
 const WINDOW_BYTES = 128 << 10;
-/** A frame counts as so many more. */
+/** The overhead that each frame adds to the window. */
 const FRAME_BYTES = 64;
 const MESSAGE_BYTES = 1 << 20;
 
 type Frame = { -readonly [Field in keyof RelayFrame]?: RelayFrame[Field] };
 
-/** At most. A token can be a thousand times as long as its request. */
+/** An upper bound for a call's opening frame. A token can be a thousand times as long as its request. */
 export const bytesToOpen = ({ caller }: Pick<RelayOpen, "caller">): number =>
   160 + (caller === null ? 0 : 3 * (caller.token.length + caller.user.length));
 
-/** Sends the frames of a turn as one message. */
+/** Batches the frames of one event-loop iteration into one message. */
 export class FrameSender {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
   readonly #scheduler: Scheduler;
@@ -25,7 +28,7 @@ export class FrameSender {
     this.#scheduler = scheduler;
   }
 
-  /** The frame in which the next word of a call goes. The receiver takes `open`, `data` and `end` in this order. */
+  /** The frame to fill in next for a call. The receiver processes `open`, `data` and `end` in this order. */
   frameFor(call: number, data?: Uint8Array): Frame {
     if (this.#bytes >= MESSAGE_BYTES) this.flush();
     let frame = this.#frames.at(-1);
@@ -49,7 +52,7 @@ export class FrameSender {
   };
 }
 
-/** One end of one call. */
+/** Flow control for one end of one call. */
 export class Pipe {
   readonly call: number;
   readonly #sender: FrameSender;
@@ -62,25 +65,25 @@ export class Pipe {
     this.#sender = sender;
   }
 
-  /** False: wait for {@link Pipe.onTaken} to say that there is room. */
+  /** Returns false if the window is full. Wait until {@link Pipe.onTaken} returns true. */
   send(data: Uint8Array): boolean {
     this.#sender.frameFor(this.call, data);
     return (this.#unconfirmed += FRAME_BYTES + data.length) < WINDOW_BYTES;
   }
 
-  /** Whether there is room now, and was none. */
+  /** Handles a window update. Returns true if it reopened a full window. */
   onTaken(bytes: number): boolean {
     const wasFull = this.#unconfirmed >= WINDOW_BYTES;
     return (this.#unconfirmed -= bytes) < WINDOW_BYTES && wasFull;
   }
 
-  /** Data have come, and were passed on. */
+  /** Records that received data was consumed. */
   onData({ length }: Uint8Array): void {
     this.#owed += FRAME_BYTES + length;
     this.pause(this.#isPaused);
   }
 
-  /** While paused, the other end gets no more room. */
+  /** While paused, no window updates are sent. */
   pause(isPaused: boolean): void {
     this.#isPaused = isPaused;
     if (isPaused || this.#owed < WINDOW_BYTES / 2) return;

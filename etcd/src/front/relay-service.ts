@@ -1,4 +1,4 @@
-/** The other end of a link: calls that another store hands to this one's replicas. */
+/** Server side of the relay stream (see link.ts): serves etcd calls that another store forwards to this store's replicas. */
 import { RheaError, type RpcStream, type StreamListener } from "@rhea/common";
 import type { QueueDelay, RelayFrame, RelayFrames, RelayFramesInit, RelayOpen } from "@rhea/proto";
 import type { CallListener } from "../call.js";
@@ -24,7 +24,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#stream.send({ isMark: true });
   });
   #isGreeted = false;
-  /** Older stores do not. Their calls have only their own windows. */
+  /** Whether the peer echoes flow-control marks (transit.ts). Older stores do not, so only per-call windows limit them. */
   #returnsMarks = false;
 
   constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, means: Means) {

@@ -1,6 +1,6 @@
 /**
- * One call, at the store that has its connection. It is handed to one replica after the other until one serves it. A write goes on only from a replica
- * that says that it has done nothing; once anything was answered, no call goes on.
+ * Routes one etcd call on the store that holds the client's connection, trying replicas until one serves it. A write is retried only if it is known not
+ * to have been applied, and no call is retried once its response has started.
  */
 import type { Tenant } from "@rhea/common/admission";
 import { DEFAULT_KEYSPACE, type KeyspaceCaller } from "@rhea/proto";
@@ -14,18 +14,18 @@ import type { Links } from "./link.js";
 import type { Locator } from "./locator.js";
 import { bytesToOpen } from "./pipe.js";
 
-/** etcd's time for a request. */
+/** etcd's request timeout. */
 const LIMIT_MS = 7_000;
-/** A renewal or a relayed call without an answer looks for another leader after so long. A silent link is given up only after seconds, which a lease may not have. */
+/** After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes seconds, which could expire a lease. */
 const DOUBT_MS = 500;
-/** Thousands of watches may wait for as long as their keyspace is down. No keyspace pays for the lookup that a stranger causes. */
+/** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
 const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
 /** Otherwise clients that retry at once would keep the store busy with rejections. */
 const REJECTION_DELAY_MS = 50;
-/** What a byte costs on a link, outside of its keyspace's steps. */
+/** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
 const RELAY_MS = 5 / 2 ** 20;
 
-/** The store, as its calls see it. */
+/** What routing needs from the store. */
 export interface Front {
   readonly host: Host;
   readonly links: Links;
@@ -38,7 +38,7 @@ export interface Front {
   forget(call: RoutedCall): void;
 }
 
-/** Whose a call is. */
+/** The keyspace and identity of a call. */
 export interface Origin {
   readonly keyspace: string;
   readonly caller: KeyspaceCaller | null;
@@ -46,7 +46,7 @@ export interface Origin {
   readonly tenant?: Tenant;
 }
 
-/** The call at one replica. What is said of it after it was given up is not heard. */
+/** One attempt at one replica. Its callbacks are ignored once it is abandoned. */
 class Attempt implements ReplicaCall {
   readonly keyspace: string;
   readonly caller: KeyspaceCaller | null;
@@ -167,7 +167,7 @@ export class RoutedCall implements CallListener {
 
   answer(bytes: Uint8Array): boolean {
     this.#request = undefined;
-    // Other calls say so at their end.
+    // Other calls record this when they end.
     if (this.#isWatch && this.#attempt?.storeId !== this.#front.host.storeId)
       this.#front.replicaOf(this.origin.keyspace)?.standing.noteAnswerElsewhere();
     return this.call.write(bytes);
@@ -198,7 +198,7 @@ export class RoutedCall implements CallListener {
     attempt.listener?.onCancel();
   }
 
-  /** A leader that is merely slow keeps the call. So does a silent one if it is a write: then only later calls gain. */
+  /** Redirects the call if the leader has changed. A write stays, since it may have been applied, and only the hint is updated. */
   async #followLeader(nowMs: number): Promise<void> {
     const attempt = this.#attempt;
     const { locator, host } = this.#front;
@@ -221,12 +221,12 @@ export class RoutedCall implements CallListener {
     return isAlive && (this.#front.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
   }
 
-  /** Go's client gives its watchers up on "no leader", which only those have asked for who require one. */
+  /** Go's client cancels its watchers on "no leader", so only watches that require a leader get that error. */
   #withoutLeader(): Status {
     return this.#isWatch && !this.call.requiresLeader ? ERRORS.timeout : ERRORS.noLeader;
   }
 
-  /** Every other attempt distrusts the replica here: it may be cut off, or no member any more. */
+  /** Every second attempt bypasses the local replica, which may be partitioned or removed. */
   readonly #try = (): void => {
     if (this.#isOver) return;
     const { locator, host } = this.#front;
@@ -255,7 +255,7 @@ export class RoutedCall implements CallListener {
     else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
-  /** In its keyspace's time: after a change of leader thousands of calls go on at once, and neighbours wait behind them on the link. */
+  /** Forwarding is scheduled as tenant work: after a leader change thousands of calls retry at once, and would delay other tenants on the link. */
   #handTo(storeId: number): void {
     const { tenant } = this.origin;
     if (tenant === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
@@ -283,7 +283,7 @@ export class RoutedCall implements CallListener {
     if (this.#attempt === attempt) attempt.listener.onMessage(request);
   }
 
-  /** Without TLS nobody has made the default keyspace for its first caller. */
+  /** Without TLS, the default keyspace is created on first use. */
   #onAbsent(): void {
     const { keyspace, caller } = this.origin;
     if (keyspace !== DEFAULT_KEYSPACE || caller?.authority !== "") this.end(ERRORS.absent);

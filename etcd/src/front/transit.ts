@@ -1,11 +1,11 @@
 /**
- * Each keyspace's answers on their way over one link, where all others wait behind them. The calls' windows do not bound them: there are thousands of calls,
- * and a cancelled one leaves its bytes behind. Once they have arrived, the other store's port counts them.
+ * Limits each keyspace's response bytes in flight on one relay stream, to bound head-of-line blocking. Per-call windows cannot: there are thousands of
+ * calls, and a cancelled call's bytes stay queued. The sender inserts marks, which the receiver echoes to acknowledge all earlier bytes.
  */
 import { Queue } from "@rhea/common/admission";
 
 const KEYSPACE_BYTES = 1 << 20;
-/** A mark follows after so many bytes of all keyspaces. So one that has no room always has a mark to wait for. */
+/** A mark is sent after this many bytes in total, so a blocked keyspace always has a mark in flight. */
 const MARK_BYTES = KEYSPACE_BYTES / 4;
 
 export class Transit {
@@ -21,7 +21,7 @@ export class Transit {
     this.#sendMark = sendMark;
   }
 
-  /** False: `onRoom` is called when it is worth asking again. */
+  /** Whether the keyspace may send. If not, the callback is invoked when it may. */
   admits(keyspace: string, onRoom: () => void): boolean {
     if (this.#hasRoom(keyspace)) return true;
     this.#waiting.set(keyspace, (this.#waiting.get(keyspace) ?? new Set<() => void>()).add(onRoom));

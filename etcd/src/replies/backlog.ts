@@ -1,28 +1,31 @@
-/** What one keyspace's callers have not read yet on this store. Above a bound, lists and watches wait, and callers who read nothing lose their calls. */
+/**
+ * Accounts for one keyspace's unsent responses on this store. Above a limit, range reads and watches wait, and calls whose clients do not read are
+ * aborted.
+ */
 import { deferred, type Deferred } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
 
-/** Memory of all waiting answers. Beyond their budget, large answers are refused: those to writes cannot wait. */
+/** Estimated memory. Above `soft`, reads wait. Writes cannot, so once the budget is exhausted, responses larger than `small` fail. */
 const WEIGHT = { soft: 32 << 20, small: 4 << 10 } as const;
-/** Lists that choose their keys at the same time. */
+/** Large range reads that may run concurrently. */
 const LISTS = 4;
 const STALLED_MS = 5_000;
 
-/** A call with answers that wait. */
+/** A call with queued responses. */
 export interface Waiting {
-  /** Whether any bytes have left since the last question. */
+  /** Whether any bytes were sent since the last check. */
   hasMoved(): boolean;
   giveUp(): void;
 }
 
 export class Backlog {
-  /** Told when there is room again. */
+  /** Called when the backlog falls below its limit. */
   onRoom: () => void = () => undefined;
   readonly #waiting = new Set<Waiting>();
   readonly #line = new Queue<Deferred>();
   #lists = 0;
   #lookedMs = 0;
-  /** As of its own last change, so that room never comes back untold. */
+  /** Cached at each change, so that it never becomes true without the callback. */
   #hasRoom = true;
   readonly #budget: MemoryBudget;
 
@@ -34,7 +37,7 @@ export class Backlog {
     return this.#hasRoom;
   }
 
-  /** False: it is not taken. */
+  /** Reserves memory for a response. Returns false if the response is rejected. */
   add(call: Waiting, weight: number): boolean {
     if (!this.#budget.canReserve(0) && weight > WEIGHT.small) return false;
     this.#budget.reserve(weight);
@@ -53,7 +56,7 @@ export class Backlog {
     this.onRoom();
   }
 
-  /** Undefined, or resolved, when the caller may choose the keys of a list. It must call {@link Backlog.endList} then. */
+  /** Acquires a slot for a large range read, and returns a promise if it must wait. Release it with {@link Backlog.endList}. */
   beginList(): Promise<void> | undefined {
     if (this.#line.length === 0 && this.#lists < LISTS && this.hasRoom) {
       this.#lists++;

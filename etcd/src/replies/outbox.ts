@@ -1,4 +1,4 @@
-/** One call's answers, sent in order as fast as its caller reads and its keyspace has time. */
+/** The response queue of one call. It sends in order, subject to the client's backpressure and the keyspace's share of CPU time. */
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
@@ -8,26 +8,26 @@ import { ERRORS } from "../status.js";
 import type { Backlog, Waiting } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
-/** Longer answers are sent as bulk. */
+/** Longer responses are scheduled as bulk work. */
 const SHORT_BYTES = 16 << 10;
-/** Answers up to this, such as those to puts and renewals, do not wait for their keyspace's room on a link. */
+/** Responses up to this size, such as those to puts and renewals, bypass the relay stream's per-keyspace limit. */
 const TINY_BYTES = 256;
 
 /** The replica that answers. */
 export interface Sender {
   readonly tenant: Tenant;
   readonly backlog: Backlog;
-  /** Its calls that are not over. */
+  /** The replica's open calls. */
   readonly calls: Set<Outbox>;
   readonly read: (version: Version) => Uint8Array;
   readonly leaderStoreId: number;
-  /** What a caller is told of something that was thrown. */
+  /** Converts a thrown error to the status that the client receives. */
   statusOf(error: unknown): Status;
 }
 
 export class Outbox implements Waiting {
   readonly call: ReplicaCall;
-  /** Told whenever all that was queued has left, and once when the call is over. */
+  /** Called whenever the queue becomes empty, and once when the call ends. */
   onNews: (() => void) | undefined;
   /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
   isBound = false;
@@ -49,7 +49,7 @@ export class Outbox implements Waiting {
     sender.calls.add(this);
   }
 
-  /** Of the answers that have not left whole. */
+  /** The size of the responses that are not completely sent. */
   get queuedBytes(): number {
     return this.#bytes;
   }
@@ -58,13 +58,13 @@ export class Outbox implements Waiting {
     return this.#state === "over";
   }
 
-  /** It may leave at once, and then `onNews` is told from within this call. */
+  /** May send synchronously, and then invokes the flush callback before it returns. */
   send(reply: Reply): void {
     this.queue(reply);
     this.pump();
   }
 
-  /** For answers between which nothing else may come. {@link Outbox.pump} has to follow. */
+  /** Queues without sending, for responses that must stay adjacent. Call {@link Outbox.pump} afterwards. */
   queue(reply: Reply): void {
     if (this.#state !== "open") return;
     if (reply.isTooLarge || !this.#sender.backlog.add(this, reply.weight)) {
@@ -77,14 +77,17 @@ export class Outbox implements Waiting {
     this.#weight += reply.weight;
   }
 
-  /** Ends the call well, after what is queued. */
+  /** Ends the call with OK once the queue is empty. */
   finish(): void {
     if (this.#state !== "open") return;
     this.#state = "ending";
     if (this.#weight === 0) this.fail(SUCCESS);
   }
 
-  /** Sends a short answer without versions ahead of its turn. False: others wait, and it is dropped; or the caller has enough to read. */
+  /**
+   * Sends a short response that needs no row reads, bypassing the scheduler. Returns false on backpressure, or if it was dropped because others are
+   * queued.
+   */
   sendAtOnce(reply: Reply): boolean {
     return this.#weight === 0 && !this.isOver && this.call.write(new ReplyReader(reply, this.#sender.read).next());
   }
@@ -101,7 +104,7 @@ export class Outbox implements Waiting {
     if (this.isOver) return;
     this.#state = "over";
     this.#sender.calls.delete(this);
-    // They count no more, and work that waits may hold this call for long.
+    // Their memory is no longer accounted for, and queued work may keep this object alive for long.
     this.#replies.clear();
     this.#sending = undefined;
     if (this.#weight > 0) this.#sender.backlog.remove(this, this.#weight, true);

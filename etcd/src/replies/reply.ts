@@ -1,4 +1,7 @@
-/** A protobuf message in parts. Versions stand in it by reference, so a list of a GiB takes a few bytes for each key until it is sent. */
+/**
+ * A lazily encoded protobuf response. It holds references to key versions and reads their values only while it is sent, so a GiB range takes a few bytes
+ * per key until then.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { PREFIX_BYTES } from "../call.js";
 import type { Version } from "../state/key-index.js";
@@ -8,15 +11,15 @@ import type { Work } from "../work.js";
 /** A number stands for its varint. */
 type Part = number | Uint8Array | Version | Reply;
 
-/** Memory that one answer may take while it waits, and its length. */
+/** Limits on one response's memory while queued, and on its encoded size. */
 const MAX_WEIGHT = 128 << 20;
 const MAX_SIZE = 2 ** 31 - 1;
 const SURE_WEIGHT = 1 << 20;
 const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, part: 10, object: 96 } as const;
-/** Of the pieces in which an answer leaves. A longer part is a piece of its own, and is not copied. */
+/** Limits of one chunk of a response. A longer part is sent as its own chunk, without a copy. */
 const PIECE = { bytes: 16 << 10, rows: 16 } as const;
-/** Where each piece is put together. Its length is known only afterwards, and a buffer for each would be garbage that neighbours wait for. */
+/** Chunks are assembled here, because their length is known only afterwards and a full-size buffer for each would add GC pauses. */
 const WORKBENCH = Buffer.allocUnsafeSlow(PIECE.bytes);
 
 function varintSize(value: number): number {
@@ -31,9 +34,9 @@ export class Reply {
   readonly parts: Part[] = [];
   /** Encoded bytes. */
   size = 0;
-  /** Memory, about. */
+  /** Estimated memory in bytes. */
   weight: number = WEIGHT.object;
-  /** It has stopped taking parts, and cannot be sent. */
+  /** It exceeded a limit, ignores further parts, and cannot be sent. */
   isTooLarge = false;
   readonly #room: number;
 
@@ -41,23 +44,23 @@ export class Reply {
     this.#room = room;
   }
 
-  /** For an answer that may have very many keys. A list of all keys that such a heap can index fits; a `keysOnly` list does if they are short. */
+  /** A response whose memory limit scales with the heap. A range over all keys that the heap can index fits; with `keysOnly`, if the keys are short. */
   static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
     return new Reply(Math.min(MAX_WEIGHT, Math.max(SURE_WEIGHT, HEAP_RATIO * heapLimitBytes)));
   }
 
-  /** A message that is to become one of its fields. */
+  /** A nested message, limited to this one's remaining memory. */
   inner(): Reply {
     return new Reply(this.#room - this.weight);
   }
 
-  /** A field that is not negative; left out if 0. */
+  /** Appends a non-negative varint field, unless it is 0. */
   number(field: number, value: number): this {
     if (value !== 0 && this.#takes(varintSize(field * 8) + varintSize(value), 0)) this.parts.push(field * 8, value);
     return this;
   }
 
-  /** A field with a length. A reply must not change afterwards; many may hold it. */
+  /** Appends a length-delimited field. A nested reply may be shared, and must not change afterwards. */
   field(field: number, value: Uint8Array | Version | Reply): this {
     const size = sizeOf(value);
     if (this.#takes(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
@@ -65,14 +68,14 @@ export class Reply {
     return this;
   }
 
-  /** A field of a message that has a few numbers and versions. Its parts are taken over, which halves its memory. */
+  /** Appends a small nested message by copying its parts, which halves its memory. */
   inline(field: number, { size, parts }: Reply): this {
     if (this.#takes(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length))
       this.parts.push(field * 8 + 2, size, ...parts);
     return this;
   }
 
-  /** Whole fields. */
+  /** Appends encoded fields. */
   raw(fields: Uint8Array | Reply): this {
     if (this.#takes(fields instanceof Reply ? fields.size : fields.length, weightOf(fields))) this.parts.push(fields);
     return this;
@@ -92,14 +95,14 @@ function weightOf(value: Uint8Array | Version | Reply): number {
   return value instanceof Uint8Array ? WEIGHT.object + value.length : 0;
 }
 
-/** Gives a reply as a gRPC message, piece by piece. */
+/** Encodes a reply as a gRPC message, one chunk at a time. */
 export class ReplyReader {
   readonly #read: (version: Version) => Uint8Array;
-  /** The replies that it is inside of, each with its next part. */
+  /** The stack of nested replies, each with its next part. */
   readonly #path: { readonly parts: readonly Part[]; at: number }[];
   #left: number;
   #isBegun = false;
-  /** Too long for the piece before. A version is not read yet: the caller may never take it. */
+  /** The part that did not fit in the previous chunk. A version stays unread, since the client may never fetch it. */
   #held: Uint8Array | Version | undefined;
 
   constructor(reply: Reply, read: (version: Version) => Uint8Array) {
@@ -164,7 +167,7 @@ export class ReplyReader {
   }
 }
 
-/** The same message with its values read, for one that is sent many times. Throws what `read` throws. */
+/** Encodes a reply eagerly, for one that is sent to many watchers. Throws what `read` throws. */
 export function* readOnce(reply: Reply, read: (version: Version) => Uint8Array): Work<Reply> {
   if (reply.isTooLarge) return reply;
   const pieces: Uint8Array[] = [];

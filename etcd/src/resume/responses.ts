@@ -1,6 +1,6 @@
 /**
- * Passes a Watch call's responses on as they come, and mends one that a lost replica has left torn. A watcher's events are the same bytes on every
- * replica, however they are divided into responses. So the next replica sends them again, and what the client has is skipped.
+ * Streams a Watch call's responses to the client, and completes a torn (partly sent) response after a replica fails. A watcher's events encode to the
+ * same bytes on every replica, so the next replica resends them and the bytes that the client already has are skipped.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { WatchResponse } from "@rhea/proto/etcd";
@@ -13,16 +13,16 @@ const TAG = { watchId: 0x10, fragment: 0x38, events: 0x5a } as const;
 /** A response without its events. */
 export type Head = Omit<WatchResponse, "events">;
 
-/** A response under way. */
+/** A response that is being forwarded. */
 interface Message {
   readonly head: Head;
   /** With gRPC's prefix. */
   readonly headBytes: number;
-  /** Of its events. */
+  /** Event bytes still to come. */
   missingBytes: number;
 }
 
-/** Of its first piece. A replica sends events last, after a header of under 128 bytes and two numbers at most. */
+/** Parses a response's first chunk. A replica encodes events last, after a header of under 128 bytes and at most two varints. */
 function messageOf(piece: Uint8Array): Message {
   let length = 0;
   for (let at = 1; at < PREFIX_BYTES; at++) length = 256 * length + (piece[at] ?? 0);
@@ -37,10 +37,10 @@ function messageOf(piece: Uint8Array): Message {
   return { head, headBytes, missingBytes: PREFIX_BYTES + length - headBytes };
 }
 
-/** What the next replica sends while a response is torn. */
+/** The position in the next replica's output while a torn response is completed. */
 interface Mending {
   skipBytes: number;
-  /** Of its response under way: the bytes before the events, and how many are still to come. */
+  /** Its current response's bytes before the events. */
   start: Uint8Array;
   missingBytes: number;
 }
@@ -48,29 +48,32 @@ interface Mending {
 export class Responses {
   readonly #call: Pick<Call, "write">;
   readonly #onWhole: (head: Head) => void;
-  /** The last that the client has begun to get, unless that is whole and no fragment. */
+  /** The response that the client is receiving. It stays set between fragments. */
   #open: Message | undefined;
-  /** Of the events in it and in the fragments before it. */
+  /** Event bytes forwarded for that response, including earlier fragments. */
   #passedBytes = 0;
   #mending: Mending | undefined;
 
-  /** `onWhole` hears of each response, or its last fragment, before the client has all of it. */
+  /** `onWhole` is called for each response, or its last fragment, just before its final bytes are forwarded. */
   constructor(call: Pick<Call, "write">, onWhole: (head: Head) => void) {
     this.#call = call;
     this.#onWhole = onWhole;
   }
 
-  /** Until it is mended, the replica must have no other watcher than this response's. */
+  /** The torn response. Until it is complete, only its watcher may be created on the new replica. */
   get torn(): Head | undefined {
     return this.#mending && this.#open?.head;
   }
 
-  /** No piece has bytes of two messages. False: wait for the client to read. Throws `overtaken` if a torn response is compacted, and what `onWhole` throws. */
+  /**
+   * Forwards a chunk, which never spans two messages. Returns false on backpressure. Throws `overtaken` if a torn response is compacted, and what
+   * `onWhole` throws.
+   */
   take(piece: Uint8Array): boolean {
     return this.#mending === undefined ? this.#pass(piece) : this.#mend(piece, this.#mending);
   }
 
-  /** The replica is lost. */
+  /** Call it when the replica is lost. */
   rewind(): void {
     this.#mending = this.#open && { skipBytes: this.#passedBytes, start: EMPTY_BYTES, missingBytes: 0 };
   }
@@ -103,7 +106,7 @@ export class Responses {
     if (mending.skipBytes > 0 || (this.#open?.missingBytes ?? 0) > 0) return hasRoom;
     this.#mending = undefined;
     if (mending.missingBytes === 0) return hasRoom;
-    // The replica's response has more events than the torn one had: they become one of their own.
+    // The new response has more events than the torn one, so the remainder becomes a separate response.
     const rest = Buffer.concat([mending.start, events]);
     rest.writeUInt32BE(mending.start.length - PREFIX_BYTES + mending.missingBytes, 1);
     return this.#pass(rest);

@@ -1,4 +1,7 @@
-/** A Watch call that outlives its replicas. Left to resume by itself, a client would begin at its last event, which for a quiet key is long compacted. */
+/**
+ * Fails a Watch call over between replicas, unnoticed by the client. A client that resumed by itself would start at its last event, which for a rarely
+ * written key is long compacted.
+ */
 import type { TimerHandle } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
@@ -12,13 +15,13 @@ import { ERRORS, EtcdError, decode } from "../status.js";
 import { WatcherRegistry } from "./watcher-registry.js";
 import { Responses } from "./responses.js";
 
-/** The texts of the ends that say nothing about the call, only about its replica or the way there. */
+/** Errors that concern the replica or the link rather than the call, and so trigger a failover. */
 const OF_THE_REPLICA = new Set(
   [ERRORS.replicaGone, ERRORS.misdirected, ERRORS.connectionLost, ERRORS.stopped, ERRORS.timeout].map(
     ({ message }) => message,
   ),
 );
-/** After a leg that no replica has taken. */
+/** Backoff after an attempt that no replica accepted. */
 const PAUSE_MS = 500;
 
 interface Means {
@@ -32,7 +35,7 @@ interface Means {
   readonly onOver: () => void;
 }
 
-/** The call's time at one replica. Until its first request is answered, that may still go to another. */
+/** The stream to one replica. Until its first response, the router may still redirect it. */
 interface Leg {
   readonly listener: CallListener;
   isAnswered: boolean;
@@ -46,7 +49,7 @@ export class WatchCall implements CallListener {
   readonly #responses: Responses;
   readonly #deadlineMs: number;
   #leg: Leg | undefined;
-  /** `paused`: between two legs. */
+  /** `paused`: between two upstreams. */
   #state: "new" | "open" | "paused" | "over" = "new";
   #pause: TimerHandle | undefined;
   #isSending = false;
@@ -68,12 +71,12 @@ export class WatchCall implements CallListener {
     } catch (error) {
       this.#fail(error);
     }
-    // The port calls in the keyspace's time.
+    // The port already calls this as the tenant's scheduled work.
     if (!this.#isSending) this.#sendOne();
     if (this.#book.hasUnsent) this.#call.hold(true);
   }
 
-  /** Its watchers go on. */
+  /** A half-close leaves the watchers running. */
   onEnd(): void {
     if (this.#state === "new") this.end(ERRORS.malformed);
   }
@@ -101,7 +104,7 @@ export class WatchCall implements CallListener {
     this.end(error);
   }
 
-  /** A replica hears nothing from within its own call. */
+  /** Deferred, because the replica must not be re-entered from its own callback. */
   #sendSoon(): void {
     if (this.#isSending || !this.#book.hasUnsent) return;
     this.#isSending = true;
@@ -109,7 +112,7 @@ export class WatchCall implements CallListener {
     host.scheduler.nextTurn(() => tenant.run(() => (this.#isSending = this.#sendOne()), "long"));
   }
 
-  /** False: no other can be sent now. */
+  /** Returns whether another request can be sent now. */
   #sendOne(): boolean {
     const [leg, { torn }] = [this.#leg, this.#responses];
     const isWaiting = leg !== undefined && (!leg.isAnswered || leg.isHeld || torn !== undefined);
@@ -156,7 +159,7 @@ export class WatchCall implements CallListener {
   #onLegEnd({ isAnswered }: Leg, status: Status): void {
     const { host, isWelcome, isLed } = this.#means;
     const isUnled = isAnswered && status.message === ERRORS.noLeader.message;
-    // All calls of a lost replica come to the next at once.
+    // All calls of a lost replica reach the next one at once, and may overload it.
     const isCrowded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
     const canGoOn = this.#book.wasAnswered && isWelcome();
     if (!canGoOn || !(isUnled || isCrowded || OF_THE_REPLICA.has(status.message))) {

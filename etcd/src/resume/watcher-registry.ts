@@ -1,4 +1,7 @@
-/** What a replica must be told to take a Watch call over: its watchers, how far each has come, and the requests without an answer. It sends nothing itself. */
+/**
+ * The state needed to resume a Watch call on another replica: its watchers, their next revisions and the unanswered requests. watch-call.ts does the
+ * I/O.
+ */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { Queue, type MemoryBudget, type TenantBudgets } from "@rhea/common/admission";
 import { FilterType, type WatchCreateRequest, type WatchRequest, type WatchRequestInit } from "@rhea/proto/etcd";
@@ -7,7 +10,7 @@ import { ERRORS } from "../status.js";
 import { NO_WATCHER } from "../watch/stream.js";
 import type { Head } from "./responses.js";
 
-/** So many requests of a call may wait at its replica. */
+/** The limit on one call's unanswered requests at its replica. */
 const UNDER_WAY = 128;
 const ENTRY_BYTES = 384;
 
@@ -32,13 +35,13 @@ function entryOf({ createRequest, cancelRequest, progressRequest }: WatchRequest
   return progressRequest === null ? undefined : { kind: "progress" };
 }
 
-/** It shares no memory with the request. */
+/** Copies the request, so that its buffer can be freed. */
 function creationOf(request: WatchCreateRequest): Creation {
   return {
     kind: "create",
     key: toLatin1(request.key),
     rangeEnd: toLatin1(request.rangeEnd),
-    // The largest would be rounded up, and encoded as the smallest.
+    // The maximum int64 would round up and overflow when encoded again.
     startRevision: Math.max(-1, Math.min(request.startRevision, Number.MAX_SAFE_INTEGER)),
     filters: [FilterType.NOPUT, FilterType.NODELETE].filter((filter) => request.filters.includes(filter)),
     progressNotify: request.progressNotify,
@@ -51,21 +54,21 @@ function creationOf(request: WatchCreateRequest): Creation {
 }
 
 function advance(watcher: Creation | undefined, revision: number): void {
-  // 0 says nothing: a watcher from a negative revision is still to be cancelled.
+  // Ignore 0: a watcher that starts at a negative revision must still be cancelled.
   if (revision > 0 && watcher?.next !== undefined && watcher.next <= revision) watcher.next = revision + 1;
 }
 
 /** An entry moves from `#unsent` over `#sent` to `#watchers`, and back to the start when its replica is lost. */
 export class WatcherRegistry {
   readonly #unsent = new Queue<Entry>();
-  /** Begins with a creation, since only those are sure to be answered. */
+  /** Starts with a create request, since only those always get a response. */
   readonly #sent = new Queue<Entry>();
-  /** Those that the present replica has. */
+  /** The watchers on the current replica. */
   readonly #watchers = new IdMap<Creation>();
   readonly #budgets: TenantBudgets;
   /** A creation moves to `watchers` when it gets its `next`. */
   readonly #reservations: { readonly requests: MemoryBudget; readonly watchers: MemoryBudget };
-  /** May be too many: a replica answers several as one. */
+  /** Unanswered progress requests. An upper bound, since a replica coalesces them. */
   #owedProgress = 0;
   #nextId = 0n;
   #toldRevision = 0;
@@ -80,7 +83,7 @@ export class WatcherRegistry {
     return this.#unsent.length > 0;
   }
 
-  /** By any replica. */
+  /** Whether any replica has responded. */
   get wasAnswered(): boolean {
     return this.#keyspaceId !== undefined;
   }
@@ -93,7 +96,7 @@ export class WatcherRegistry {
     this.#unsent.push(entry);
   }
 
-  /** Undefined: there is none, or the replica has enough to answer. */
+  /** Undefined if nothing is unsent, or too many requests are in flight. */
   nextRequest(torn: Head | undefined): WatchRequestInit | undefined {
     const entry = this.#sent.length < UNDER_WAY ? this.#unsent.shift() : undefined;
     if (entry === undefined) return undefined;
@@ -112,7 +115,7 @@ export class WatcherRegistry {
     return { createRequest: { ...entry, key: fromLatin1(key), rangeEnd: fromLatin1(rangeEnd), keeping } };
   }
 
-  /** Takes a whole response, or its last fragment. Throws `replicaGone` if the client has to resume by itself. */
+  /** Records a complete response, or its last fragment. Throws `replicaGone` if the client has to resume by itself. */
   hear(response: Head): void {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
@@ -127,7 +130,7 @@ export class WatcherRegistry {
     if (isProgress && !created && !canceled) this.#owedProgress--;
   }
 
-  /** The replica is lost. The next one gets the watchers, first that of a torn response, then what was asked of them, then the rest. */
+  /** Requeues everything after a replica is lost: the watchers (a partly sent response's first), their cancel and progress requests, then the rest. */
   rewind(torn: Head | undefined): void {
     const first = torn && this.#watchers.get(torn.watchId);
     const watchers = [...this.#watchers.values()].filter((one) => one !== first);
@@ -161,7 +164,7 @@ export class WatcherRegistry {
     this.#settle();
   }
 
-  /** Notes the requests that wait for no creation: the replica follows them with the watchers that are known here. */
+  /** Retires the cancel and progress requests that no unanswered create precedes. The replica applies them to exactly the watchers known here. */
   #settle(): void {
     for (let entry; (entry = this.#sent.first) !== undefined && entry.kind !== "create"; this.#sent.shift()) {
       this.#reservations.requests.release(weightOf(entry));

@@ -1,4 +1,4 @@
-/** A call with one request, on the replica that serves it. */
+/** Runs one unary etcd call on the replica that serves it: reserves its memory, schedules its handler and sends the response. */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
@@ -22,7 +22,7 @@ const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 /** Estimated time that a call takes after its first step, in raft and on the network. */
 const CALL_COST_MS = 0.05;
 
-/** Returns the last response. */
+/** A method's handler. It returns the final response. */
 export type Service = (context: CallContext, request: Uint8Array) => Work<Reply>;
 
 interface Extras {
@@ -51,7 +51,7 @@ export class CallContext implements CallListener {
     this.#service = undefined;
     const fail = (error: unknown) => outbox.fail(replica.statusOf(error));
     try {
-      // Its first step counts the request, which may wait long for its lane.
+      // Run the first step now to reserve the request's memory, since it may queue for long.
       work.next();
     } catch (error) {
       fail(error);
@@ -80,7 +80,7 @@ export class CallContext implements CallListener {
     this.outbox.cancel();
   }
 
-  /** The caller's rights, in a state that has all that was acknowledged before the call; or, if `isLocal`, in what this replica has. */
+  /** Waits for ReadIndex, unless `isLocal` (a serializable read), and returns the caller's permissions. */
   *begin(isLocal = false): Work<Authorizer> {
     if (isLocal) {
       this.replica.noteRequest(this.outbox.call);
@@ -90,12 +90,12 @@ export class CallContext implements CallListener {
     return new Authorizer(this.replica.state, this.outbox.call.caller);
   }
 
-  /** Counts memory until the work has ended, which may be long after the call was cancelled. Throws `tooManyRequests`, but never at an administrator. */
+  /** Reserves memory until the handler ends, which may be long after a cancellation. Throws `tooManyRequests`, except for administrators. */
   keep(bytes: number): void {
     if (this.outbox.call.caller !== null && !this.#reservation.tryReserve(bytes)) throw ERRORS.tooManyRequests;
   }
 
-  /** Has a command applied, and returns its response. */
+  /** Proposes a command, and returns its response once it is applied. */
   write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, cost }: Extras = {}): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
@@ -111,7 +111,7 @@ export class CallContext implements CallListener {
     return Reply.onHeapOf(replica.host).field(1, replica.header(replica.state.revision)).raw(toBytes(codec, response));
   }
 
-  /** The log goes on making responses while this one waits for its lane. One that is no larger than its request was counted with that. */
+  /** Reserves a response's memory, because apply keeps producing responses while this one is queued. The request's reservation covers a small one. */
   #counted(reply: Reply): Reply {
     if (
       reply.weight > this.#reservation.usedBytes &&
@@ -124,7 +124,7 @@ export class CallContext implements CallListener {
 
   *#serve(service: Service, request: Uint8Array): Work<void> {
     try {
-      // As it came, and as text or as a command.
+      // Twice: as received, and decoded or wrapped in a command.
       this.keep(CALL_BYTES + 2 * request.length);
       yield;
       this.replica.tenant.charge(CALL_COST_MS);

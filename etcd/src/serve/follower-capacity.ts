@@ -1,16 +1,16 @@
 /**
- * How large a keyspace's index may grow on its other stores. They cannot refuse what its leader has taken, so the leader must know. An answer holds
- * for as long as its store is a member: one that is down will have to take all that it has missed. Every replica asks, since it may lead by then.
+ * Tracks how large a keyspace's in-memory index may grow on its other stores. Followers cannot reject committed writes, so the leader enforces their
+ * limits. The limit of a store that is down still applies, since it must catch up later. Every replica polls, because it may become leader.
  */
 import type { Group } from "../host.js";
 
-/** It asks whenever the index has grown so much, and so often while it has over half of what it may. */
+/** Poll after this much growth, and at this interval while the index exceeds half of its limit. */
 const ASK_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
 
 export class FollowerCapacity {
-  /** The least that any of them allows. */
+  /** The lowest limit among the other members. */
   limitBytes = Infinity;
-  /** Who that is. */
+  /** The store with that limit. */
   tightestStoreId = 0;
   readonly #group: Group;
   readonly #ownStoreId: number;
@@ -19,7 +19,7 @@ export class FollowerCapacity {
   readonly #limits = new Map<number, number>();
   #asked = { bytes: 0, atMs: 0 };
 
-  /** `ask` never rejects, and gives 0 for a store that does not say. */
+  /** `ask` never rejects, and resolves to 0 for a store that does not answer. */
   constructor(group: Group, ownStoreId: number, ask: (storeId: number) => Promise<number>) {
     this.#group = group;
     this.#ownStoreId = ownStoreId;

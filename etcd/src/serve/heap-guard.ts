@@ -1,22 +1,25 @@
-/** Keeps the indexes of a store's replicas within its heap. It is asked before a write is proposed, never when one is applied: heaps differ, replicas must not. */
+/**
+ * Keeps the in-memory key indexes of a store's replicas within its heap. Writes are checked before they are proposed, never at apply, because heap sizes
+ * differ and apply must be deterministic.
+ */
 import { RheaError } from "@rhea/common";
 import type { Group, Host } from "../host.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
 import type { Work } from "../work.js";
 
-/** The indexes' part of the heap's limit. Calls have another (`admission.memory`). */
+/** The indexes' share of the heap limit. Calls have a separate share (`admission.memory`). */
 const HEAP_RATIO = 1 / 3;
-/** An index may take so much of the room that the others leave. So the largest stops first, and leaves room for the others. */
+/** An index may use this fraction of what the others leave, so the largest stops growing first. */
 const ROOM_RATIO = 0.8;
-/** A follower stops no index below this part of its heap: one full store would stop all keyspaces with a replica there. */
+/** A follower never limits an index below this share of its heap, or one full store would block every keyspace that it hosts. */
 const SMALL_RATIO = HEAP_RATIO / 32;
-/** Divided among all replicas of a store: each may have that much, whatever the others have taken. */
+/** A guaranteed share, divided equally among the store's replicas. */
 const SURE_RATIO = HEAP_RATIO / 16;
-/** Leaders cannot know of all: a store was down while indexes grew, has got another replica, or has less memory than before. */
+/** Above this share, a replica is stopped. Leaders cannot prevent every overflow: a store may have been down, gained a replica or lost memory. */
 const OVERFLOW_RATIO = 1 / 2;
-/** Within a tick. A leader that hears a full store lets no large index grow there, so this is what the store has missed. */
+/** Growth per tick above which a follower counts as catching up, since a leader lets no large index grow on a full store. */
 const BURST_BYTES = 256 << 10;
-/** Of its limit. An index that is refused stays a little below that. */
+/** The fraction of its limit at which an index causes a warning. */
 const WARN_RATIO = 0.9;
 const WARN_EVERY_MS = 60_000;
 
@@ -39,7 +42,7 @@ export class HeapGuard {
   readonly #counted = new WeakMap<KeyspaceState, number>();
   /** Each index at the last tick. */
   readonly #ticked = new WeakMap<KeyspaceState, number>();
-  /** What the writes that were let in, and are not applied yet, may add. */
+  /** Bytes reserved for admitted writes that are not applied yet. */
   readonly #promised = new WeakMap<KeyspaceState, number>();
   #replicaCount = 0;
   #warnedMs = -Infinity;
@@ -60,7 +63,7 @@ export class HeapGuard {
     return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerRoom.limitBytes);
   }
 
-  /** What a leader on another store is told. */
+  /** The limit that this store reports to a remote leader. */
   limitAsFollower(state: KeyspaceState): number {
     const bytes = Math.max(this.#limitOf(state), SMALL_RATIO * this.#host.heapLimitBytes);
     return Math.min(Math.floor(bytes), Number.MAX_SAFE_INTEGER);
@@ -70,7 +73,7 @@ export class HeapGuard {
     return this.#promised.get(state) ?? 0;
   }
 
-  /** Counts an index as so much larger until a write has ended. */
+  /** Reserves index memory until a write has ended. */
   *during<T>(state: KeyspaceState, bytes: number, write: Work<T>): Work<T> {
     this.#promised.set(state, this.promisedTo(state) + bytes);
     try {
@@ -106,7 +109,7 @@ export class HeapGuard {
     );
   }
 
-  /** Or the store would run out of memory. Only one that catches up: two stores could end a quorum that works. */
+  /** Prevents running out of memory. Only a replica that is catching up is stopped, because two stores could otherwise break a working quorum. */
   #stopIfTooLarge({ name, state, group }: Indexed): void {
     const { heapLimitBytes, storeId } = this.#host;
     if (this.#bytes <= OVERFLOW_RATIO * heapLimitBytes || state.heapBytes <= SMALL_RATIO * heapLimitBytes) return;

@@ -33,12 +33,12 @@ import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
 import { RECORD_PRICE, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
 
-/** A request that lists up to so many keys waits for no other. */
+/** Reads of up to this many keys bypass the concurrency limit for large ranges. */
 const SHORT_LIST = 100;
-/** Memory of an operation or a comparison, decoded and with its part of the answer. It may have come as 5 bytes. */
+/** Estimated memory of one decoded operation or comparison and its response. It may be only 5 bytes on the wire. */
 const PART_BYTES = 1 << 10;
 
-/** How many keys it may list. Without their values keys are copied, and one can be as long as a request: that is never a short list, nor is one that keeps values to sort them. */
+/** An upper bound for the keys that an operation returns. Infinity if it copies keys or sorts values, since each can be as large as a request. */
 function listedBy(operation: Operation): number {
   if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
   const { limit, keysOnly, sortTarget } = operation.request;
@@ -47,13 +47,13 @@ function listedBy(operation: Operation): number {
     : limit;
 }
 
-/** Only where the caller has said so: comparisons alone, or a nested transaction, are linearizable. */
+/** True only if every read asks for it. Compare-only and nested transactions are linearizable. */
 function isSerializable(operation: Operation): boolean {
   const reads = operation.kind === "txn" ? [...operation.success, ...operation.failure] : [operation];
   return reads.length > 0 && reads.every((one) => one.kind === "range" && one.request.serializable);
 }
 
-/** Does work that takes much memory, when the keyspace has room for it. */
+/** Runs memory-intensive work under the keyspace's concurrency limit for large reads. */
 export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>): Work<T> {
   const turn = backlog.beginList();
   try {
@@ -64,13 +64,13 @@ export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>)
   }
 }
 
-/** Reads at one revision while others write. It begins anew if a compaction has taken that away meanwhile. */
+/** Reads at a fixed revision while writes continue, and restarts if that revision is compacted. */
 function* readAtOneRevision({ replica, outbox }: CallContext, operation: Operation): Work<Reply> {
   const { state } = replica;
   for (;;) {
     const [run, reply] = [beginRun(state, new Authorizer(state, outbox.call.caller)), Reply.onHeapOf(replica.host)];
     try {
-      // Not only at the end: it would keep compacted keys alive, which nothing counts.
+      // Checked at every step, because the read would pin compacted keys in unaccounted memory.
       const isWhole = () => run.oldest >= state.record.compactedRevision;
       yield* asLongAs(isWhole, execute(run, operation, reply));
       if (isWhole()) return reply.field(1, replica.header(run.revision));
@@ -89,12 +89,12 @@ function* read(context: CallContext, operation: Operation): Work<Reply> {
 const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compares.length : 0);
 const indexedBy = (one: Operation): number => (one.kind === "put" ? heapBytesOfKey(one.request.key.length) : 0);
 
-/** Does a write that may add so many bytes to the heap, or throws `noSpace`. */
+/** Runs a write that may add `bytes` to the heap, or throws `noSpace`. */
 export function withRoom({ replica }: CallContext, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
   const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
   const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
-  // Deleted keys leave the index only with a compaction at a later revision. A put may make that, if it adds no more than will go.
+  // Deleted keys are freed only by a compaction at a later revision. Allow a put to create that revision, if it adds less than will be freed.
   const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
   if (group.isShortOfSpace) throw ERRORS.noSpace;
   if (needsRevision || heap.mayGrow(replica, bytes)) return heap.during(state, bytes, write());

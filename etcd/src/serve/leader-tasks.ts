@@ -1,4 +1,7 @@
-/** What a keyspace's leader proposes by itself. Each command is judged again when it is applied, so one that comes late or twice does no harm. */
+/**
+ * Background work of a keyspace's leader: lease expiry, auto-compaction, and sweeps, which delete compacted rows. Apply revalidates each command, so
+ * late or duplicate ones are harmless.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
@@ -12,10 +15,10 @@ import type { Proposals } from "./proposals.js";
 
 /** A new leader ends no lease for so long: while there was none, nobody could renew. */
 const GRACE_MS = 3_000;
-/** Beside a full line of writes: they then delete twice as many rows as those can add. */
+/** Concurrent sweeps when the proposal queue is full. They then delete twice as many rows as writes can add. */
 const SWEEPS_AT_ONCE = 4;
 const EXPIRIES_AT_ONCE = 256;
-/** History is cut so often in the time for which it is kept. */
+/** How often auto-compaction runs per retention period. */
 const CUTS_PER_HISTORY = 10;
 
 interface Kept {
@@ -28,9 +31,9 @@ interface Kept {
 
 export class LeaderTasks {
   readonly #kept: Kept;
-  /** When this replica was at which revision, oldest first. Every replica keeps them: it may be the next leader. */
+  /** Samples of the revision over time, oldest first. Every replica records them, because it may become leader. */
   #marks: { readonly atMs: number; readonly revision: number }[] = [];
-  /** The id of the keyspace that the marks are of: another may have taken its place between two ticks. */
+  /** The ID of the sampled keyspace, which may be deleted and recreated between two ticks. */
   #markedId = 0;
   #leading = { term: 0, sinceMs: 0 };
   #isSweeping = false;
@@ -54,7 +57,7 @@ export class LeaderTasks {
     perform(tenant, this.#expire(), () => undefined, { lane: "leases" });
   }
 
-  /** Proposes the next steps, if one is due and none is under way. */
+  /** Proposes sweeps, if any are due and none is in flight. */
   sweep(): void {
     const { state, group } = this.#kept;
     if (this.#isSweeping || !needsSweep(state) || !group.isLeader) return;
@@ -99,7 +102,7 @@ export class LeaderTasks {
     this.#isExpiring = false;
   }
 
-  /** False: it failed, and is due again at the next tick. */
+  /** Resolves to false on failure. The next tick retries. */
   #propose(action: Action, request: Uint8Array): Promise<boolean> {
     return this.#kept.urgent.submit({ action: numberOf(action), request }).then(
       () => true,

@@ -42,7 +42,7 @@ const MOVES_PER_HOUR = 10;
 
 /** Clients choose features by it: Kubernetes asks for progress and lists from its cache from 3.5.13 on. */
 export const VERSION = "3.6.0";
-/** While one is sent, the engine can give back no space of any keyspace. So they are few, and must flow. */
+/** An open snapshot stops the engine from reclaiming any keyspace's space, so their number and duration are limited. */
 const SNAPSHOT = {
   atOnce: 2,
   leastMs: 60_000,
@@ -65,7 +65,7 @@ export function* status(context: CallContext): Work<Reply> {
   return statusNow(context);
 }
 
-/** The status, after waiting for all that a read of this kind waits for. As etcd's health and metrics, it needs no user. */
+/** A health probe: waits as a read of this kind would, then returns the status. Like etcd's /health, it needs no user. */
 export function probe(kind: "member" | "serializable" | "linearizable"): Service {
   return function* (context) {
     if (kind === "member") yield* context.replica.admitAsMember(context.outbox.call);
@@ -114,7 +114,7 @@ export function* defragment(context: CallContext): Work<Reply> {
   return context.reply(HeaderResponse, {});
 }
 
-/** A survivor's state is all that is left when the quorum is lost for good, so root gets it as in etcd. True: that is the case, and it may be old. */
+/** Requires root, but no quorum if there is no leader, so that a survivor's data can be saved. Returns true in that case, where the data may be stale. */
 function* beginRescue(context: CallContext): Work<boolean> {
   const { replica, outbox } = context;
   const isLeaderless = replica.standing.isLeaderless && !(yield* waitFor(replica.standing.doubt()));
@@ -136,7 +136,7 @@ function* hashAt(context: CallContext, asked: number): Work<Reply> {
   return context.reply(HashKVResponse, { hash: yield* hashUpTo(state, hashRevision), hashRevision, compactRevision });
 }
 
-/** Each move of the leader interrupts that of a replica, so a tenant could keep a store from being drained. */
+/** Rate-limits leader transfers. Each interrupts a replica move, so a tenant could otherwise block a drain. */
 function countMove(replica: CallContext["replica"]): void {
   const nowMs = replica.host.clock.monotonicMs();
   replica.movesAtMs = replica.movesAtMs.filter((atMs) => nowMs - atMs < 3_600_000);
@@ -188,7 +188,7 @@ export function* snapshot(context: CallContext): Work<Reply> {
     const fields = { keyspace: replica.name, revision: replica.state.revision };
     replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
   }
-  // Between two entries, the rows are what the state says.
+  // Rows and in-memory state agree only between entries.
   while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
   context.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
@@ -213,7 +213,7 @@ export function* snapshot(context: CallContext): Work<Reply> {
   }
 }
 
-/** Ends the call when it has kept the disk's space for too long, or too much of it. Returns what stops that. */
+/** Aborts a snapshot that pins disk space for too long, or pins too much. Returns a function that stops the check. */
 function limitSnapshot({ replica: { state, host }, outbox }: CallContext): () => void {
   const endMs = host.clock.monotonicMs() + SNAPSHOT.leastMs + state.bytes / SNAPSHOT.bytesPerMs;
   const mostBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.leastWrittenBytes);

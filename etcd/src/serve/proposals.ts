@@ -1,4 +1,4 @@
-/** A keyspace's writes on their way into its log. So many are under way at a time; more wait here, where they are in nobody else's way. */
+/** A keyspace's proposal queue. It limits the writes in flight in raft; the rest wait here, where they delay no other tenant. */
 import type { Clock } from "@rhea/common";
 import { Queue, type Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, toBytes, type KeyspaceCommandInit } from "@rhea/proto";
@@ -8,21 +8,21 @@ import { ERRORS, type EtcdError } from "../status.js";
 import type { WriteWindow } from "./write-window.js";
 
 const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
-/** In a cost, it makes an operation of a transaction count as a command. */
+/** The cost in bytes that makes one operation of a transaction count as one command. */
 export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
 /** Their bytes count against their calls' memory budgets. */
 const MAX_WAITING_COMMANDS = 16_384;
-/** What a write costs in the log, the network and the engine, on top of what its keyspace's steps take. */
+/** Estimated CPU time of a write in the log, network and engine, which the scheduler cannot measure. */
 export const COST_MS = { command: 0.03, byte: 10 / 2 ** 20 } as const;
-/** About what a former leader may have left in the log. */
+/** An estimate of the unapplied writes that a previous leader left in the log. */
 const INHERITED_UNITS = 1 << 14;
 
-/** See prices.ts. */
+/** A write's estimated apply cost (write-cost.ts). */
 export interface Cost {
-  /** It counts as so much longer while it is under way. */
+  /** Added to the command's size while it is in flight. */
   readonly bytes: number;
   readonly puts: number;
-  /** Of its long puts. */
+  /** The size of its large puts. */
   readonly longBytes?: number;
 }
 const PLAIN: Cost = { bytes: 0, puts: 0 };
@@ -35,7 +35,7 @@ interface Asker {
 
 export class Proposal implements Proposer {
   readonly command: Uint8Array;
-  /** What it counts as while it is under way. */
+  /** Its size plus its apply cost. */
   readonly bytes: number;
   readonly asker: Asker | undefined;
   proposedAtMs = 0;
@@ -65,9 +65,9 @@ export class Proposal implements Proposer {
 }
 
 export class Proposals {
-  /** Of all writes that it ever took: one for each put, and for each 256 bytes. */
+  /** The total of all submitted writes: one unit per put and per 256 bytes. */
   takenUnits = 0;
-  /** Of the long puts that wait or are under way. */
+  /** The size of the large puts that are queued or in flight. */
   longBytes = 0;
   readonly #group: Group;
   readonly #tenant: Tenant;
@@ -78,7 +78,7 @@ export class Proposals {
   #underWayBytes = 0;
   #isFeeding = false;
   #settledUnits = 0;
-  /** One of its commands of this term was applied, and so all of earlier terms. */
+  /** The last term in which one of these proposals was applied, and with it all entries of earlier terms. */
   #appliedTerm = 0;
 
   constructor(group: Group, tenant: Tenant, clock: Clock, window?: WriteWindow) {
@@ -94,12 +94,12 @@ export class Proposals {
     return first === undefined ? 0 : this.#clock.monotonicMs() - first.queuedAtMs;
   }
 
-  /** From 0 to 1: how much is under way of what may be. */
+  /** The used fraction of the in-flight limit, from 0 to 1. */
   get fullness(): number {
     return this.#waiting.length > 0 ? 1 : Math.min(1, this.#underWayRatio);
   }
 
-  /** Of {@link Proposals.takenUnits}, those that the state shows. */
+  /** The part of {@link Proposals.takenUnits} that is applied. */
   get seenUnits(): number {
     return this.#settledUnits - (this.#appliedTerm === this.#group.term ? 0 : INHERITED_UNITS);
   }
@@ -159,7 +159,7 @@ export class Proposals {
       const { length } = proposal.command;
       this.#underWay++;
       this.#underWayBytes += proposal.bytes;
-      // Or an overload would last long after its callers have given up.
+      // Drop abandoned writes, or an overload would long outlast its callers.
       if (proposal.asker?.isWanted() === false) proposal.answer(ERRORS.deadline);
       else {
         this.#tenant.charge(COST_MS.command + length * COST_MS.byte);

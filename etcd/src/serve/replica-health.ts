@@ -1,4 +1,7 @@
-/** Whether a replica may answer from what it has. An etcd member is never behind its own answers, but a store also hands calls to other replicas. */
+/**
+ * Tracks whether a replica may serve serializable reads and watches from its local state. An etcd member always has the writes that it acknowledged, but
+ * a store also forwards calls, so its own replica can lag behind them or be partitioned from the leader.
+ */
 import type { Clock } from "@rhea/common";
 import type { Group } from "../host.js";
 import { ERRORS } from "../status.js";
@@ -6,11 +9,11 @@ import type { Work } from "../work.js";
 
 /** About three elections. */
 export const LEADERLESS_MS = 3_000;
-/** Without a leader anywhere for so long, what a stranded replica has may be all that is left. */
+/** After this long with no leader anywhere, an isolated replica serves again, since it may be the only copy left. */
 const STRANDED_MS = 10_000;
-/** A replica may name a leader and get no entries: a learner, one with a full disk, one that is not heard. With watchers, it asks after so long without any. */
+/** A replica can know a leader and still receive no entries, for example with a full disk. If it has watchers, it probes after this long without any. */
 const SILENT_MS = 2_000;
-/** After a long cut the other stores answer before raft has found them again. */
+/** After a long partition, the other stores answer RPCs up to this long before raft reconnects. */
 const REJOIN_MS = 5_000;
 
 interface Means {
@@ -18,7 +21,7 @@ interface Means {
   readonly clock: Clock;
   /** Asks the other stores. Never rejects. */
   readonly isLedElsewhere: () => Promise<boolean>;
-  /** Told once. */
+  /** Called once, after the first successful ReadIndex. */
   readonly onCaughtUp: () => void;
 }
 
@@ -28,7 +31,7 @@ export class ReplicaHealth {
   /** Another store leads, and this replica cannot catch up with it. It may have been removed without hearing of it. */
   isStranded = false;
   readonly #means: Means;
-  /** Since the last look at the leader, a call through this store was answered by another. */
+  /** Since the last ReadIndex, another replica has served a call that arrived at this store. */
   #isBehindOwnAnswers = false;
   #catchingUp: Promise<void> | undefined;
   #isProbing = false;
@@ -46,13 +49,16 @@ export class ReplicaHealth {
     this.#ledAtMs = means.clock.monotonicMs();
   }
 
-  /** For longer than an election takes. */
+  /** Whether it has had no leader for longer than an election takes. */
   get isLeaderless(): boolean {
     const { group, clock } = this.#means;
     return group.leaderStoreId === 0 && clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
   }
 
-  /** When its watchers are to go elsewhere. The log may yet bring them events that the others have compacted, so it waits as long again as it was alone. */
+  /**
+   * When its watchers fail over. Raft may still deliver events that the others have compacted, so it waits as long as it was leaderless, up to
+   * REJOIN_MS.
+   */
   get givesUpAtMs(): number {
     return this.isStranded ? this.#strandedAtMs + Math.min(REJOIN_MS, this.#strandedAtMs - this.#ledAtMs) : Infinity;
   }
@@ -61,7 +67,7 @@ export class ReplicaHealth {
     this.#isBehindOwnAnswers = true;
   }
 
-  /** Ends when all that was acknowledged before is applied here. Throws `misdirected`. */
+  /** Waits for ReadIndex. Throws `misdirected`, which makes the router try another replica. */
   *catchUp(): Work<void> {
     if (this.isStranded) throw ERRORS.misdirected;
     try {
@@ -73,7 +79,7 @@ export class ReplicaHealth {
     }
   }
 
-  /** Undefined, or resolved, when it has what this store has answered, is stranded, or has found no leader anywhere. */
+  /** Waits until the writes acknowledged through this store are applied, or ReadIndex has failed. Undefined if no wait is needed. */
   ownAnswers(): Promise<void> | undefined {
     if (this.#isBehindOwnAnswers && !this.isStranded) {
       this.#isBehindOwnAnswers = false;
@@ -87,7 +93,7 @@ export class ReplicaHealth {
     return this.#catchingUp;
   }
 
-  /** For a replica that has failed to reach a leader. True: there is one, so it is stranded. */
+  /** Asks the other stores after a failure to reach the leader. Resolves to true if one leads, which means that this replica is isolated. */
   async doubt(): Promise<boolean> {
     const isLed = await this.#means.isLedElsewhere();
     const nowMs = this.#means.clock.monotonicMs();
@@ -97,7 +103,7 @@ export class ReplicaHealth {
     return isLed;
   }
 
-  /** Catches up without a call: when one comes, there may be no leader to ask. */
+  /** Runs ReadIndex in the background, because there may be no leader when a call needs it. */
   async probe(): Promise<void> {
     const { group } = this.#means;
     if (this.#isProbing || group.leaderStoreId === 0) return;
@@ -111,7 +117,7 @@ export class ReplicaHealth {
     this.#isProbing = false;
   }
 
-  /** As {@link ReplicaHealth.doubt}, unless that was done lately. */
+  /** Runs the isolation check at most once per LEADERLESS_MS. */
   doubtSeldom(): void {
     const nowMs = this.#means.clock.monotonicMs();
     if (nowMs - this.#doubtedAtMs < LEADERLESS_MS) return;
@@ -119,7 +125,7 @@ export class ReplicaHealth {
     void this.doubt();
   }
 
-  /** True: it has been without a leader for too long. */
+  /** Returns true if the replica has been without a leader for too long. */
   tick(nowMs: number, isWatched: boolean): boolean {
     const { appliedIndex, isLeader, leaderStoreId } = this.#means.group;
     if (!isWatched || isLeader || appliedIndex !== this.#appliedIndex) this.#onSignOfLife(nowMs);
@@ -131,7 +137,10 @@ export class ReplicaHealth {
     return nowMs - this.#ledAtMs >= LEADERLESS_MS;
   }
 
-  /** After a tick. True: it needs none for so long. That counts as time with a leader: the lack of one is noticed late rather than early. */
+  /**
+   * Call after a tick. Returns true if ticks may be skipped for that long. Skipped time counts as time with a leader, so a loss is noticed late rather
+   * than early.
+   */
   rest(nowMs: number, restMs: number): boolean {
     if (!this.hasCaughtUp || this.isStranded || this.#ledAtMs !== nowMs) return false;
     this.#ledAtMs += restMs;

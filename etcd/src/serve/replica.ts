@@ -1,4 +1,7 @@
-/** One keyspace on one store. It is made anew whenever its rows are replaced, and holds nothing that they do not tell. */
+/**
+ * One keyspace's replica on one store: loads its index, applies committed entries, and owns the calls that it serves. Its state derives from the stored
+ * rows, so it is recreated when a snapshot replaces them.
+ */
 import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
 import type { LaneName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
@@ -25,12 +28,12 @@ import { LEADERLESS_MS, ReplicaHealth } from "./replica-health.js";
 import { LeaderTasks } from "./leader-tasks.js";
 import { WriteWindow } from "./write-window.js";
 
-/** A replica without calls, leases or new entries is looked at only so often. */
+/** The tick interval of a replica without calls, leases or new entries. */
 const REST_MS = 1_000;
-/** What reading a slice of rows costs outside of the keyspace's steps. */
+/** Estimated CPU time of reading a batch of rows, which the scheduler cannot measure. */
 const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
-/** A shorter load is not worth telling the other replicas. */
+/** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
 
 interface Means extends Pick<Replica, "host" | "tenant" | "passwords" | "heap"> {
@@ -42,7 +45,7 @@ export class Replica implements Watched {
   readonly name: string;
   readonly group: Group;
   readonly host: Host;
-  /** For what its callers can cause as often as they like. */
+  /** Rate-limited, for messages that clients can trigger at will. */
   readonly logger: Logger;
   readonly tenant: Tenant;
   readonly passwords: Passwords;
@@ -59,13 +62,13 @@ export class Replica implements Watched {
   readonly urgent: Proposals;
   /** Snapshots that are being sent. */
   snapshots = 0;
-  /** Grants of permissions that are on their way through the log. */
+  /** Permission grants that are proposed but not applied. */
   grants = 0;
   /** The same for all changes of auth. */
   authChanges = 0;
   /** Users whose bcrypt hash is being added. */
   readonly rehashing = new Set<string>();
-  /** When its callers have lately had the leader moved away. */
+  /** The times of recent MoveLeader calls. */
   movesAtMs: number[] = [];
   /** An entry is half done: the state is ahead of the published rows. */
   isApplying = false;
@@ -76,11 +79,11 @@ export class Replica implements Watched {
   #isClosed = false;
   /** Resolved when the next entry is applied, or none will be. */
   #nextEntry: Deferred | undefined;
-  /** They wait for the end of the entry under way. */
+  /** Reads that wait until the current entry is applied. */
   readonly #looks: (() => void)[] = [];
-  /** What the command under way may still write for what its proposal has cost. Only its proposer pays more. */
+  /** Bytes that the current command may still write before its tenant is charged extra. Only the proposing store charges. */
   #paidBytes = Infinity;
-  /** Ticks before this are passed over, unless it has calls. */
+  /** Ticks before this time are skipped, unless the replica has calls. */
   #restsUntilMs = 0;
 
   constructor(name: string, group: Group, means: Means) {
@@ -98,7 +101,7 @@ export class Replica implements Watched {
     this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#leaderTasks = new LeaderTasks(this);
-    // Its load is over only with the entries that came meanwhile.
+    // Loading ends only once the entries committed meanwhile are applied.
     const onCaughtUp = () => this.#isClosed || group.setLoading(false);
     this.standing = new ReplicaHealth({
       group,
@@ -141,8 +144,8 @@ export class Replica implements Watched {
   }
 
   /**
-   * Applies the commands of one entry, calls `publish` when their rows are whole, and tells the watchers. The next entry waits for a promise. What it throws
-   * ends this peer.
+   * Applies the commands of one entry, calls `publish` when their rows are complete, and notifies the watchers. If it returns a promise, the next entry
+   * must wait for it. An exception fails this peer.
    */
   apply(commands: readonly Committed[], stamp: number, publish: () => void): Promise<void> | undefined {
     if (this.#loading !== undefined) return this.#loading.then(() => this.apply(commands, stamp, publish));
@@ -161,12 +164,15 @@ export class Replica implements Watched {
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
-  /** Before {@link Replica.admit}: what another store has answered is not known here. */
+  /** Call before {@link Replica.admit}. A forwarding store may have acknowledged writes that this replica lacks. */
   noteRequest({ isRelayed }: ReplicaCall): void {
     if (isRelayed === true && !this.group.isLeader && !this.standing.isLeaderless) this.standing.noteAnswerElsewhere();
   }
 
-  /** For keys and events that etcd gives from what a member has: a member has all that was written through it, also before its restart. */
+  /**
+   * Prepares a serializable read or a watch. Like an etcd member, the replica must have every write acknowledged through its store, even before a
+   * restart.
+   */
   *admit(call: ReplicaCall): Work<Authorizer> {
     if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
     if (this.standing.isLeaderless) this.standing.doubtSeldom();
@@ -175,7 +181,7 @@ export class Replica implements Watched {
     return rights;
   }
 
-  /** For questions about this member, which have to be answered without a quorum too. */
+  /** Prepares a call about this member, such as Status, which must work without a quorum. */
   *admitAsMember({ caller }: ReplicaCall): Work<Authorizer> {
     const ownAnswers = this.standing.ownAnswers();
     if (ownAnswers !== undefined) yield ownAnswers;
@@ -193,19 +199,19 @@ export class Replica implements Watched {
     yield (this.#nextEntry ??= deferred()).promise;
   }
 
-  /** For what has no versions, and so shows half of a command. `look` must not throw. Waiting for a pause instead could take for ever. */
+  /** Reads unversioned state, which is inconsistent during an entry, as soon as the current entry ends. The callback must not throw. */
   *betweenEntries<T>(look: () => T): Work<T> {
     if (!this.isApplying) return look();
     return yield* waitFor(new Promise<T>((resolve) => this.#looks.push(() => resolve(look()))));
   }
 
-  /** Resolves when the keyspace has time for work that is not done in steps. */
+  /** Resolves at the keyspace's next time slice, for async work that is not a generator. */
   nextSlice(lane: LaneName = "long"): Promise<void> {
     this.tenant.charge(WALK_MS.slice, lane);
     return new Promise((resolve) => this.tenant.run(() => (resolve(), false), lane));
   }
 
-  /** The next rows of a walk, when the keyspace has the time for them. */
+  /** Reads the next rows of a scan, and charges them to the keyspace. */
   async nextRows(walk: RowWalk, lane?: LaneName): Promise<readonly Row[]> {
     const rows = await walk.next();
     this.tenant.charge(
@@ -260,7 +266,7 @@ export class Replica implements Watched {
     this.#giveCallsBack();
   }
 
-  /** Other replicas are to serve them. One that was merely removed finishes those that are bound to it. */
+  /** Sends open calls back to their routers. A cleanly removed replica finishes those that cannot be retried. */
   #giveCallsBack(): void {
     for (const stream of this.streams) stream.onLeave(ERRORS.replicaGone);
     for (const call of this.calls) {
@@ -283,7 +289,7 @@ export class Replica implements Watched {
     for (const stream of streams) {
       const { requiresLeader, isRelayed = false } = stream.outbox.call;
       // The store with the connection may reach a leader that this one does not.
-      // Not in the middle of a response: without a leader, nobody could mend it.
+      // Never fail over in the middle of a response: without a leader, no replica could complete it.
       const isIdle = stream.outbox.queuedBytes === 0 && nowMs - stream.beganMs >= LEADERLESS_MS;
       const mayDoBetter = isRelayed && !requiresLeader && isIdle;
       if (isUnled && (nowMs >= standing.givesUpAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
@@ -304,7 +310,7 @@ export class Replica implements Watched {
     try {
       for (let slices = 1, rows; (rows = await this.nextRows(walk, "apply")).length > 0; slices++) {
         for (const row of rows) this.state.restore(row);
-        // Again and again: its peer may have begun only meanwhile.
+        // Repeated, because the raft peer may have started only meanwhile.
         if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
       }
     } finally {
@@ -351,7 +357,7 @@ export class Replica implements Watched {
     finish();
   }
 
-  /** Ends the calls that would not be let in now. */
+  /** Ends the calls that are no longer authorized. */
   *#review(before: KeyspaceState["record"]): Work<void> {
     const { record } = this.state;
     const cas = (one: typeof record) => Buffer.concat(one.settings?.clientCas?.certificates ?? []);

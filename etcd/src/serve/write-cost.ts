@@ -1,6 +1,6 @@
 /**
- * What a write may cost when it is applied, beyond what its length shows. That decides how many are in the log together, where nothing overtakes them:
- * no renewal, no administrator, and no restart. Only the leader reckons it, so these numbers may change.
+ * Estimates a write's apply cost beyond its size, in bytes. The cost limits how many writes are in the log at once, where they delay lease renewals,
+ * administrators and restarts. Only the leader computes it, so these numbers may change freely.
  */
 import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/txn-cost.js";
 import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
@@ -11,21 +11,21 @@ import type { Work } from "../work.js";
 import type { CallContext } from "./call-context.js";
 import { COMMAND_BYTES, type Cost } from "./proposals.js";
 
-/** A put that keeps its value counts as so many bytes. How many it copies is known only when it is applied. */
+/** The cost of a put with `ignore_value`. The size of the copied value is known only at apply. */
 const COPY_BYTES = 256 << 10;
-/** For checking the right to one key of a lease. */
+/** The cost of checking the permission for one key of a lease. */
 const LEASED_KEY_BYTES = 2;
 /** A longer row makes its block in the engine costly to read. */
 const LONG_BYTES = 16 << 10;
-/** A short row may lie in one block of the engine with the longest, which each read then unpacks. That counts as this part of reading the long one. */
+/** A short row may share a LevelDB block with the longest row, which each read then decompresses. It costs this fraction of reading the long row. */
 const BLOCK_RATIO = 1 / 8;
-/** With more of long writes ahead of it, nobody can tell in which blocks a range's values will lie. */
+/** With more large writes pending, the cost of reading a range's values cannot be estimated. */
 const MAX_LONG_BYTES = 8 << 20;
 
-/** For auth, alarms and compactions. They write the record anew, which can hold a long key; auth may also write all users, and has all watchers checked. */
+/** For auth changes, alarms and compactions. They rewrite the keyspace record, and an auth change may also rewrite all users and recheck all watchers. */
 export const RECORD_PRICE: Cost = { bytes: 128 << 10, puts: 0 };
 
-/** Root's rights to a lease's keys are not checked. */
+/** Whether the caller will still be root at apply, and so skip the permission checks on a lease's keys. */
 function staysRoot({ replica, outbox }: CallContext): boolean {
   try {
     return replica.authChanges === 0 && new Authorizer(replica.state, outbox.call.caller).isRoot;
@@ -56,7 +56,7 @@ export function costOfPut(context: CallContext, put: OperationOf<"put">): Cost {
   return { bytes, puts: 1, longBytes: longBytesOf(put) };
 }
 
-/** Throws where the bound that all replicas check would be too wide. */
+/** The cost of the operation's scans. Throws where the deterministic limit of state/txn-cost.ts would be too lenient. */
 function* effortAhead({ replica: { state, proposals }, outbox }: CallContext, operation: Operation): Work<number> {
   const { seenUnits, longBytes } = proposals;
   const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
@@ -65,14 +65,14 @@ function* effortAhead({ replica: { state, proposals }, outbox }: CallContext, op
   if (Math.max(longBytes, proposals.longBytes) > MAX_LONG_BYTES && readsManyValues(operation))
     throw ERRORS.tooManyRequests;
   if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
-    // Or the refusal would tell how many keys a forbidden range has.
+    // Authorize first, or the error would reveal the size of a forbidden range.
     yield* authorize(beginRun(state, new Authorizer(state, outbox.call.caller)), operation);
     throw ERRORS.tooMuchEffort;
   }
   return effort + effortOnUnseen(operation, unseen);
 }
 
-/** Submit it at once: it holds for the writes that are ahead of it now, which may fill a range that is still empty. */
+/** Submit the write immediately: the estimate includes the pending writes, which may fill a range that is still empty. */
 export function* costOf(context: CallContext, operation: Operation): Work<Cost> {
   const effort = yield* effortAhead(context, operation);
   const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(context, one.request.lease) : 0));

@@ -1,4 +1,4 @@
-/** What every command is applied with. */
+/** The interface of a command in a keyspace's raft log. */
 import type { KeyspaceCaller } from "@rhea/proto";
 import type { Reply } from "../replies/reply.js";
 import type { Work } from "../work.js";
@@ -10,11 +10,11 @@ export interface Application {
   /** Null: the store itself, or an administrator of the cluster. */
   readonly caller: KeyspaceCaller | null;
   readonly secret: Uint8Array;
-  /** The group's time at its entry. */
+  /** The entry's timestamp on the group's replicated clock, in milliseconds. */
   readonly stamp: number;
-  /** For the response, without its header. Only where somebody waits: no change may depend on it. */
+  /** Receives the response, without its header. Set only on the proposing replica, so no state change may depend on it. */
   readonly reply: Reply | undefined;
 }
 
-/** Changes the state, the same on every replica. One that throws an EtcdError has changed nothing but the alarm. */
+/** Changes the state deterministically. If it throws an EtcdError, it has changed nothing except the NOSPACE alarm. */
 export type Command = ((application: Application) => void) | ((application: Application) => Work<void>);

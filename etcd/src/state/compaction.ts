@@ -1,4 +1,7 @@
-/** Compaction hides old revisions at once. Their rows go in steps that are commands too, so all replicas have the same rows at each entry. */
+/**
+ * MVCC compaction. It hides old revisions at once. Their rows are then deleted in batches by `sweep` commands, so all replicas have identical rows at
+ * each log index.
+ */
 import { EMPTY_BYTES, crc32, firstWhere, fromLatin1, toLatin1 } from "@rhea/common";
 import { KeyspaceState as Phase } from "@rhea/proto";
 import { CompactionRequest } from "@rhea/proto/etcd";
@@ -20,7 +23,7 @@ export function compact({ state, request, caller }: Application): void {
   if (revision === 0 && compactedRevision === 0) return;
   if (revision <= compactedRevision) throw ERRORS.compacted;
   if (revision > state.revision) throw ERRORS.futureRevision;
-  // A sweep under way goes on: begun anew each time, it might never reach the last keys.
+  // A running sweep continues. If it restarted at each compaction, it might never reach the last keys.
   const sweepFrom = state.record.sweepFrom ?? EMPTY_BYTES;
   state.update({ compactedRevision: revision, sweepFrom, sweepsAgain: sweepFrom.length > 0 });
 }
@@ -43,7 +46,7 @@ export function* sweep({ state }: Application): Work<void> {
   }
 }
 
-/** Returns the key to go on from; undefined at the end. */
+/** Returns the key to continue from, or undefined at the end. */
 function* sweepVersions(
   state: KeyspaceState,
   from: string,
@@ -63,7 +66,7 @@ function* sweepVersions(
 }
 
 function* sweepTheRest(state: KeyspaceState): Work<void> {
-  // Maps are in the order in which a replica came by their entries, so only their least are the same everywhere.
+  // Map order differs between replicas, so delete the lowest IDs to stay deterministic.
   const least: bigint[] = [];
   let seen = 0;
   for (const { id } of state.leases.values()) {

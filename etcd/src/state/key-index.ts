@@ -1,4 +1,7 @@
-/** All keys in order, each with all but the values of its versions. It follows from the rows alone, and is built from them at each start. */
+/**
+ * The in-memory MVCC index, like etcd's treeIndex: all keys in order, with the metadata of their versions but no values. It is rebuilt from the rows at
+ * each start.
+ */
 import { firstWhere } from "@rhea/common";
 import { STEP_KEYS, type Work } from "../work.js";
 import type { Span } from "./span.js";
@@ -6,7 +9,7 @@ import type { Span } from "./span.js";
 /** A put or a deletion of a key. */
 export interface Version {
   readonly revision: number;
-  /** Its place among those of its revision. */
+  /** The sub-revision: its position within its revision. */
   readonly sub: number;
   /** Bytes of its row, an encoded KeyValue. */
   readonly size: number;
@@ -14,7 +17,7 @@ export interface Version {
   /** Puts since the key was created; 0: this is a deletion. */
   readonly count: number;
   readonly lease: bigint;
-  /** Its row was deleted. Answers that are being sent may still name it. */
+  /** Compaction has deleted its row. Queued responses may still refer to it. */
   isSwept: boolean;
 }
 
@@ -27,19 +30,19 @@ export interface History {
 /** Neighbouring keys. Invariant: at least one. */
 interface Leaf {
   histories: History[];
-  /** Those whose newest version is a put. */
+  /** The number of keys whose newest version is a put. */
   live: number;
   /** No version in it is of a later revision. */
   newest: number;
 }
 
 const LEAF_KEYS = 128;
-/** Leaves that one step passes without looking inside. */
+/** Leaves that a scan may skip before it yields. */
 const STEP_LEAVES = 256;
 
 const isLive = ({ versions }: History): boolean => (versions.at(-1)?.count ?? 0) > 0;
 
-/** `push` makes room for 16 more, which most keys never have. */
+/** Avoids `push` on short arrays: it allocates 16 spare slots, which most keys never use. */
 function append(history: History, version: Version): void {
   const { length } = history.versions;
   if (length < 8) history.versions = history.versions.toSpliced(length, 0, version);
@@ -98,12 +101,12 @@ export class KeyIndex {
     return history;
   }
 
-  /** Takes a key's oldest versions out, and the key with the last. */
+  /** Removes a key's oldest versions, and the key itself if none remain. */
   removeOldest(history: History, count: number): Version[] {
     const wasLive = isLive(history);
     const { length } = history.versions;
     const removed = history.versions.splice(0, count);
-    // An array that is cut in place keeps its memory. It is copied only at each power of two, or a hot key would be for every sweep.
+    // A spliced array keeps its memory. Copy it only at each power of two, or a hot key would be copied by every sweep.
     if (Math.clz32(length - count) > Math.clz32(length)) history.versions = history.versions.slice();
     if (history.versions.length > 0) return removed;
     const at = this.#leafAt(history.key);
@@ -142,7 +145,7 @@ export class KeyIndex {
     return this.#walk(start, end, ({ newest }) => newest < revision, visit);
   }
 
-  /** `passes`: asked of each leaf that lies wholly inside; true if its keys need no visit. */
+  /** `passes` is called for each leaf that lies entirely in the range, and returns true to skip its keys. */
   *#walk(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => number): Work<void> {
     for (let from = start, isPast = false; from < end; yield) {
       let at = this.#leafAt(from, isPast);
@@ -177,7 +180,7 @@ export class KeyIndex {
   }
 }
 
-/** A walk goes on past its last key, not from the least key above that: this would be a copy, of up to 1.5 MiB for each walk that waits. */
+/** A scan resumes after its last key. Computing that key's successor would copy up to 1.5 MiB per suspended scan. */
 const isFrom = (key: string, from: string, isPast: boolean): boolean => (isPast ? key > from : key >= from);
 
 const placeIn = (histories: readonly History[], key: string, isPast = false): number =>

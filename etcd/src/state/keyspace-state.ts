@@ -1,6 +1,6 @@
 /**
- * One keyspace's state: its rows, and what is kept of them in memory. Versions are only added above `revision`, so whoever reads at or below it sees
- * nothing of a command that is half done.
+ * The replicated state of one keyspace: its stored rows, and the index, leases and users derived from them. New versions are written above `revision`,
+ * so a read at or below it never sees a partly applied command.
  */
 import { createHash } from "node:crypto";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
@@ -16,7 +16,7 @@ import { ROW, ROW_OVERHEAD, leaseKey, leaseOfKey, subOfKey, versionKey } from ".
 export interface Lease {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** The group's time. */
+  /** The expiry time on the group's replicated clock, in milliseconds. */
   endsAt: number;
   readonly keys: Set<History>;
 }
@@ -29,19 +29,19 @@ export interface Change {
   readonly previous: Version | undefined;
 }
 
-/** The alarm is raised above this part of the quota, and ends by itself below it. */
+/** The NOSPACE alarm is raised above this fraction of the quota, and clears below it. */
 const ALARM_RATIO = 0.9;
-/** Rows that were just written are kept up to so many bytes: each may go to thousands of watchers. */
+/** The size of the cache of just-written rows, each of which may go to thousands of watchers. */
 const FRESH_BYTES = 256 << 10;
-/** Memory of each, a key without its own bytes. */
+/** Estimated heap bytes per item. `key` excludes the key's own bytes. */
 export const HEAP_BYTES = { key: 250, version: 120, lease: 400, accountsByte: 48 } as const;
 
-/** Of a new key, with its put and the deletion to come. */
+/** The heap bytes of a new key, including its put and its eventual tombstone. */
 export const heapBytesOfKey = (length: number): number => HEAP_BYTES.key + 2 * HEAP_BYTES.version + length;
 
 const NO_RECORD = KeyspaceRecord.decode(new Uint8Array());
 
-/** What a caller names a client CA by. */
+/** Identifies a client CA in forwarded calls and log entries. */
 export const digestOf = (certificate: Uint8Array): string =>
   createHash("sha256").update(certificate).digest("base64url").slice(0, 22);
 
@@ -56,11 +56,11 @@ export class KeyspaceState {
   readonly accounts: AuthStore;
   /** No lease ends before this. */
   earliestLeaseEnd = Infinity;
-  /** Of all rows that this replica has put, also those that are gone again. */
+  /** The total size of the rows that this replica has written, including those deleted since. */
   writtenBytes = 0;
   /** {@link heapBytesOfKey}, for each deletion that is not swept yet. */
   deletedHeapBytes = 0;
-  /** Of the versions that this replica has had. */
+  /** The size of the largest version that this replica has seen. */
   longestRowBytes = 0;
   readonly #rows: Pick<Rows, "get" | "put">;
   readonly #fresh = new Map<Version, Uint8Array>();
@@ -123,7 +123,7 @@ export class KeyspaceState {
     return this.#authorities.has(authority);
   }
 
-  /** Takes in a stored row; all come in key order. */
+  /** Loads a stored row. Rows must arrive in key order. */
   restore({ key, value }: Row): void {
     if (key.startsWith(ROW.version)) {
       const kv = KeyValue.decode(value);
@@ -180,7 +180,7 @@ export class KeyspaceState {
     this.#change(key, { key: fromLatin1(key), modRevision: this.#revision + 1 });
   }
 
-  /** Shows what the command under way has written, if anything. */
+  /** Makes the current command's writes visible, if there are any. */
   endRevision(): void {
     if (this.#written > 0) this.#revision++;
     this.#written = 0;
@@ -215,7 +215,7 @@ export class KeyspaceState {
     this.leases.delete(id);
   }
 
-  /** All since the last call, in order. */
+  /** The changes since the last call, in order. */
   takeChanges(): readonly Change[] {
     const changes = this.#changes;
     if (changes.length > 0) this.#changes = [];

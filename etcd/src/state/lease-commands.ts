@@ -1,4 +1,7 @@
-/** Leases. Their ends are in the log, in the group's time: a renewal is a write, and no change of leader makes a lease longer or shorter. */
+/**
+ * Lease commands. Unlike in etcd, expiry times are replicated, on the group's clock. A renewal is therefore a write, and leader changes do not reset
+ * leases.
+ */
 import { asBuffer } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { LeaseGrantRequest, LeaseRequest, LeaseResponse } from "@rhea/proto/etcd";
@@ -32,7 +35,7 @@ export function startLease(state: KeyspaceState, id: bigint, ttlSeconds: number,
   state.saveLease(id, { ttlSeconds, endsAt: stamp + 1_000 * ttlSeconds });
 }
 
-/** One that is past its end, and not revoked yet, is renewed too. One that is gone has no time to live. */
+/** Also renews a lease that is overdue but not yet revoked. An unknown lease gets TTL 0. */
 export function renewLease({ state, request, caller, stamp, reply }: Application): void {
   new Authorizer(state, caller).requireUser();
   const { id } = decode(LeaseRequest, request);
@@ -49,14 +52,14 @@ export function* revokeLease({ state, request, caller }: Application): Work<void
   yield* end(state, lease);
 }
 
-/** The leader's word that a lease is over. A renewal may have come in between. */
+/** Proposed by the leader for an overdue lease. It does nothing if a renewal was applied first. */
 export function* expireLease({ state, request, stamp }: Application): Work<void> {
   new Authorizer(state, null).requireRoot();
   const lease = state.leases.get(decode(LeaseRequest, request).id);
   if (lease !== undefined && lease.endsAt <= stamp) yield* end(state, lease);
 }
 
-/** In key order: the set's own differs with the way in which a replica came by it. */
+/** Deletes a lease and its keys. The keys are sorted, because the set's order differs between replicas. */
 function* end(state: KeyspaceState, lease: Lease): Work<void> {
   const histories = yield* sortInSteps(
     [...lease.keys],

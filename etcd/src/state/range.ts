@@ -1,4 +1,4 @@
-/** Reads of keys at one revision. They choose versions from the index; the values are read when the answer is sent. */
+/** etcd's Range at one revision. It selects versions from the index, and their values are read when the response is sent. */
 import { fromLatin1 } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { RangeResponse, SortOrder, SortTarget, type KeyValueInit, type RangeRequest } from "@rhea/proto/etcd";
@@ -47,7 +47,7 @@ export function requireRevision(state: KeyspaceState, asked: number, present: nu
   if (asked > 0 && asked < state.record.compactedRevision) throw ERRORS.compacted;
 }
 
-/** Whether all keys of the range have to be looked at, however few are asked for. Without an order etcd sorts only the first, one more than the limit. */
+/** Whether sorting or filtering needs every key in the range, whatever the limit. Without a sort order, etcd sorts only the first `limit + 1`. */
 export function isThorough(request: RangeRequest): boolean {
   const { sortOrder, sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   const isSorted =
@@ -123,7 +123,7 @@ function* inOrder(state: KeyspaceState, { sortOrder, sortTarget }: RangeRequest,
   }
 }
 
-/** Keeps the last value and no other: one side of a merge may stand still for thousands of comparisons. */
+/** Caches the last value, because one side of a merge may stay the same for thousands of comparisons. */
 function valueReader(state: KeyspaceState): (version: Version) => Uint8Array {
   let last: { version: Version; value: Uint8Array } | undefined;
   return (version) => (last = last?.version === version ? last : { version, value: state.valueOf(version) }).value;

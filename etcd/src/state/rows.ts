@@ -1,13 +1,13 @@
-/** Where a keyspace's state lies in its rows (docs/internals/formats.md), and what each counts against the quota. */
+/** The keys of a keyspace's stored rows (docs/internals/formats.md), and what a row counts against the quota. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { KeyValue } from "@rhea/proto/etcd";
 import type { Row } from "../host.js";
 import type { ImageVersion } from "../image.js";
 
-/** The first byte of a row's key. A walk meets leases before the versions that they hold. */
+/** The first byte of a row's key. A scan reaches leases before the versions attached to them. */
 export const ROW = { lease: "l", record: "m", role: "r", user: "u", version: "v" } as const;
 
-/** What a row takes beside its bytes, mostly in memory. */
+/** A row's overhead in bytes, mostly memory. */
 export const ROW_OVERHEAD = 200;
 
 const TWO_32 = 2 ** 32;
@@ -41,6 +41,6 @@ export function leaseKey(id: bigint): string {
 
 export const leaseOfKey = (key: string): bigint => fromLatin1(key).readBigInt64BE(1);
 
-/** Of a user or a role. */
+/** The row key of a user or role. */
 export const nameKey = (kind: string, name: string): string => kind + toLatin1(Buffer.from(name));
 export const nameOfKey = (key: string): string => fromLatin1(key.slice(1)).toString();

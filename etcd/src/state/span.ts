@@ -14,7 +14,7 @@ export interface Span {
 
 export const single = (key: string): Span => ({ start: key, end: `${key}\0`, isSingle: true });
 
-/** Reads etcd's way to name keys. */
+/** Converts etcd's `key` and `range_end`. */
 export function spanOf({ key, rangeEnd }: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }): Span {
   const start = toLatin1(key);
   if (rangeEnd.length === 0) return single(start);

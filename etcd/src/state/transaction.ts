@@ -1,4 +1,4 @@
-/** Puts, deletions and transactions. Nothing is changed before all comparisons are made and all that follows from them is known to be possible. */
+/** Executes etcd's Range, Put, DeleteRange and Txn. Nothing is written until all comparisons are evaluated and the chosen operations are validated. */
 import { CompareResult, CompareTarget, type Compare } from "@rhea/proto/etcd";
 import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
@@ -15,9 +15,9 @@ import { single } from "./span.js";
 
 /** The fields of a ResponseOp. */
 const RESPONSE_FIELD = { range: 1, put: 2, delete: 3, txn: 4 } as const;
-/** A deletion costs as much as looking at many keys. */
+/** Deletions between two yields. */
 const STEP_DELETIONS = 32;
-/** The rows of an entry are in memory together, and a put of a few bytes can copy a whole value. All replicas must have the same number. */
+/** Limits the bytes that one request writes, since a short `ignore_value` put can copy a whole value. All replicas must use the same number. */
 const MAX_GROWTH = 16 << 20;
 const ABSENT = { revision: 0, createRevision: 0, count: 0, lease: 0n } as const;
 
@@ -26,13 +26,13 @@ type Step =
   | Exclude<Operation, Transaction>
   | { readonly kind: "txn"; readonly succeeded: boolean; readonly steps: readonly Step[] };
 
-/** One request on its way through the state. */
+/** The execution state of one request. */
 export interface Run {
   readonly state: KeyspaceState;
   readonly rights: Authorizer;
-  /** What it compares at; it reads there too, until it has written. */
+  /** The revision of its comparisons, and of its reads before its first write. */
   readonly revision: number;
-  /** It is a command of the log, which waits for it. */
+  /** True if it runs as part of apply, and so blocks the log. */
   readonly isApplied: boolean;
   /** The oldest revision that it has read. */
   oldest: number;
@@ -46,7 +46,7 @@ export function beginRun(state: KeyspaceState, rights: Authorizer, isApplied = f
   return { state, rights, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
 }
 
-/** Does an operation, and writes its response without a header. Without `reply` it reads nothing that only the caller would see. */
+/** Executes an operation and writes its response, without a header. Without `reply`, as on followers, ranges are skipped. */
 export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
   if (!run.rights.isRoot) yield* authorize(run, operation);
   if (run.isApplied && operation.kind === "txn" && (yield* isTooMuchEffort(run.state, operation)))
@@ -60,7 +60,7 @@ export function* execute(run: Run, operation: Operation, reply: Reply | undefine
   if (run.hasWritten) run.state.endRevision();
 }
 
-/** Both branches: what a caller may do must not depend on data that it may not see. Each lease's keys are walked once: the log waits meanwhile. */
+/** Checks both branches, so that the result reveals nothing about unreadable data. Each lease is checked only once, because this blocks apply. */
 export function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
   const { rights, state } = run;
   if (operation.kind === "txn") {
@@ -76,7 +76,7 @@ export function* authorize(run: Run, operation: Operation, checkedLeases = new I
   yield* requireLease(state, rights, operation.request.lease);
 }
 
-/** Whoever may use a lease may end its keys. */
+/** Using a lease requires write permission on all its keys. */
 export function* requireLease(state: KeyspaceState, rights: Authorizer, id: bigint): Work<void> {
   rights.requireUser();
   if (rights.isRoot) return;

@@ -1,6 +1,6 @@
 /**
- * The most that a transaction can cost when it is applied, in looks at a key. The keyspace's log waits meanwhile, on every replica and again after a restart.
- * All replicas must come to the same figure, so changing a number here takes a feature level.
+ * Bounds the cost of applying a transaction, measured in key visits. Apply blocks the keyspace's log on every replica, and again after a restart. The
+ * result must be deterministic, so changing a number here needs a new feature level (cluster version).
  */
 import { CompareTarget, SortTarget } from "@rhea/proto/etcd";
 import { keyCounter, type Work } from "../work.js";
@@ -10,7 +10,7 @@ import type { Operation, OperationOf, Transaction } from "./requests.js";
 import { ROW_OVERHEAD } from "./rows.js";
 import type { Span } from "./span.js";
 
-/** A walk over the keys of a span: how often it looks at each key, and how often it reads each value. */
+/** One scan of a key range, with its visits per key and its reads per value. */
 interface Pass {
   readonly span: Span;
   readonly looks: number;
@@ -21,15 +21,15 @@ interface Pass {
 
 interface Parts {
   readonly passes: Pass[];
-  /** The lengths of its puts' keys and values. Later passes may meet them. */
+  /** The key and value lengths of its puts, which later scans may visit. */
   readonly puts: (readonly [key: number, value: number])[];
 }
 
 const SORT = { looks: 3, reads: 32 } as const;
-/** Of the longest value. */
+/** The cost of reading the largest possible value. */
 const VALUE_UNITS = 6 << 10;
 
-/** About a second, and on top of that enough to pass three times over all keys. */
+/** About one second of work, plus three scans of all keys. */
 export const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
 
 const costOf = ({ looks, reads }: Pass, keyBytes: number, valueBytes: number): number =>
@@ -58,13 +58,13 @@ function gather(one: Operation, parts: Parts = { passes: [], puts: [] }): Parts 
 export const readsManyValues = (operation: Operation): boolean =>
   gather(operation).passes.some(({ reads, span }) => reads > 0 && !span.isSingle);
 
-/** The most that it costs more if so many units are put first: one for each key, and for each 256 bytes. */
+/** An upper bound for the extra cost if pending writes are applied first. `units` counts one per key and per 256 bytes. */
 export function effortOnUnseen(operation: Operation, units: number): number {
   const mostOf = (pass: Pass) => (pass.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(pass, 0, 0));
   return gather(operation).passes.reduce((sum, pass) => sum + mostOf(pass), 0);
 }
 
-/** Counts only where the keyspace's size leaves a doubt: a follower has no other reason to walk the ranges. */
+/** Scans only if the keyspace is large enough to exceed the limit, since a follower has no other reason to read the ranges. */
 export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction): Work<boolean> {
   const { passes, puts } = gather(transaction);
   // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.
@@ -74,7 +74,7 @@ export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction)
   return most > allowedEffort(state) && (yield* effortOf(state, transaction)) > allowedEffort(state);
 }
 
-/** Of both branches. It stops counting above {@link allowedEffort}. No value counts as shorter than `leastBytes`. */
+/** The cost of both branches. Counting stops above the limit, and each value counts as at least `leastBytes`. */
 export function* effortOf(state: KeyspaceState, operation: Operation, leastBytes = 0): Work<number> {
   const { passes, puts } = gather(operation);
   const [allowed, endsStep] = [allowedEffort(state), keyCounter()];
@@ -82,7 +82,7 @@ export function* effortOf(state: KeyspaceState, operation: Operation, leastBytes
   for (const pass of passes) {
     const { start, end, isSingle } = pass.span;
     if (!isSingle) for (const [key, value] of puts) effort += costOf(pass, key, value);
-    // Deleted keys count too: a pass has to step over them.
+    // Deleted keys count too, because a scan has to skip them.
     for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
         const size = liveAt(history, pass.revision ?? Infinity)?.size;

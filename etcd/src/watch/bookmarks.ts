@@ -1,4 +1,7 @@
-/** Has a replica's streams send their bookmarks, as one job: there may be thousands. */
+/**
+ * Periodically sends a bookmark on each of a replica's watch streams: the revision from which the stream could resume elsewhere. One job serves all
+ * streams, since there may be thousands.
+ */
 import type { Tenant } from "@rhea/common/admission";
 import type { WatchStream } from "./stream.js";
 

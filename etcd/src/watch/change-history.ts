@@ -1,6 +1,6 @@
 /**
- * What the last walk of the index has found, and what was applied since it began. Without the latter, a watcher would be behind again after each walk
- * for as long as anybody writes. The next watcher needs no walk if it has the same keys and is no further behind.
+ * Caches the changes found by the last index scan for an unsynced watcher, plus those applied since the scan began. Without the latter, a watcher could
+ * never catch up under continuous writes. Another watcher of the same range can reuse the cache.
  */
 import { Queue } from "@rhea/common/admission";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
@@ -8,12 +8,12 @@ import { contains, type Span } from "../state/span.js";
 import { STEP_KEYS, costOfKey, keyCounter, type Work } from "../work.js";
 import { changesSince, since, type Stride } from "./events.js";
 
-/** It follows the log for so many short keys. */
+/** How many changes (of short keys) are recorded after the scan began. */
 const FOLLOWED_KEYS = 32_768;
 
-/** Only one `read` runs at a time. After one that was not finished, the trail covers nothing. */
+/** Only one `read` may run at a time. An abandoned `read` invalidates the cache. */
 export class ChangeHistory {
-  /** It gets all that is applied, without a gap. */
+  /** True while every applied entry is recorded. */
   #isFollowing = true;
   readonly #state: KeyspaceState;
   readonly #span: Span;
@@ -25,7 +25,7 @@ export class ChangeHistory {
   #end: number;
   #followedKeys = 0;
 
-  /** Its first `read` must begin in the same step. */
+  /** Start the first `read` without yielding in between. */
   constructor(state: KeyspaceState, span: Span, from: number) {
     this.#state = state;
     this.#span = span;

@@ -6,7 +6,7 @@ import { changeOf, type Change, type KeyspaceState } from "../state/keyspace-sta
 import type { Span } from "../state/span.js";
 import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
 
-/** What a watcher has asked for beside its keys. */
+/** A watcher's options, other than its key range. */
 export interface Taste {
   readonly wantsPuts: boolean;
   readonly wantsDeletions: boolean;
@@ -16,24 +16,24 @@ export interface Taste {
 
 /** The events of one response. */
 export interface Page {
-  /** If it is too large, it lacks some. */
+  /** Incomplete if `isTooLarge`. */
   readonly events: Reply;
-  /** Of its last event. */
+  /** The revision of its last event. */
   readonly revision: number;
   readonly isFragment: boolean;
-  /** Its values are in it: sending it reads no row. */
+  /** The values are already encoded, so sending reads no rows. */
   readonly isRead?: boolean;
 }
 
-/** A response ends with the revision that takes it over this; for one who takes fragments, before the event that does. */
+/** A response ends with the revision that exceeds this size. With `fragment`, it ends before the event that does. */
 const PAGE = { bytes: 1 << 20, weight: 512 << 10 } as const;
-/** A watcher that is behind goes on by so many revisions at a time, or fewer where they have more changes than that. */
+/** An unsynced watcher catches up by at most this many revisions, and about this many changes, at a time. */
 const STRIDE = 32_768;
 
 export const tasteKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragments }: Taste): number =>
   Number(wantsPuts) + 2 * Number(wantsDeletions) + 4 * Number(wantsPrevious) + 8 * Number(takesFragments);
 
-/** `compacted`: what a key was before that revision is not shown. */
+/** Filters changes and divides them into responses. Events up to the revision `compacted` have no `prev_kv`. */
 export function* pagesOf(
   changes: readonly Change[],
   taste: Taste,
@@ -61,7 +61,7 @@ export function* pagesOf(
   return pages;
 }
 
-/** Changes in order, and the revision up to which they are all. */
+/** Changes in order, complete up to the revision `to`. */
 export interface Stride {
   readonly changes: Change[];
   readonly to: number;
@@ -70,7 +70,7 @@ export interface Stride {
 export const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
-/** The changes of a span from a revision on. Good only if `from` is not compacted afterwards. */
+/** The changes of a key range from a revision on. The result is valid only if `from` is still uncompacted afterwards. */
 export function* changesSince(state: KeyspaceState, span: Span, from: number): Work<Stride> {
   let to = Math.min(state.revision, from + STRIDE);
   let changes: Change[] = [];
@@ -89,7 +89,7 @@ export function* changesSince(state: KeyspaceState, span: Span, from: number): W
   return { changes: yield* sortInSteps(changes, inOrder), to };
 }
 
-/** Of more changes than a stride has: the last revision up to which they are no more, or else `from`. */
+/** The last revision whose changes still fit in one batch, and at least `from`. */
 function endOfStride(changes: readonly Change[], from: number): number {
   const counts = new Uint32Array(STRIDE + 1);
   for (const { version } of changes) counts[version.revision - from] = (counts[version.revision - from] ?? 0) + 1;

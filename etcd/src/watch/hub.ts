@@ -1,6 +1,7 @@
 /**
- * All watchers of one replica. The log does not wait for them: changes are handed out in rounds, each with all that was applied during the one before.
- * Progress names the revision of the last round that has ended, so it cannot overtake an event.
+ * Dispatches events to all watchers of one replica. As in etcd, a watcher is synced, and receives new changes, or unsynced, and catches up from the
+ * index. Apply never waits: each dispatch round takes what was applied during the previous one. Progress reports the last finished round, so it cannot
+ * overtake an event.
  */
 import { createHash } from "node:crypto";
 import { RangeTree } from "@rhea/common";
@@ -22,37 +23,37 @@ export interface Listener {
   deliver(watcher: Watcher, pages: readonly Page[]): void;
   /** The watcher's next revision is compacted: it has to be removed. */
   onCompacted(watcher: Watcher): void;
-  /** Those of its watchers that are behind, the longest waiting first. The hub keeps it. */
+  /** Its unsynced watchers, longest waiting first. Maintained by the hub. */
   readonly behind: Set<Watcher>;
-  /** Those in step have had all events up to this revision. True: it is to be told again after the next round. */
+  /** Synced watchers have received all events up to this revision. Return true to be called again after the next round. */
   onProgress(revision: number): boolean;
 }
 
 export interface Watcher extends Taste {
   readonly span: Span;
   readonly listener: Listener;
-  /** It gets no more events below this revision, and has had none from it on. While it is behind, it has had all below. */
+  /** The lowest revision that it may still receive. An unsynced watcher has received all events below it. */
   next: number;
-  /** Its client has a part of the events up to this revision, so none of them may lack what a compaction takes. */
+  /** After a failover, the client has part of a response that ends at this revision. Those events must be resent byte for byte, with `prev_kv`. */
   readonly mendsTo: number;
   isRemoved: boolean;
-  /** The hub keeps it: a stream that ends removes all its watchers in one step, which must not hash their keys. */
+  /** Cached by the hub, so that closing a stream does not have to hash the keys of all its watchers. */
   audience?: Audience;
 }
 
-/** Those with the same keys. */
+/** The watchers of one key or range. */
 interface Audience extends Span {
   readonly name: string;
   readonly watchers: Set<Watcher>;
 }
 
-/** For so many watchers of the same keys, events are encoded once: up to so many bytes, or if that takes no more memory. */
+/** With this many watchers in a group, events are encoded once, if they are within `bytes` or take no more memory that way. */
 const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
-/** With more changes waiting for a round, none are kept, and all watchers fall behind. */
+/** If more changes wait for a round, they are dropped and all watchers become unsynced. */
 const WAITING_CHANGES = 32_768;
-/** The same for their keys, which nothing else counts once they are compacted. */
+/** The same limit for the size of their keys, which are unaccounted for once compacted. */
 const WAITING_KEYS_HEAP_RATIO = 1 / 32;
-/** Turns in a row for a watcher that lacks only what came during the last. */
+/** Extra consecutive catch-up batches for a watcher that lacks only the changes applied during its last batch. */
 const SPURTS = 4;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /** V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A caller could make all names in a Map collide. */
@@ -71,9 +72,9 @@ interface Means {
   readonly onError: (error: unknown) => void;
 }
 
-/** The changes on their way to those in step. It lasts from a first watcher to the last, so it never outlives its keyspace. */
+/** Changes waiting for synced watchers. It exists only while there are watchers, so it never outlives its keyspace. */
 class Feed {
-  /** Of the revisions above `begun`, by entry; none if they are too many. */
+  /** The changes above `begun`, by entry. Empty if there were too many. */
   entries: (readonly Change[])[] = [];
   changeCount = 0;
   keyBytes = 0;
@@ -82,7 +83,7 @@ class Feed {
   begun: number;
   ended: number;
   isRunning = false;
-  /** For those who are behind. */
+  /** The cache for unsynced watchers. */
   trail: ChangeHistory | undefined;
   readonly awaitingProgress = new Set<Listener>();
 
@@ -97,7 +98,7 @@ export class WatchHub {
   readonly #ofRanges = new Map<string, Audience>();
   /** Invariant: holds the values of `#ofRanges`. */
   readonly #rangeTree: RangeTree<Audience>;
-  /** Streams that have a watcher behind, and may have room. */
+  /** Streams with an unsynced watcher that may be able to take events. */
   readonly #lagging = new Set<Listener>();
   #feed: Feed | undefined;
   #isCatchingUp = false;
@@ -107,7 +108,7 @@ export class WatchHub {
     this.#rangeTree = new RangeTree(means.host.rng);
   }
 
-  /** Whether those in step have had the events of all entries. */
+  /** Whether synced watchers have received the events of all entries. */
   get isIdle(): boolean {
     return this.#feed?.isRunning !== true;
   }
@@ -148,7 +149,7 @@ export class WatchHub {
     this.#feed?.awaitingProgress.delete(listener);
   }
 
-  /** Those in step have had all events up to this revision. */
+  /** Synced watchers have received all events up to this revision. */
   get progress(): number {
     return this.#feed?.ended ?? 0;
   }
@@ -174,12 +175,12 @@ export class WatchHub {
     perform(tenant, this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
   }
 
-  /** Nothing counts its memory. */
+  /** Frees the catch-up cache, whose memory is unaccounted for. */
   forgetIdleTrail(): void {
     if (this.#feed !== undefined && !this.#isCatchingUp) this.#feed.trail = undefined;
   }
 
-  /** Goes on with those who are behind: a stream, or the keyspace, has room again. */
+  /** Resumes catch-up, after backpressure on a stream or the keyspace has ended. */
   wake(listener?: Listener): void {
     if (listener !== undefined && listener.behind.size > 0) this.#lagging.add(listener);
     if (this.#isCatchingUp || this.#lagging.size === 0) return;
@@ -187,7 +188,7 @@ export class WatchHub {
     perform(this.#means.tenant, this.#catchUp(), this.#means.onError, { lane: "bulk" });
   }
 
-  /** What it throws ends all watchers, and so the feed. */
+  /** An exception here ends all watchers, and with them the feed. */
   *#rounds(feed: Feed): Work<void> {
     while (feed.changeCount > 0) {
       const changes = feed.entries.length === 1 ? (feed.entries[0] ?? []) : feed.entries.flat();
@@ -260,7 +261,7 @@ export class WatchHub {
         this.#leaveBehind(watcher, first);
         continue;
       }
-      // The pages of a huge round are not kept for all tastes at once.
+      // In a huge round, keep the responses for only one filter at a time.
       if (changes.length > WAITING_CHANGES && byTaste[tasteKey(watcher)] === undefined) byTaste.length = 0;
       const pages =
         watcher.next > first
@@ -288,7 +289,7 @@ export class WatchHub {
     }
   }
 
-  /** `from`: it has had all events below that, if it is in step. */
+  /** `from`: the first revision that the watcher, if it was synced, has not received. */
   #leaveBehind(watcher: Watcher, from = watcher.next): void {
     if (watcher.isRemoved || watcher.listener.behind.has(watcher) || watcher.next > this.#means.state.revision) return;
     watcher.next = Math.max(watcher.next, from);
@@ -296,7 +297,7 @@ export class WatchHub {
     this.wake(watcher.listener);
   }
 
-  /** One watcher at a time, the streams in turn. */
+  /** Serves one unsynced watcher at a time, round-robin over the streams. */
   *#catchUp(): Work<void> {
     try {
       for (const listener of this.#lagging) {
@@ -346,7 +347,7 @@ export class WatchHub {
     if (pages === undefined) return;
     watcher.next = to + 1;
     listener.behind.delete(watcher);
-    // A round that has begun may have passed it over.
+    // A round that has already begun may have skipped this watcher.
     if (to < (this.#feed?.begun ?? 0)) listener.behind.add(watcher);
     listener.deliver(watcher, pages);
   }

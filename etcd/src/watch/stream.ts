@@ -1,4 +1,4 @@
-/** One Watch call: its requests in order, its watchers, and what it is told of progress. */
+/** One Watch call on the replica that serves it: handles its requests in order, owns its watchers, and sends events and progress notifications. */
 import { Queue, type MemoryBudget, type Tenant } from "@rhea/common/admission";
 import { KEYSPACE_SETTINGS, toBytes } from "@rhea/proto";
 import {
@@ -35,7 +35,7 @@ export interface Watched extends Sender {
   readonly streams: Set<WatchStream>;
   header(revision: number): Reply;
   noteRequest(call: ReplicaCall): void;
-  /** Ends when the replica has what the caller has written through this store, and throws unless it lets the caller in. */
+  /** Waits until the replica has the writes acknowledged through this store, and authenticates the caller. */
   admit(call: ReplicaCall): Work<Authorizer>;
   readonly standing: { catchUp(): Work<void>; noteAnswerElsewhere(): void };
 }
@@ -50,7 +50,7 @@ interface OwnWatcher extends Watcher {
   hadEvents: boolean;
 }
 
-/** Above so many unsent bytes its watchers fall behind. */
+/** Above this many unsent bytes, the stream's watchers become unsynced. */
 const QUEUED_BYTES = 1 << 20;
 const WAITING = { requests: 256, bytes: 1 << 20 } as const;
 export const NO_WATCHER = -1n;
@@ -75,7 +75,7 @@ export class WatchStream implements CallListener, Listener {
   #asked: { readonly first: number; readonly last: number } | undefined;
   #owesPeriodic = false;
   #periodBeganMs: number;
-  /** The last bookmark's revision, and the bytes that were queued with it. Undefined: the store with the connection is too old for any. */
+  /** The last bookmark's revision, and the bytes queued at that time. Undefined if the forwarding store is too old for bookmarks. */
   #bookmark: { readonly revision: number; readonly queuedBytes: number } | undefined;
   #isTakenOver = false;
 
@@ -92,7 +92,7 @@ export class WatchStream implements CallListener, Listener {
     return this.#mayAnswer && this.outbox.queuedBytes < QUEUED_BYTES;
   }
 
-  /** A short answer takes many times its bytes while it waits, so with a full backlog there is room for one only. */
+  /** A short response takes many times its size in memory, so only one may be queued while the backlog is full. */
   get #mayAnswer(): boolean {
     return !this.outbox.isOver && (this.outbox.queuedBytes === 0 || this.#replica.backlog.hasRoom);
   }
@@ -113,7 +113,7 @@ export class WatchStream implements CallListener, Listener {
     this.#goOn();
   }
 
-  /** Its watchers go on. */
+  /** A half-close leaves the watchers running. */
   onEnd(): void {
     this.#goOn();
   }
@@ -126,7 +126,7 @@ export class WatchStream implements CallListener, Listener {
     this.outbox.cancel();
   }
 
-  /** With a last word of progress, also for the client: it has to resume by itself if its own store stops. */
+  /** Ends the call after a final bookmark and progress notification. The client needs the latter to resume if its own store stops. */
   onLeave(status: Status): void {
     const { progress } = this.#replica.hub;
     if (this.#bookmark !== undefined) this.outbox.sendAtOnce(this.#response({ isBookmark: true }, this.#reached()));
@@ -141,7 +141,7 @@ export class WatchStream implements CallListener, Listener {
     for (const { events, revision, isFragment } of pages) {
       const response = new Reply().field(1, this.#replica.header(revision)).raw(watcher.label);
       if (response.number(7, Number(isFragment)).raw(events).isTooLarge) {
-        // Clients know what to do after a compaction: they list anew.
+        // Report it as a compaction, after which clients relist.
         const cancelReason = `rhea: revision ${revision} has too many events for one response: watch with fragments`;
         this.#remove(watcher, { compactRevision: revision + 1, cancelReason });
         break;
@@ -184,13 +184,13 @@ export class WatchStream implements CallListener, Listener {
     this.#replica.tenant.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
   }
 
-  /** Tells the store with the connection from where another replica could go on. They do not pile up for a client that reads nothing. */
+  /** Tells the store that holds the connection where another replica could resume. Bookmarks do not accumulate for a stalled client. */
   sendBookmark(): void {
     const [{ outbox }, last, revision] = [this, this.#bookmark, this.#reached()];
     if (last === undefined || revision <= last.revision) return;
     if (outbox.queuedBytes > 0 && outbox.queuedBytes === last.queuedBytes) return;
     const bookmark = this.#response({ isBookmark: true }, revision);
-    // The client need not read for it.
+    // Bookmarks never reach the client, so its backpressure does not apply.
     if (outbox.queuedBytes === 0) outbox.sendAtOnce(bookmark);
     else outbox.queue(bookmark);
     this.#bookmark = { revision, queuedBytes: outbox.queuedBytes };
@@ -218,12 +218,12 @@ export class WatchStream implements CallListener, Listener {
     return Math.max(0, revision);
   }
 
-  /** A client that is told of a revision below its start, or below an event that it has, would resume from there. */
+  /** Whether progress may be reported. A client would resume from that revision, even if it is below its start or its last event. */
   #mayHear(watcher: OwnWatcher, revision: number): boolean {
     return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
   }
 
-  /** Requests come first: a watcher that is behind would take all room each time. */
+  /** Requests go first, because an unsynced watcher would refill the queue every time. */
   #goOn(): void {
     if (!this.#isReading && this.#requests.length > 0) this.#beginReading();
     this.#replica.hub.wake(this);
@@ -256,7 +256,7 @@ export class WatchStream implements CallListener, Listener {
     if (createRequest !== null) yield* this.#create(createRequest);
     else if (cancelRequest !== null) {
       this.#remove(this.#watchers.get(cancelRequest.watchId), {});
-      // It may have been the last that was behind.
+      // It may have been the last unsynced watcher.
       if (this.#asked !== undefined) this.#replica.hub.tellProgress(this);
     } else if (progressRequest !== null) {
       yield* this.#refusal(this.#replica.admit(this.outbox.call));
@@ -266,7 +266,7 @@ export class WatchStream implements CallListener, Listener {
     }
   }
 
-  /** etcd's reason for not creating a watcher, where it is about the user. Throws what ends the whole call. */
+  /** Returns etcd's cancel reason for an auth error. Other errors are thrown, and end the call. */
   *#refusal(admission: Work<Authorizer>, span?: Span): Work<string | undefined> {
     try {
       const rights = yield* admission;
@@ -280,7 +280,10 @@ export class WatchStream implements CallListener, Listener {
     }
   }
 
-  /** Catches up with what the replica before has told. Without a leader it may serve all the same, but not mend: it could have missed a compaction. */
+  /**
+   * Catches up with the previous replica after a failover. Only completing a partly sent response needs a leader, since this replica may have missed a
+   * compaction.
+   */
   *#takeOver(isMending: boolean): Work<Authorizer> {
     const { standing } = this.#replica;
     if (isMending) yield* standing.catchUp();

@@ -7,7 +7,7 @@ import { DATA_CALLS } from "./arguments/data-calls.js";
 import { withChecks } from "./arguments/signature.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
-import type { Kit } from "./calls/kit.js";
+import type { Kit } from "./calls/call-context.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";

@@ -44,7 +44,7 @@ export type { RestoreAdmin } from "./admin/restore.js";
 export type { GuestAdmin, GuestCluster, GuestRequest } from "./admin/guests.js";
 export type { KeyspaceAdmin, KeyspaceChange, KeyspaceRef, NewKeyspace } from "./admin/keyspaces.js";
 export type { RecoveredRegion, RecoveryAdmin, RecoveryOptions, RecoveryPlan, RecoveryStore } from "./recovery/api.js";
-export type { StoreKept } from "./admin/store-kept.js";
+export type { StoreKept } from "./admin/retained-data.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
 export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState } from "@rhea/proto";
 export type { ClientCas, ClientCasInit, KeyspaceInfo, KeyspaceSettings, KeyspaceSettingsInit } from "@rhea/proto";

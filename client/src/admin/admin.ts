@@ -30,7 +30,7 @@ import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
 import { checkWeights } from "./weights.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
-import { createStoreKept, type StoreKept } from "./store-kept.js";
+import { createStoreKept, type StoreKept } from "./retained-data.js";
 
 /** Who asks for a change: recorded with every operation. */
 export type Origin = "operator" | "user";

@@ -3,7 +3,7 @@ import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
 import { CommandKind, flawOfCall } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
-import type { Kit } from "./kit.js";
+import type { Kit } from "./call-context.js";
 import { inOneRegion } from "./one-region.js";
 
 /** Which procedure to run, and on what. */

@@ -19,7 +19,7 @@ import type { KvResult } from "@rhea/proto";
 import { covers, coversRange, type Route } from "../routing/route.js";
 import type { CallOptions } from "../options.js";
 import { Operation, type Span } from "../sending/operation.js";
-import { sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
+import { sealCommand, submit, type CommandBody, type Kit } from "./call-context.js";
 
 /** What a piece of a call touches: one key, or a range. Latin-1. */
 export interface Piece {

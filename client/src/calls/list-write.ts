@@ -7,7 +7,7 @@ import { RheaError } from "@rhea/common";
 import { LIMITS, type CommandKind, type KeyValueInit } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
-import { commandResult, type CommandBody, type Kit } from "./kit.js";
+import { commandResult, type CommandBody, type Kit } from "./call-context.js";
 import { WriteRecord } from "./partial-write.js";
 
 /** An encoded entry of a list. */

@@ -15,7 +15,7 @@ import {
 import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
-import { commandResult, readResult, type Kit } from "./kit.js";
+import { commandResult, readResult, type Kit } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { inOneRegion } from "./one-region.js";
 import { WriteRecord } from "./partial-write.js";

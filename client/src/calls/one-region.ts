@@ -4,8 +4,8 @@ import { ReadKind, type CommandResult } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { covers, type Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { describeFailure, withDoubt } from "../sending/trail.js";
-import { commandResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
+import { describeFailure, withDoubt } from "../sending/attempt-history.js";
+import { commandResult, sealCommand, submit, type CommandBody, type Kit } from "./call-context.js";
 
 interface AtomicCall {
   readonly name: string;

@@ -6,7 +6,7 @@
  */
 import { RheaError } from "@rhea/common";
 import { coversRange } from "../routing/route.js";
-import type { Kit } from "./kit.js";
+import type { Kit } from "./call-context.js";
 
 /** A store works on so many scans of one user at a time; more would make that user's other calls wait behind them. */
 const PARALLEL_PAGES = 8;

@@ -4,7 +4,7 @@ import { CommandKind, Raise, toBytes } from "@rhea/proto";
 import { encodeKey, encodeRange, type Key, type KeyRange } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork } from "./fan-out.js";
-import { commandResult, type Kit } from "./kit.js";
+import { commandResult, type Kit } from "./call-context.js";
 import { writeList } from "./list-write.js";
 
 /** Which regions to raise (default: all), and how far. Every number defaults to 0, which changes nothing. */

@@ -7,7 +7,7 @@ import { timeoutOf, type ReadOptions } from "../options.js";
 import { readModeOf, type ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { readResult, type Kit } from "./kit.js";
+import { readResult, type Kit } from "./call-context.js";
 import { scanInParallel } from "./parallel-scan.js";
 
 /** A key with its value. */

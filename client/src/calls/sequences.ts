@@ -5,7 +5,7 @@ import { detach, encodeRange, keyAfter, type KeyRange } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { readResult, submit, type Kit } from "./kit.js";
+import { readResult, submit, type Kit } from "./call-context.js";
 
 /** A sequence, with the next number that `getSequence` would return. */
 export interface SequenceEntry {

@@ -5,7 +5,7 @@ import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js
 import { DEFAULT_MAX_OUTSTANDING, ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
-import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./kit.js";
+import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./call-context.js";
 
 /** A block of sequence numbers: [start, end). */
 export interface Sequence {

@@ -1,5 +1,5 @@
 /** Where a client's locks and elections are made. */
-import type { Kit } from "../calls/kit.js";
+import type { Kit } from "../calls/call-context.js";
 import type { ClientEnvironment } from "../environment.js";
 import { encodeKey, type Key } from "../keys.js";
 import { createElection, type Election } from "./election.js";

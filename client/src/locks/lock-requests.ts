@@ -2,7 +2,7 @@
 import { toLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, ReadKind, type KvResult, type LockCommandInit } from "@rhea/proto";
 import type { LockOwner as WireOwner } from "@rhea/proto";
-import { commandResult, readResult, sealCommand, submit, type Kit } from "../calls/kit.js";
+import { commandResult, readResult, sealCommand, submit, type Kit } from "../calls/call-context.js";
 import type { CallOptions } from "../options.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
 

@@ -4,7 +4,7 @@ import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhe
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
 import { ACQUIRE, CALL } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
-import type { Kit } from "../calls/kit.js";
+import type { Kit } from "../calls/call-context.js";
 import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
 import { Hold, type HoldOptions } from "./hold.js";

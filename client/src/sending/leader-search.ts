@@ -6,7 +6,7 @@
 import { errorFromWire, type RheaError } from "@rhea/common";
 import { Command, CommandKind, CommandResult } from "@rhea/proto";
 import { Operation, type Carrier } from "./operation.js";
-import { noteFailure } from "./trail.js";
+import { noteFailure } from "./attempt-history.js";
 
 /**
  * A leader that owes an answer for so long is worth a search: shorter than any election, longer than a usual pause. Where answers usually take

@@ -14,12 +14,12 @@ import { chooseStore, type KnownStores } from "./choose-store.js";
 import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import type { Carrier, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
-import { PassingMap } from "./passing-map.js";
+import { PassingMap } from "./transient-map.js";
 import { isOverdue, ReplicaReads } from "./replica-reads.js";
 import { Sessions } from "./session.js";
 import { StoreConnection, addStats, type ConnectionStats } from "./store-connection.js";
-import { describeFailure, noteFailure, withDoubt } from "./trail.js";
-import { codeAtTheEnd, isFinalForLookup, judge, judgeRead, leavesDoubt } from "./verdict.js";
+import { describeFailure, noteFailure, withDoubt } from "./attempt-history.js";
+import { codeAtTheEnd, isFinalForLookup, judge, judgeRead, leavesDoubt } from "./retry-policy.js";
 
 /** Deadlines and back-offs are looked at this often while operations are outstanding. */
 const TICK_MS = 20;

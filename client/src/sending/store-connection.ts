@@ -22,7 +22,7 @@ import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
 import type { Carrier, Operation } from "./operation.js";
-import { PassingMap } from "./passing-map.js";
+import { PassingMap } from "./transient-map.js";
 import { RoundTrip } from "./round-trip.js";
 
 /** The protocol that this client speaks on the stream. */

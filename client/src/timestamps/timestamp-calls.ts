@@ -3,7 +3,7 @@ import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { PdMethods, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import { timeoutOf, type CallOptions } from "../options.js";
-import { TimestampLine } from "./timestamp-line.js";
+import { TimestampLine } from "./timestamp-stream.js";
 import { timestampOf } from "./timestamp.js";
 
 /** Calls have their own deadlines; PD's leader is looked for in spells of this length for as long as any waits. */

@@ -1,5 +1,5 @@
 /** Asks every region of a watch once, and linearizably. */
-import type { Kit } from "../calls/kit.js";
+import type { Kit } from "../calls/call-context.js";
 import type { Page, PageRequests, Question } from "./page-requests.js";
 import type { Part } from "./position.js";
 

@@ -1,7 +1,7 @@
 /** The requests of one watch for pages of changes, each with the sender's retries. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { ReadKind, type ChangeMark, type KeyChange, type KvResult } from "@rhea/proto";
-import { readResult, type Kit } from "../calls/kit.js";
+import { readResult, type Kit } from "../calls/call-context.js";
 import { coversRange } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
 import type { Range } from "./position.js";

@@ -1,6 +1,6 @@
 /** Begins a watch: every region of its range has answered once before the caller goes on. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { Kit } from "../calls/kit.js";
+import type { Kit } from "../calls/call-context.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf } from "../options.js";
 import { askAll } from "./first-pages.js";

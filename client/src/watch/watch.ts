@@ -1,7 +1,7 @@
 /** A running watch: pages come from the regions in any order, and wait in one line for the caller. */
 import { RheaError, sleep, type ErrorCode, type Scheduler } from "@rhea/common";
 import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
-import type { Kit } from "../calls/kit.js";
+import type { Kit } from "../calls/call-context.js";
 import { detach } from "../keys.js";
 import { coversRange } from "../routing/route.js";
 import { LEAST_PAGE_BYTES, askAll } from "./first-pages.js";

@@ -4,7 +4,7 @@
  */
 import { RheaError, isUnknownCall, type Net } from "@rhea/common";
 import { PdMethods, type AnnounceMemberRequestInit } from "@rhea/proto";
-import type { MemberBook } from "./member-book.js";
+import type { MemberBook } from "./member-registry.js";
 import { memberFromProto, type MemberView } from "./member.js";
 
 const CALL_MS = 2_000;

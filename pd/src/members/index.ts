@@ -5,8 +5,8 @@
 export { Announcer } from "./announcer.js";
 export { joinMembers } from "./join.js";
 export type { MemberGroup } from "./member-group.js";
-export { MemberBook } from "./member-book.js";
-export { hasNews, MemberKeeper } from "./member-keeper.js";
-export type { ProvenMember } from "./member-keeper.js";
+export { MemberBook } from "./member-registry.js";
+export { hasNews, MemberKeeper } from "./member-reconciler.js";
+export type { ProvenMember } from "./member-reconciler.js";
 export { memberFromRecord, memberToProto, memberToRecord } from "./member.js";
 export type { MemberRecord } from "./member.js";

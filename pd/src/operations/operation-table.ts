@@ -5,7 +5,7 @@
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
-import { nextHeadway, NO_HEADWAY, type Headway } from "./headway.js";
+import { nextHeadway, NO_HEADWAY, type Headway } from "./catch-up-progress.js";
 import { mergeEnd, mergeOf } from "./merge-progress.js";
 import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
 import { judgeProgress, nextCommand } from "./progress.js";

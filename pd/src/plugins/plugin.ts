@@ -1,7 +1,7 @@
 /** From the modules that users wrote to the parts that PD calls. */
 import { RheaError, type Logger } from "@rhea/common";
 import type { PluginCluster, PluginRegion } from "./plugin-view.js";
-import { WISHES } from "./wish.js";
+import { WISHES } from "./plugin-request.js";
 
 /** One function of a plugin. Nothing is assumed of what it returns. */
 export interface PluginPart<Input extends unknown[]> {

@@ -5,7 +5,7 @@ import * as samples from "../testing/samples.js";
 import { makePlugins } from "./plugin.js";
 import type { PluginCluster, PluginRegion } from "./plugin-view.js";
 import { PluginRunner } from "./runner.js";
-import { WISHES } from "./wish.js";
+import { WISHES } from "./plugin-request.js";
 
 const { NOW, addSampleRegion, addSampleStore, sampleCluster, sampleContext, sampleDescriptor, sampleTable } = samples;
 const { transferLeader, movePeer, split } = WISHES;

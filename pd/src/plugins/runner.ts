@@ -6,7 +6,7 @@ import type { HeartbeatPipeline, RegionReport } from "../pipeline/index.js";
 import type { ScheduleContext } from "../schedule/index.js";
 import { thrownText, type Plugins } from "./plugin.js";
 import { viewFor } from "./plugin-view.js";
-import { isOpenToPlugins, planWish, readWish } from "./wish.js";
+import { isOpenToPlugins, planWish, readWish } from "./plugin-request.js";
 
 /** Wishes that are taken from one scheduler per tick: it may yield for ever. */
 const MAX_WISHES = 64;

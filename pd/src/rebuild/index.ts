@@ -6,4 +6,4 @@ export { judgeReport, judgeStore } from "./evidence.js";
 export { surveyToProto } from "./survey-to-proto.js";
 export { ID_MARGIN, isIncomplete, makeSurvey } from "./survey.js";
 export type { Survey } from "./survey.js";
-export { Testimonies } from "./testimonies.js";
+export { Testimonies } from "./store-reports.js";

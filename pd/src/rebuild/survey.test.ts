@@ -3,7 +3,7 @@ import { StoreTable } from "../cluster/store-table.js";
 import type { RegionDescriptor, StoreIdentity } from "../cluster/index.js";
 import { sampleIdentity } from "../testing/samples.js";
 import { isIncomplete, makeSurvey } from "./survey.js";
-import type { Testimony } from "./testimonies.js";
+import type { Testimony } from "./store-reports.js";
 
 const identity = (storeId: number, more: Partial<StoreIdentity> = {}) =>
   sampleIdentity(storeId, { incarnation: 3, ...more });

@@ -10,7 +10,7 @@ import {
   type StoreView,
 } from "../cluster/index.js";
 import { RegionMap } from "../cluster/region-map.js";
-import type { Testimony } from "./testimonies.js";
+import type { Testimony } from "./store-reports.js";
 
 /**
  * Ids are given out from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been given out

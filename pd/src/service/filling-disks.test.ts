@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { StepKind } from "@rhea/proto";
-import { ScaleWorld } from "../testing/scale/world.js";
+import { ScaleWorld } from "../testing/scale/simulation.js";
 
 const KEEP_MS = 600_000;
 

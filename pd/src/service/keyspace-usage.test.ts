@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { heapShortage } from "../schedule/index.js";
 import { header } from "../testing/requests.js";
-import { ScaleWorld, spread } from "../testing/scale/world.js";
+import { ScaleWorld, spread } from "../testing/scale/simulation.js";
 import { MIB, type VirtualStore } from "../testing/virtual-cluster.js";
 import type { VirtualRegion } from "../testing/virtual-region.js";
 import { placeKeyspace } from "./regions-api.js";

@@ -10,7 +10,7 @@ import {
 } from "@rhea/proto";
 import { keyspaceOf, type ClusterSettings } from "../cluster/index.js";
 import { header, operationRequest, overWire } from "../testing/requests.js";
-import { ScaleWorld, spread } from "../testing/scale/world.js";
+import { ScaleWorld, spread } from "../testing/scale/simulation.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
 import type { VirtualRegion } from "../testing/virtual-region.js";
 import { addOperation } from "./operations-api.js";

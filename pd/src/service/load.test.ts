@@ -2,7 +2,7 @@ import { strict as assert } from "node:assert";
 import { ClusterConfig } from "@rhea/proto";
 import type { ClusterSettings } from "../cluster/index.js";
 import { overWire } from "../testing/requests.js";
-import { ScaleWorld, spread } from "../testing/scale/world.js";
+import { ScaleWorld, spread } from "../testing/scale/simulation.js";
 import { MIB, VirtualCluster } from "../testing/virtual-cluster.js";
 
 const create = (settings: Partial<ClusterSettings> = {}) =>

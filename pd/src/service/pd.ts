@@ -13,7 +13,7 @@ import { Records, type MetadataStore, type PersistedState } from "../metadata/in
 import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
-import { beginAnew } from "./begin-anew.js";
+import { beginAnew } from "./reinitialize.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
 import { guardCluster, requireCluster, type Addressed } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";

@@ -45,7 +45,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "diskFullIsFinal",
-    file: "client/src/sending/verdict.ts",
+    file: "client/src/sending/retry-policy.ts",
     find: 'return "full";',
     replace: 'return "final";',
     breaks: "the client gives up at the first DISK_FULL",
@@ -61,7 +61,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "brokenReplicaAnswers",
-    file: "client/src/sending/verdict.ts",
+    file: "client/src/sending/retry-policy.ts",
     find: '? "unreachable" : judge(code)',
     replace: '? "final" : judge(code)',
     breaks: "a read fails with the refusal of one broken replica",

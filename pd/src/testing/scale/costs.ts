@@ -7,7 +7,7 @@ import { Planner } from "../../service/planner.js";
 import { addSampleRegion, addSampleStore, NOW, sampleCluster, sampleDescriptor, sampleTable } from "../samples.js";
 import { MIB } from "../virtual-cluster.js";
 import { reportOf } from "../virtual-region.js";
-import { ScaleWorld, ZONES, type Size } from "./world.js";
+import { ScaleWorld, ZONES, type Size } from "./simulation.js";
 
 /** Makes a cluster, and one report of each region as it comes over the wire. `run` has PD decode and handle them all. */
 export async function heartbeatRound(size: Size): Promise<{ readonly bytes: number; run(): void }> {

@@ -4,7 +4,7 @@ import { StepKind } from "@rhea/proto";
 import { isVoter } from "../../cluster/index.js";
 import { MIB, type VirtualStore } from "../virtual-cluster.js";
 import type { VirtualRegion } from "../virtual-region.js";
-import { ScaleWorld, spread, ZONES, type Size } from "./world.js";
+import { ScaleWorld, spread, ZONES, type Size } from "./simulation.js";
 
 /** One event. `least`: no scheduler reaches `isDone` with fewer new peers. */
 interface Event {

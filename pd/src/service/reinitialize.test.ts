@@ -3,7 +3,7 @@ import { Store, StoreState, StoreToPd } from "@rhea/proto";
 import { identityFromProto, storeToProto } from "../cluster/index.js";
 import { header, overWire } from "../testing/requests.js";
 import { MIB, VirtualCluster, type VirtualStore } from "../testing/virtual-cluster.js";
-import { beginAnew } from "./begin-anew.js";
+import { beginAnew } from "./reinitialize.js";
 import { drainStore, reportDiskLost } from "./stores-api.js";
 
 describe("a store that asks to begin anew because its disk is an older image", () => {

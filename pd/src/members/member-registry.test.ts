@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { silentLogger } from "@rhea/common";
 import { TestDisk } from "@rhea/testkit";
-import { MemberBook } from "./member-book.js";
+import { MemberBook } from "./member-registry.js";
 import type { MemberView } from "./member.js";
 
 const told = (incarnation: number, address: string, over: Partial<MemberView> = {}): MemberView => ({

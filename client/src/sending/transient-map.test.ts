@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PassingMap } from "./passing-map.js";
+import { PassingMap } from "./transient-map.js";
 
 describe("a map of passing entries", () => {
   it("keeps what stays, in order, while thousands come and go", () => {

@@ -9,7 +9,7 @@ export interface Row {
 }
 
 /** An iterator over a snapshot of the rows. */
-export interface RowWalk {
+export interface RowIterator {
   /** The next few, in key order; none at the end. */
   next(): Promise<readonly Row[]>;
   close(): Promise<void>;
@@ -20,7 +20,7 @@ export interface Rows {
   get(key: string): Buffer | undefined;
   /** Only while an entry is applied. `get` shows the write at once, a scan once the entry is published. Undefined deletes. */
   put(key: string, value: Uint8Array | undefined): void;
-  walk(prefix: string): RowWalk;
+  scan(prefix: string): RowIterator;
 }
 
 /** Waits for a command on the leader's store. Only the first notification counts. */

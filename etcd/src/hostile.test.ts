@@ -448,7 +448,7 @@ describe("a hostile tenant @slow", function () {
   it("gets no more small answers queued on a watch while the keyspace's backlog is full", async () => {
     const rig = await Rig.start();
     const call = await rig.at(1).watch({ key: "k" }, { readMs: Infinity });
-    rig.peer(1).replica.backlog.add({ hasMoved: () => true, giveUp: () => undefined }, 32 << 20);
+    rig.peer(1).replica.backlog.add({ hasMoved: () => true, abort: () => undefined }, 32 << 20);
     times(1_000, () => call.send({ progressRequest: {} }));
     await rig.time.advance(100);
     assert.ok(call.isHeld);
@@ -475,7 +475,7 @@ describe("a hostile tenant @slow", function () {
       tenant.run = (step) => {
         while (step()) steps++;
       };
-      hub.handOut(state.takeChanges());
+      hub.publish(state.takeChanges());
       assert.equal(steps, 10);
     }
   });

@@ -1,6 +1,6 @@
 /** etcd: keyspaces that are each an etcd to their clients. A store gives them their logs and rows; this package knows nothing of raft or regions. */
 export type { Call, CallListener, Authenticator, Session, Status } from "./call.js";
-export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowWalk, Rows } from "./host.js";
+export type { Committed, Group, GroupMember, Host, KnownStore, Proposer, Row, RowIterator, Rows } from "./host.js";
 export { Keyspaces } from "./keyspaces.js";
 export type { Replica } from "./serve/replica.js";
 export { ROW } from "./state/rows.js";

@@ -41,7 +41,7 @@ import { ERRORS } from "./status.js";
 
 const TICK_MS = 250;
 /** At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first response. */
-const LEAVING_MS = { lastWord: 250, firstRenewal: 1_000 } as const;
+const DRAIN_MS = { finalProgress: 250, firstRenewal: 1_000 } as const;
 
 export class Keyspaces implements Authenticator, Front {
   readonly host: Host;
@@ -81,7 +81,7 @@ export class Keyspaces implements Authenticator, Front {
   /** Makes the replica for a peer whose range is a keyspace's. It reads its rows in the background. */
   open(name: string, group: Group): Replica {
     this.drop(name);
-    const means = {
+    const deps = {
       host: this.host,
       tenant: this.#admission.tenant("keyspace", name),
       passwords: this.#passwords,
@@ -92,7 +92,7 @@ export class Keyspaces implements Authenticator, Front {
       return typeof found === "number" && found !== this.host.storeId;
     };
     const askIndexLimit = (storeId: number) => this.locator.indexLimitAt(storeId, name);
-    const replica = new Replica(name, group, { ...means, isLedElsewhere, askIndexLimit });
+    const replica = new Replica(name, group, { ...deps, isLedElsewhere, askIndexLimit });
     this.#replicas.set(name, replica);
     this.#tickSoon();
     return replica;
@@ -264,11 +264,11 @@ export class Keyspaces implements Authenticator, Front {
     const { keyspace, tenant } = origin;
     const route = (one: Call) => new RoutedCall(this, one, origin, method);
     const onOver = (): void => void this.#streams.delete(stream);
-    const isWelcome = () => this.#refusal(tenant, true) === undefined;
+    const acceptsWatches = () => this.#refusal(tenant, true) === undefined;
     const isLed = async () => typeof (await this.locator.searchLeader(keyspace)) === "number";
     const stream =
       call.path === WATCH_PATH
-        ? new WatchCall(call, { host: this.host, tenant, route, isWelcome, isLed, onOver })
+        ? new WatchCall(call, { host: this.host, tenant, route, acceptsWatches, isLed, onOver })
         : new Renewals(call, route, tenant, onOver);
     this.#streams.set(stream, tenant);
     if (this.#left !== undefined) this.#endSoon(stream);
@@ -276,7 +276,7 @@ export class Keyspaces implements Authenticator, Front {
   }
 
   #endSoon(stream: Renewals | WatchCall): void {
-    const limitMs = stream instanceof Renewals ? LEAVING_MS.firstRenewal : LEAVING_MS.lastWord;
+    const limitMs = stream instanceof Renewals ? DRAIN_MS.firstRenewal : DRAIN_MS.finalProgress;
     this.host.scheduler.setTimer(limitMs, () => stream.end(ERRORS.stopped));
     if (stream instanceof Renewals) stream.leave();
   }

@@ -76,7 +76,7 @@ export const ERRORS = {
   badTransferee: etcd(CODE.failedPrecondition, "bad leader transferee"),
 
   malformed: new EtcdError(CODE.internal, "grpc: error unmarshalling request"),
-  tooMuchEffort: new EtcdError(
+  txnTooCostly: new EtcdError(
     CODE.invalidArgument,
     "rhea: the ranges of this transaction cover too many keys, and nothing was done: use fewer, or read them in one that does not write",
   ),

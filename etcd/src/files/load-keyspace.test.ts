@@ -28,7 +28,7 @@ function load(rig: Rig, source: LoadSource, featureLevel = 8) {
 }
 
 async function rowsOf(rig: Rig): Promise<Row[]> {
-  const [walk, rows] = [rig.peer(1).rows.walk(""), [] as Row[]];
+  const [walk, rows] = [rig.peer(1).rows.scan(""), [] as Row[]];
   for (let slice; (slice = await rig.time.finish(walk.next())).length > 0;) rows.push(...slice);
   return rows;
 }

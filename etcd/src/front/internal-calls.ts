@@ -7,7 +7,7 @@ import { ERRORS, EtcdError } from "../status.js";
 import { unpooled } from "../unpooled.js";
 
 /** Per stream. At `unanswered` requests, backpressure pauses the client. */
-const MOST = { underWay: 256, unanswered: 8_192 } as const;
+const LIMITS = { inFlight: 256, unanswered: 8_192 } as const;
 /** Estimated memory per request, which may be only 5 bytes on the wire. */
 const BYTES = { renewal: 512, repeat: 32 } as const;
 
@@ -64,10 +64,10 @@ export class Renewals implements CallListener {
   readonly #reservation: MemoryBudget;
   readonly #onOver: () => void;
   /** One place for each unanswered request. */
-  readonly #line = new Queue<Renewal>();
+  readonly #queue = new Queue<Renewal>();
   /** Those that have not begun, by their request. */
   readonly #waiting = new Map<string, Renewal>();
-  readonly #underWay = new Set<string>();
+  readonly #inFlight = new Set<string>();
   #isBlocked = false;
   #hasAnswered = false;
   #isLeaving = false;
@@ -93,25 +93,25 @@ export class Renewals implements CallListener {
       return;
     }
     this.#waiting.set(request, renewal);
-    this.#line.push(renewal);
-    this.#goOn();
+    this.#queue.push(renewal);
+    this.#advance();
   }
 
   onEnd(): void {
     if (this.#state === "open") this.#state = "ending";
-    this.#goOn();
+    this.#advance();
   }
 
   onDrain(): void {
     this.#isBlocked = false;
-    this.#goOn();
+    this.#advance();
   }
 
   onCancel(): void {
     this.#state = "over";
     // Those under way go on, and count until they end.
-    this.#reservation.release(this.#reservation.usedBytes - CALL_BYTES * this.#underWay.size);
-    this.#line.clear();
+    this.#reservation.release(this.#reservation.usedBytes - CALL_BYTES * this.#inFlight.size);
+    this.#queue.clear();
     this.#waiting.clear();
     this.#onOver();
   }
@@ -119,7 +119,7 @@ export class Renewals implements CallListener {
   /** The store stops. The stream ends once it has had an answer: Go's client goes on elsewhere, but does not repeat a single renewal. */
   leave(): void {
     this.#isLeaving = true;
-    this.#goOn();
+    this.#advance();
   }
 
   end(status: Status): void {
@@ -128,20 +128,20 @@ export class Renewals implements CallListener {
     this.#call.end(status);
   }
 
-  #goOn(): void {
+  #advance(): void {
     this.#answer();
-    if (this.#state === "ending" && this.#line.length === 0) this.end(SUCCESS);
+    if (this.#state === "ending" && this.#queue.length === 0) this.end(SUCCESS);
     else if (this.#isLeaving && this.#hasAnswered) this.end(ERRORS.stopped);
     for (const [request, renewal] of this.#waiting) {
-      if (this.#isBlocked || this.#underWay.size >= MOST.underWay) break;
-      if (!this.#underWay.has(request)) this.#renew(request, renewal);
+      if (this.#isBlocked || this.#inFlight.size >= LIMITS.inFlight) break;
+      if (!this.#inFlight.has(request)) this.#renew(request, renewal);
     }
-    if (this.#state !== "over") this.#call.hold(this.#line.length >= MOST.unanswered);
+    if (this.#state !== "over") this.#call.hold(this.#queue.length >= LIMITS.unanswered);
   }
 
   #answer(): void {
-    for (let { first } = this.#line; !this.#isBlocked && first?.response !== undefined; { first } = this.#line) {
-      this.#line.shift();
+    for (let { first } = this.#queue; !this.#isBlocked && first?.response !== undefined; { first } = this.#queue) {
+      this.#queue.shift();
       this.#reservation.release(--first.requests === 0 ? BYTES.renewal : BYTES.repeat);
       this.#hasAnswered = true;
       this.#isBlocked = !this.#call.write(first.response);
@@ -154,11 +154,11 @@ export class Renewals implements CallListener {
       return;
     }
     this.#waiting.delete(request);
-    this.#underWay.add(request);
+    this.#inFlight.add(request);
     const finish = (): boolean => {
-      this.#underWay.delete(request);
+      this.#inFlight.delete(request);
       this.#reservation.release(CALL_BYTES);
-      this.#goOn();
+      this.#advance();
       return false;
     };
     void ask(this.#route, this.#call.path, fromLatin1(request))

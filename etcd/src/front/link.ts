@@ -9,11 +9,11 @@ import { FrameSender, Pipe } from "./pipe.js";
 
 const HELLO_MS = 1_000;
 /** How long to wait before reconnecting after a failure. */
-const REST_MS = 50;
+const RECONNECT_DELAY_MS = 50;
 /** With this much unsent data, new calls are refused and retried by their router. */
 const QUEUED_BYTES = 32 << 20;
 /** While `fromBytes` are unsent, each keyspace may add `watchBytes` of watch requests. */
-const JAM = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
+const CONGESTION = { fromBytes: 2 << 20, watchBytes: 8 << 20 } as const;
 const CANCELLED = outcomeOf({ code: 1, message: "" });
 
 type OnDelay = (delay: QueueDelay) => void;
@@ -31,23 +31,23 @@ class Link {
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly call: ReplicaCall; readonly pipe: Pipe }>();
   /** By keyspace: the bytes of watch requests since the link became congested. */
-  readonly #jammed = new Map<string, number>();
+  readonly #congestedBytes = new Map<string, number>();
   readonly #timer: TimerHandle;
-  readonly #onUseless: () => void;
+  readonly #onUnusable: () => void;
   #onOpened: () => void = () => undefined;
   #lastCall = 0;
 
-  constructor(host: Host, address: string, onDelay: OnDelay, onUseless: () => void) {
+  constructor(host: Host, address: string, onDelay: OnDelay, onUnusable: () => void) {
     this.#clock = host.clock;
     this.channel = host.net.connect(address);
     this.opening = new Promise((resolve) => (this.#onOpened = resolve));
-    this.#onUseless = onUseless;
+    this.#onUnusable = onUnusable;
     this.#stream = this.channel.stream(KeyspaceMethods.Relay);
     this.#sender = new FrameSender(this.#stream, host.scheduler);
     this.#timer = host.scheduler.setTimer(HELLO_MS, () => this.close());
     const onMessage = (message: RelayFrames): void => {
       message.queueDelays.forEach(onDelay);
-      this.#take(message);
+      this.#onMessage(message);
     };
     this.#stream.listen({ onMessage, onClose: () => this.close() });
     this.#stream.send({ clusterId: host.clusterId, isMark: true });
@@ -68,7 +68,7 @@ class Link {
       this.#forget(pipe.call);
     };
     const onMessage = (request: Uint8Array): void => {
-      if (path === WATCH_PATH && !this.#takesOfWatch(keyspace, request)) {
+      if (path === WATCH_PATH && !this.#admitsWatchRequest(keyspace, request)) {
         onCancel();
         call.end(outcomeOf(ERRORS.tooManyRequests));
       } else if (!pipe.send(request)) call.hold(true);
@@ -83,7 +83,7 @@ class Link {
 
   close(): void {
     if (this.state === "closed") return;
-    if (this.state !== "leaving") this.#onUseless();
+    if (this.state !== "leaving") this.#onUnusable();
     this.state = "closed";
     this.#timer.cancel();
     this.#onOpened();
@@ -95,14 +95,14 @@ class Link {
   }
 
   /** Watch requests need no response, so the port's limit on unanswered requests does not bound them. */
-  #takesOfWatch(keyspace: string, request: Uint8Array): boolean {
-    if (this.#stream.queuedBytes < JAM.fromBytes) this.#jammed.clear();
-    const bytes = (this.#jammed.get(keyspace) ?? 0) + weightOfRequest(request);
-    this.#jammed.set(keyspace, bytes);
-    return bytes <= JAM.watchBytes;
+  #admitsWatchRequest(keyspace: string, request: Uint8Array): boolean {
+    if (this.#stream.queuedBytes < CONGESTION.fromBytes) this.#congestedBytes.clear();
+    const bytes = (this.#congestedBytes.get(keyspace) ?? 0) + weightOfRequest(request);
+    this.#congestedBytes.set(keyspace, bytes);
+    return bytes <= CONGESTION.watchBytes;
   }
 
-  #take({ frames, isLeaving, isMark }: RelayFrames): void {
+  #onMessage({ frames, isLeaving, isMark }: RelayFrames): void {
     this.heardAtMs = this.#clock.monotonicMs();
     if (isMark) this.#stream.send({ isMark });
     if (this.state === "opening") {
@@ -112,13 +112,13 @@ class Link {
     }
     if (isLeaving && this.state === "open") {
       this.state = "leaving";
-      this.#onUseless();
+      this.#onUnusable();
       this.#forget(0);
     }
-    for (const frame of frames) this.#takeFrame(frame);
+    for (const frame of frames) this.#onFrame(frame);
   }
 
-  #takeFrame({ call: id, data, end, taken }: RelayFrame): void {
+  #onFrame({ call: id, data, end, taken }: RelayFrame): void {
     const found = this.#calls.get(id);
     if (found === undefined) return;
     const { call, pipe } = found;
@@ -157,7 +157,10 @@ export class Links {
     if (known !== undefined || this.#isClosed) return known;
     const { clock } = this.#host;
     const address = this.#host.stores().find((store) => store.storeId === storeId)?.address;
-    if (address === undefined || clock.monotonicMs() - (this.#failedAtMs.get(storeId) ?? -Infinity) < REST_MS)
+    if (
+      address === undefined ||
+      clock.monotonicMs() - (this.#failedAtMs.get(storeId) ?? -Infinity) < RECONNECT_DELAY_MS
+    )
       return undefined;
     const link = new Link(this.#host, address, this.#onDelay, () => {
       this.#links.delete(storeId);

@@ -4,17 +4,17 @@ import type { Host } from "../host.js";
 import type { Links } from "./link.js";
 
 /** A store ID, "absent" if the keyspace provably has no region, or "unknown". */
-export type Whereabouts = number | "absent" | "unknown";
+export type Location = number | "absent" | "unknown";
 
-const ASK_MS = 500;
-const KEPT_HINTS = 65_536;
+const LOCATE_TIMEOUT_MS = 500;
+const MAX_HINTS = 65_536;
 
 export class Locator {
   readonly #host: Host;
   readonly #links: Links;
   readonly #askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>;
   readonly #hints = new Map<string, number>();
-  readonly #searches = new Map<string, Promise<Whereabouts>>();
+  readonly #searches = new Map<string, Promise<Location>>();
 
   constructor(host: Host, links: Links, askHere: (keyspace: string) => Promise<LocateKeyspaceResponseInit>) {
     this.#host = host;
@@ -28,21 +28,21 @@ export class Locator {
   }
 
   /** Caches a hint. 0 or this store's ID clears it, because hints serve to bypass the local replica. */
-  note(keyspace: string, storeId: number): void {
-    if (this.#hints.size >= KEPT_HINTS) this.#hints.clear();
+  setHint(keyspace: string, storeId: number): void {
+    if (this.#hints.size >= MAX_HINTS) this.#hints.clear();
     if (storeId === 0 || storeId === this.#host.storeId) this.#hints.delete(keyspace);
     else this.#hints.set(keyspace, storeId);
   }
 
   /** Never rejects. A search in flight may predate the keyspace's creation, so only a new search can prove its absence. */
-  async search(keyspace: string): Promise<Whereabouts> {
+  async search(keyspace: string): Promise<Location> {
     const earlier = this.#searches.get(keyspace);
     const found = earlier === undefined ? "absent" : await earlier;
     return found === "absent" ? this.#join(keyspace, false) : found;
   }
 
   /** Accepts only a store that reports itself as leader. "absent" may be stale here. */
-  searchLeader(keyspace: string): Promise<Whereabouts> {
+  searchLeader(keyspace: string): Promise<Location> {
     return this.#join(keyspace, true);
   }
 
@@ -51,16 +51,16 @@ export class Locator {
     return (await this.#ask(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
   }
 
-  #join(keyspace: string, needsLeader: boolean): Promise<Whereabouts> {
+  #join(keyspace: string, needsLeader: boolean): Promise<Location> {
     const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
     const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));
     searches.set(name, search);
     return search;
   }
 
-  #askAll(keyspace: string, needsLeader: boolean): Promise<Whereabouts> {
+  #askAll(keyspace: string, needsLeader: boolean): Promise<Location> {
     return new Promise((resolve) => {
-      let best: Whereabouts = "unknown";
+      let best: Location = "unknown";
       const answers = this.#host.stores().map(async ({ storeId }) => {
         const { hasReplica, leaderStoreId = 0, isAbsent } = await this.#ask(storeId, keyspace);
         if (isAbsent === true) resolve("absent");
@@ -76,6 +76,6 @@ export class Locator {
     const { clusterId, storeId: own } = this.#host;
     if (storeId === own) return this.#askHere(name);
     const channel = this.#links.to(storeId)?.channel;
-    return (await channel?.unary(KeyspaceMethods.Locate, { clusterId, name }, { timeoutMs: ASK_MS })) ?? {};
+    return (await channel?.unary(KeyspaceMethods.Locate, { clusterId, name }, { timeoutMs: LOCATE_TIMEOUT_MS })) ?? {};
   }
 }

@@ -19,9 +19,9 @@ const CHECKS = new Map([
 const NOT_FOUND = "404 page not found: this port has gRPC, /health, /livez, /readyz, /version and /metrics\n";
 
 /** A replica's status, or an error message. */
-type Finding = StatusResponse | string;
+type ProbeResult = StatusResponse | string;
 /** Yields the paths of probes. */
-type Probing<T> = Generator<string, T, Finding>;
+type Probing<T> = Generator<string, T, ProbeResult>;
 
 const text = (httpStatus: number, body: string): Page => ({ httpStatus, type: "text/plain; charset=utf-8", body });
 
@@ -42,7 +42,7 @@ function readQuery(search: string): Query {
 }
 
 /** The reason for which the keyspace is unhealthy, or "". */
-function* ailment(query: Query): Probing<string> {
+function* unhealthyReason(query: Query): Probing<string> {
   const { isSerializable, excluded } = query;
   // The first probe reports an alarm or a missing leader without waiting.
   for (const probe of [PROBE.member, isSerializable ? PROBE.serializable : PROBE.linearizable]) {
@@ -56,26 +56,26 @@ function* ailment(query: Query): Probing<string> {
 }
 
 function* health(query: Query): Probing<Page> {
-  const reason = yield* ailment(query);
+  const reason = yield* unhealthyReason(query);
   const body = JSON.stringify({ health: String(reason === ""), reason });
   return reason === "" ? text(200, body) : text(503, `${body}\n`);
 }
 
 function* check(names: readonly string[], query: Query, storeId: number): Probing<Page> {
-  let local: Finding | undefined;
+  let local: ProbeResult | undefined;
   let lines = "";
-  let isWell = true;
+  let isHealthy = true;
   for (const name of names) {
-    let found: Finding | undefined;
+    let found: ProbeResult | undefined;
     if (name === "linearizable_read") found = yield PROBE.linearizable;
     // A keyspace has no alarm for corruption.
     else if (name !== "data_corruption") found = local ??= yield PROBE.serializable;
     if (name === "non_learner" && typeof found === "object" && found.isLearner && found.header?.memberId === storeId)
       found = "not supported for learner";
-    isWell &&= typeof found !== "string";
+    isHealthy &&= typeof found !== "string";
     lines += typeof found === "string" ? `[-]${name} failed: ${found}\n` : `[+]${name} ok\n`;
   }
-  return isWell ? text(200, `${query.isVerbose ? lines : ""}ok\n`) : text(503, `${lines}\n`);
+  return isHealthy ? text(200, `${query.isVerbose ? lines : ""}ok\n`) : text(503, `${lines}\n`);
 }
 
 function* metrics(storeId: number, residentBytes: () => number): Probing<Page> {
@@ -124,12 +124,12 @@ export function pagesOf(session: Session, residentBytes: () => number): Pages {
     const ask = (path: string): void => {
       const call = internalCall(path, PROBE_MS, ({ code, message }, response) => {
         probe = undefined;
-        goOn(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
+        advance(code === 0 ? StatusResponse.decode(response.subarray(PREFIX_BYTES)) : message);
       });
       probe = session.serve(call);
       probe.onMessage(EMPTY_BYTES);
     };
-    const goOn = (found: Finding): void =>
+    const advance = (found: ProbeResult): void =>
       session.tenant.run(() => {
         if (isCancelled) return false;
         const next = making.next(found);
@@ -137,7 +137,7 @@ export function pagesOf(session: Session, residentBytes: () => number): Pages {
         else ask(next.value);
         return false;
       }, "network");
-    goOn("");
+    advance("");
     return () => {
       isCancelled = true;
       probe?.onCancel();

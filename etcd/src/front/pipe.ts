@@ -57,7 +57,7 @@ export class Pipe {
   readonly call: number;
   readonly #sender: FrameSender;
   #unconfirmed = 0;
-  #owed = 0;
+  #unacknowledgedBytes = 0;
   #isPaused = false;
 
   constructor(call: number, sender: FrameSender) {
@@ -79,15 +79,15 @@ export class Pipe {
 
   /** Records that received data was consumed. */
   onData({ length }: Uint8Array): void {
-    this.#owed += FRAME_BYTES + length;
+    this.#unacknowledgedBytes += FRAME_BYTES + length;
     this.pause(this.#isPaused);
   }
 
   /** While paused, no window updates are sent. */
   pause(isPaused: boolean): void {
     this.#isPaused = isPaused;
-    if (isPaused || this.#owed < WINDOW_BYTES / 2) return;
+    if (isPaused || this.#unacknowledgedBytes < WINDOW_BYTES / 2) return;
     const frame = this.#sender.frameFor(this.call);
-    [frame.taken, this.#owed] = [(frame.taken ?? 0) + this.#owed, 0];
+    [frame.taken, this.#unacknowledgedBytes] = [(frame.taken ?? 0) + this.#unacknowledgedBytes, 0];
   }
 }

@@ -8,7 +8,7 @@ import { ERRORS } from "../status.js";
 import { FrameSender, Pipe } from "./pipe.js";
 import { Transit } from "./transit.js";
 
-interface Means {
+interface Dependencies {
   readonly host: Host;
   readonly serve: (call: ReplicaCall) => CallListener;
   readonly onClose: () => void;
@@ -16,29 +16,29 @@ interface Means {
 
 export class RelayService implements StreamListener<RelayFrames> {
   readonly #stream: RpcStream<RelayFrames, RelayFramesInit>;
-  readonly #means: Means;
+  readonly #deps: Dependencies;
   readonly #sender: FrameSender;
   readonly #calls = new Map<number, { readonly pipe: Pipe; listener?: CallListener }>();
   readonly #transit = new Transit(() => {
     this.#sender.flush();
     this.#stream.send({ isMark: true });
   });
-  #isGreeted = false;
+  #hasHandshake = false;
   /** Whether the peer echoes flow-control marks (transit.ts). Older stores do not, so only per-call windows limit them. */
   #returnsMarks = false;
 
-  constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, means: Means) {
+  constructor(stream: RpcStream<RelayFrames, RelayFramesInit>, deps: Dependencies) {
     this.#stream = stream;
-    this.#means = means;
-    this.#sender = new FrameSender(stream, means.host.scheduler);
+    this.#deps = deps;
+    this.#sender = new FrameSender(stream, deps.host.scheduler);
   }
 
   onMessage({ clusterId, frames, isMark, isLeaving }: RelayFrames): void {
     if (isLeaving) for (const { listener } of this.#calls.values()) listener?.onLeave?.(ERRORS.stopped);
     if (isMark) this.#transit.onMark();
-    if (this.#isGreeted) for (const frame of frames) this.#take(frame);
-    else if (clusterId === this.#means.host.clusterId) {
-      [this.#isGreeted, this.#returnsMarks] = [true, isMark];
+    if (this.#hasHandshake) for (const frame of frames) this.#onFrame(frame);
+    else if (clusterId === this.#deps.host.clusterId) {
+      [this.#hasHandshake, this.#returnsMarks] = [true, isMark];
       this.#stream.send({ clusterId });
     } else this.#stream.close(new RheaError("CLUSTER_MISMATCH", `this store is not of cluster ${clusterId}`));
   }
@@ -47,7 +47,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     const calls = [...this.#calls.values()];
     this.#calls.clear();
     for (const { listener } of calls) listener?.onCancel();
-    this.#means.onClose();
+    this.#deps.onClose();
   }
 
   reportDelays(queueDelays: QueueDelay[]): void {
@@ -59,7 +59,7 @@ export class RelayService implements StreamListener<RelayFrames> {
     this.#stream.send({ isLeaving: true });
   }
 
-  #take({ call: id, open, data, end, taken }: RelayFrame): void {
+  #onFrame({ call: id, open, data, end, taken }: RelayFrame): void {
     if (open !== null && !this.#calls.has(id)) this.#open(id, open);
     const call = this.#calls.get(id);
     if (call === undefined) return;
@@ -75,19 +75,19 @@ export class RelayService implements StreamListener<RelayFrames> {
     const pipe = new Pipe(id, this.#sender);
     const call: { readonly pipe: Pipe; listener?: CallListener } = { pipe };
     this.#calls.set(id, call);
-    const onRoom = () => this.#calls.get(id)?.listener?.onDrain();
-    call.listener = this.#means.serve({
+    const onCapacity = () => this.#calls.get(id)?.listener?.onDrain();
+    call.listener = this.#deps.serve({
       keyspace,
       path,
       caller,
       requiresLeader,
-      deadlineMs: timeoutMs === 0 ? Infinity : this.#means.host.clock.monotonicMs() + timeoutMs,
+      deadlineMs: timeoutMs === 0 ? Infinity : this.#deps.host.clock.monotonicMs() + timeoutMs,
       isRelayed: true,
-      mayWrite: () => this.#transit.admits(keyspace, onRoom),
+      mayWrite: () => this.#transit.admits(keyspace, onCapacity),
       write: (bytes) => {
-        const hasRoom = pipe.send(bytes);
+        const hasCapacity = pipe.send(bytes);
         if (this.#returnsMarks) this.#transit.onSent(keyspace, bytes.length);
-        return hasRoom;
+        return hasCapacity;
       },
       hold: (isHeld) => pipe.pause(isHeld),
       end: (outcome) => {

@@ -15,11 +15,11 @@ import type { Locator } from "./locator.js";
 import { bytesToOpen } from "./pipe.js";
 
 /** etcd's request timeout. */
-const LIMIT_MS = 7_000;
+const REQUEST_TIMEOUT_MS = 7_000;
 /** After this time, an unanswered renewal or forwarded call checks for a new leader. Detecting a dead link takes seconds, which could expire a lease. */
-const DOUBT_MS = 500;
+const LEADER_CHECK_MS = 500;
 /** Retry backoff. It is longer for watches, of which thousands may wait out an outage, and for lookups that are charged to no tenant. */
-const PAUSE_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
+const BACKOFF_MS = { first: 2, most: 100, mostOfWatch: 500, mostUnpaid: 1_000 } as const;
 /** Otherwise clients that retry at once would keep the store busy with rejections. */
 const REJECTION_DELAY_MS = 50;
 /** Estimated CPU time per forwarded byte, which the scheduler cannot measure. */
@@ -144,7 +144,7 @@ export class RoutedCall implements CallListener {
     this.#isOver = true;
     this.#request = undefined;
     this.#front.forget(this);
-    this.#giveUpAttempt();
+    this.#cancelAttempt();
   }
 
   end(status: Status): void {
@@ -155,12 +155,13 @@ export class RoutedCall implements CallListener {
 
   tick(nowMs: number): void {
     const ageMs = nowMs - (this.#beganMs ?? nowMs);
-    if (ageMs >= DOUBT_MS && ageMs < LIMIT_MS && this.#request !== undefined) void this.#followLeader(nowMs);
+    if (ageMs >= LEADER_CHECK_MS && ageMs < REQUEST_TIMEOUT_MS && this.#request !== undefined)
+      void this.#followLeader(nowMs);
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
-    else if (ageMs < LIMIT_MS || this.#request === undefined) return;
+    else if (ageMs < REQUEST_TIMEOUT_MS || this.#request === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
     else if (!this.method.isPatient) {
-      this.#front.locator.note(this.origin.keyspace, 0);
+      this.#front.locator.setHint(this.origin.keyspace, 0);
       this.end(ERRORS.timeout);
     }
   }
@@ -169,7 +170,7 @@ export class RoutedCall implements CallListener {
     this.#request = undefined;
     // Other calls record this when they end.
     if (this.#isWatch && this.#attempt?.storeId !== this.#front.host.storeId)
-      this.#front.replicaOf(this.origin.keyspace)?.standing.noteAnswerElsewhere();
+      this.#front.replicaOf(this.origin.keyspace)?.health.onServedElsewhere();
     return this.call.write(bytes);
   }
 
@@ -180,17 +181,17 @@ export class RoutedCall implements CallListener {
     this.#attempt = undefined;
     if (storeId !== host.storeId) {
       if (leaderStoreId !== storeId || isMisdirected)
-        locator.note(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
-      if (this.method.needsLeader || code === 0) this.#front.replicaOf(keyspace)?.standing.noteAnswerElsewhere();
+        locator.setHint(keyspace, leaderStoreId === storeId ? 0 : leaderStoreId);
+      if (this.method.needsLeader || code === 0) this.#front.replicaOf(keyspace)?.health.onServedElsewhere();
     }
-    const mayGoOn =
+    const mayRetry =
       isMisdirected || (code === CODE.unavailable && this.method.isRepeatable && message !== DISTRUSTED.message);
-    if (this.#request === undefined || !(mayGoOn || isAbsent)) this.end(outcome);
+    if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();
   }
 
-  #giveUpAttempt(): void {
+  #cancelAttempt(): void {
     const attempt = this.#attempt;
     this.#attempt = undefined;
     if (attempt === undefined) return;
@@ -208,16 +209,16 @@ export class RoutedCall implements CallListener {
     const found = await locator.searchLeader(this.origin.keyspace);
     const isWaiting = this.#attempt === attempt && this.#request !== undefined;
     if (!isWaiting || typeof found !== "number" || found === attempt.storeId) return;
-    locator.note(this.origin.keyspace, found);
+    locator.setHint(this.origin.keyspace, found);
     if (this.method.needsLeader && !isRenewal) return;
-    this.#giveUpAttempt();
-    this.#handTo(found);
+    this.#cancelAttempt();
+    this.#forwardTo(found);
   }
 
   /** In an overload all calls are slow, and a search for each keyspace would cost more than serving them. */
   #isMerelySlow(storeId: number, nowMs: number): boolean {
     const { host, links } = this.#front;
-    const isAlive = storeId === host.storeId || nowMs - (links.to(storeId)?.heardAtMs ?? -Infinity) < DOUBT_MS;
+    const isAlive = storeId === host.storeId || nowMs - (links.to(storeId)?.heardAtMs ?? -Infinity) < LEADER_CHECK_MS;
     return isAlive && (this.#front.replicaOf(this.origin.keyspace)?.leaderStoreId ?? storeId) === storeId;
   }
 
@@ -235,28 +236,28 @@ export class RoutedCall implements CallListener {
     const isHere = replica?.isServing === true && (!this.method.needsLeader || replica.group.isLeader);
     const storeId = isHere ? host.storeId : (replica?.leaderStoreId ?? 0) || locator.hint(keyspace);
     if (replica?.lacksLeaderFor(this.call) === true)
-      void replica.standing.doubt().then((isLed) => (isLed ? this.#try() : this.end(ERRORS.noLeader)));
-    else if (storeId !== 0) this.#handTo(storeId);
+      void replica.health.checkIsolation().then((isLed) => (isLed ? this.#try() : this.end(ERRORS.noLeader)));
+    else if (storeId !== 0) this.#forwardTo(storeId);
     else
       void locator.search(keyspace).then((found) => {
-        if (typeof found === "number") locator.note(keyspace, found);
+        if (typeof found === "number") locator.setHint(keyspace, found);
         if (found === "absent") this.#onAbsent();
         else if (found === "unknown") this.#tryLater();
-        else this.#handTo(found);
+        else this.#forwardTo(found);
       });
   };
 
   #tryLater(): void {
     if (this.#isOver) return;
     const nowMs = this.#front.host.clock.monotonicMs();
-    const { most, mostOfWatch, mostUnpaid } = PAUSE_MS;
+    const { most, mostOfWatch, mostUnpaid } = BACKOFF_MS;
     const mostMs = this.origin.tenant === undefined ? mostUnpaid : this.#isWatch ? mostOfWatch : most;
-    if (nowMs - (this.#beganMs ?? nowMs) >= LIMIT_MS) this.end(this.#withoutLeader());
-    else this.#front.host.scheduler.setTimer(Math.min(mostMs, PAUSE_MS.first * 2 ** (this.#attempts - 1)), this.#try);
+    if (nowMs - (this.#beganMs ?? nowMs) >= REQUEST_TIMEOUT_MS) this.end(this.#withoutLeader());
+    else this.#front.host.scheduler.setTimer(Math.min(mostMs, BACKOFF_MS.first * 2 ** (this.#attempts - 1)), this.#try);
   }
 
   /** Forwarding is scheduled as tenant work: after a leader change thousands of calls retry at once, and would delay other tenants on the link. */
-  #handTo(storeId: number): void {
+  #forwardTo(storeId: number): void {
     const { tenant } = this.origin;
     if (tenant === undefined || storeId === this.#front.host.storeId) this.#begin(storeId);
     else tenant.run(() => (this.#begin(storeId), false), this.call.path === KEEP_ALIVE_PATH ? "leases" : "network");
@@ -267,11 +268,11 @@ export class RoutedCall implements CallListener {
     if (request === undefined) return;
     const link = storeId === front.host.storeId ? undefined : front.links.to(storeId);
     if (link?.state === "opening") {
-      void link.opening.then(() => this.#handTo(storeId));
+      void link.opening.then(() => this.#forwardTo(storeId));
       return;
     }
     if (link === undefined && (storeId !== front.host.storeId || front.replicaOf(this.origin.keyspace) === undefined)) {
-      front.locator.note(this.origin.keyspace, 0);
+      front.locator.setHint(this.origin.keyspace, 0);
       this.#tryLater();
       return;
     }

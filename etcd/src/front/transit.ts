@@ -22,9 +22,9 @@ export class Transit {
   }
 
   /** Whether the keyspace may send. If not, the callback is invoked when it may. */
-  admits(keyspace: string, onRoom: () => void): boolean {
-    if (this.#hasRoom(keyspace)) return true;
-    this.#waiting.set(keyspace, (this.#waiting.get(keyspace) ?? new Set<() => void>()).add(onRoom));
+  admits(keyspace: string, onCapacity: () => void): boolean {
+    if (this.#hasCapacity(keyspace)) return true;
+    this.#waiting.set(keyspace, (this.#waiting.get(keyspace) ?? new Set<() => void>()).add(onCapacity));
     return false;
   }
 
@@ -42,16 +42,16 @@ export class Transit {
     for (const [keyspace, bytes] of this.#marked.shift() ?? []) {
       add(this.#bytes, keyspace, -bytes);
       const waiting = this.#waiting.get(keyspace) ?? new Set();
-      for (const onRoom of waiting) {
-        if (!this.#hasRoom(keyspace)) break;
-        waiting.delete(onRoom);
-        onRoom();
+      for (const onCapacity of waiting) {
+        if (!this.#hasCapacity(keyspace)) break;
+        waiting.delete(onCapacity);
+        onCapacity();
       }
       if (waiting.size === 0) this.#waiting.delete(keyspace);
     }
   }
 
-  #hasRoom(keyspace: string): boolean {
+  #hasCapacity(keyspace: string): boolean {
     return (this.#bytes.get(keyspace) ?? 0) < KEYSPACE_BYTES;
   }
 }

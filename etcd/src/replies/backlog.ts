@@ -15,68 +15,68 @@ const STALLED_MS = 5_000;
 export interface Waiting {
   /** Whether any bytes were sent since the last check. */
   hasMoved(): boolean;
-  giveUp(): void;
+  abort(): void;
 }
 
 export class Backlog {
   /** Called when the backlog falls below its limit. */
-  onRoom: () => void = () => undefined;
+  onCapacity: () => void = () => undefined;
   readonly #waiting = new Set<Waiting>();
-  readonly #line = new Queue<Deferred>();
+  readonly #queue = new Queue<Deferred>();
   #lists = 0;
-  #lookedMs = 0;
+  #checkedAtMs = 0;
   /** Cached at each change, so that it never becomes true without the callback. */
-  #hasRoom = true;
+  #hasCapacity = true;
   readonly #budget: MemoryBudget;
 
   constructor(budget: MemoryBudget) {
     this.#budget = budget.child();
   }
 
-  get hasRoom(): boolean {
-    return this.#hasRoom;
+  get hasCapacity(): boolean {
+    return this.#hasCapacity;
   }
 
   /** Reserves memory for a response. Returns false if the response is rejected. */
   add(call: Waiting, weight: number): boolean {
     if (!this.#budget.canReserve(0) && weight > WEIGHT.small) return false;
     this.#budget.reserve(weight);
-    this.#hasRoom &&= this.#isBelowSoftLimit();
+    this.#hasCapacity &&= this.#isBelowSoftLimit();
     this.#waiting.add(call);
     return true;
   }
 
   remove(call: Waiting, weight: number, isEmpty: boolean): void {
-    const hadRoom = this.#hasRoom;
+    const hadCapacity = this.#hasCapacity;
     this.#budget.release(weight);
-    this.#hasRoom = this.#isBelowSoftLimit();
+    this.#hasCapacity = this.#isBelowSoftLimit();
     if (isEmpty) this.#waiting.delete(call);
-    if (hadRoom || !this.hasRoom) return;
-    this.#letIn();
-    this.onRoom();
+    if (hadCapacity || !this.hasCapacity) return;
+    this.#admitWaiting();
+    this.onCapacity();
   }
 
   /** Acquires a slot for a large range read, and returns a promise if it must wait. Release it with {@link Backlog.endList}. */
   beginList(): Promise<void> | undefined {
-    if (this.#line.length === 0 && this.#lists < LISTS && this.hasRoom) {
+    if (this.#queue.length === 0 && this.#lists < LISTS && this.hasCapacity) {
       this.#lists++;
       return undefined;
     }
-    const turn = deferred();
-    this.#line.push(turn);
-    return turn.promise;
+    const slot = deferred();
+    this.#queue.push(slot);
+    return slot.promise;
   }
 
   endList(): void {
     this.#lists--;
-    this.#letIn();
+    this.#admitWaiting();
   }
 
   tick(nowMs: number): void {
-    if (this.#waiting.size === 0 || nowMs - this.#lookedMs < STALLED_MS) return;
-    this.#lookedMs = nowMs;
+    if (this.#waiting.size === 0 || nowMs - this.#checkedAtMs < STALLED_MS) return;
+    this.#checkedAtMs = nowMs;
     const stalled = [...this.#waiting].filter((call) => !call.hasMoved());
-    for (const call of stalled) if (!this.hasRoom) call.giveUp();
+    for (const call of stalled) if (!this.hasCapacity) call.abort();
   }
 
   /** Lists and watches leave half of the budget to writes. */
@@ -85,7 +85,8 @@ export class Backlog {
     return usedBytes < WEIGHT.soft && this.#budget.canReserve(usedBytes);
   }
 
-  #letIn(): void {
-    for (; this.#lists < LISTS && this.hasRoom && this.#line.length > 0; this.#lists++) this.#line.shift()?.resolve();
+  #admitWaiting(): void {
+    for (; this.#lists < LISTS && this.hasCapacity && this.#queue.length > 0; this.#lists++)
+      this.#queue.shift()?.resolve();
   }
 }

@@ -28,7 +28,7 @@ export interface Sender {
 export class Outbox implements Waiting {
   readonly call: ReplicaCall;
   /** Called whenever the queue becomes empty, and once when the call ends. */
-  onNews: (() => void) | undefined;
+  onFlushed: (() => void) | undefined;
   /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
   isBound = false;
   readonly #sender: Sender;
@@ -108,7 +108,7 @@ export class Outbox implements Waiting {
     this.#replies.clear();
     this.#sending = undefined;
     if (this.#weight > 0) this.#sender.backlog.remove(this, this.#weight, true);
-    this.onNews?.();
+    this.onFlushed?.();
   }
 
   onDrain(): void {
@@ -122,7 +122,7 @@ export class Outbox implements Waiting {
     return hasMoved;
   }
 
-  giveUp(): void {
+  abort(): void {
     this.fail(ERRORS.unread);
   }
 
@@ -141,7 +141,7 @@ export class Outbox implements Waiting {
     this.#isPumping = !this.isOver && !this.#isBlocked && this.#weight > 0;
     if (this.#isPumping) return true;
     if (this.#weight === 0 && this.#state === "ending") this.fail(SUCCESS);
-    else if (this.#weight === 0 && this.#state === "open") this.onNews?.();
+    else if (this.#weight === 0 && this.#state === "open") this.onFlushed?.();
     return false;
   };
 

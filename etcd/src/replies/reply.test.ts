@@ -72,7 +72,7 @@ describe("a keyspace's backlog", () => {
     const join = (name: string) => {
       const call = {
         hasMoved: () => name === "slow",
-        giveUp: () => {
+        abort: () => {
           lost.push(name);
           backlog.remove(call, weight, true);
         },

@@ -14,13 +14,13 @@ type Part = number | Uint8Array | Version | Reply;
 /** Limits on one response's memory while queued, and on its encoded size. */
 const MAX_WEIGHT = 128 << 20;
 const MAX_SIZE = 2 ** 31 - 1;
-const SURE_WEIGHT = 1 << 20;
+const MIN_WEIGHT_LIMIT = 1 << 20;
 const HEAP_RATIO = 1 / 32;
 const WEIGHT = { field: 32, part: 10, object: 96 } as const;
 /** Limits of one chunk of a response. A longer part is sent as its own chunk, without a copy. */
-const PIECE = { bytes: 16 << 10, rows: 16 } as const;
+const CHUNK = { bytes: 16 << 10, rows: 16 } as const;
 /** Chunks are assembled here, because their length is known only afterwards and a full-size buffer for each would add GC pauses. */
-const WORKBENCH = Buffer.allocUnsafeSlow(PIECE.bytes);
+const SCRATCH = Buffer.allocUnsafeSlow(CHUNK.bytes);
 
 function varintSize(value: number): number {
   let size = 1;
@@ -38,51 +38,51 @@ export class Reply {
   weight: number = WEIGHT.object;
   /** It exceeded a limit, ignores further parts, and cannot be sent. */
   isTooLarge = false;
-  readonly #room: number;
+  readonly #maxBytes: number;
 
-  constructor(room = MAX_WEIGHT) {
-    this.#room = room;
+  constructor(maxBytes = MAX_WEIGHT) {
+    this.#maxBytes = maxBytes;
   }
 
   /** A response whose memory limit scales with the heap. A range over all keys that the heap can index fits; with `keysOnly`, if the keys are short. */
   static onHeapOf({ heapLimitBytes }: { readonly heapLimitBytes: number }): Reply {
-    return new Reply(Math.min(MAX_WEIGHT, Math.max(SURE_WEIGHT, HEAP_RATIO * heapLimitBytes)));
+    return new Reply(Math.min(MAX_WEIGHT, Math.max(MIN_WEIGHT_LIMIT, HEAP_RATIO * heapLimitBytes)));
   }
 
   /** A nested message, limited to this one's remaining memory. */
   inner(): Reply {
-    return new Reply(this.#room - this.weight);
+    return new Reply(this.#maxBytes - this.weight);
   }
 
   /** Appends a non-negative varint field, unless it is 0. */
   number(field: number, value: number): this {
-    if (value !== 0 && this.#takes(varintSize(field * 8) + varintSize(value), 0)) this.parts.push(field * 8, value);
+    if (value !== 0 && this.#reserve(varintSize(field * 8) + varintSize(value), 0)) this.parts.push(field * 8, value);
     return this;
   }
 
   /** Appends a length-delimited field. A nested reply may be shared, and must not change afterwards. */
   field(field: number, value: Uint8Array | Version | Reply): this {
     const size = sizeOf(value);
-    if (this.#takes(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
+    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, weightOf(value)))
       this.parts.push(field * 8 + 2, size, value);
     return this;
   }
 
   /** Appends a small nested message by copying its parts, which halves its memory. */
   inline(field: number, { size, parts }: Reply): this {
-    if (this.#takes(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length))
+    if (this.#reserve(varintSize(field * 8) + varintSize(size) + size, WEIGHT.part * parts.length))
       this.parts.push(field * 8 + 2, size, ...parts);
     return this;
   }
 
   /** Appends encoded fields. */
   raw(fields: Uint8Array | Reply): this {
-    if (this.#takes(fields instanceof Reply ? fields.size : fields.length, weightOf(fields))) this.parts.push(fields);
+    if (this.#reserve(fields instanceof Reply ? fields.size : fields.length, weightOf(fields))) this.parts.push(fields);
     return this;
   }
 
-  #takes(size: number, weight: number): boolean {
-    this.isTooLarge ||= this.size + size > MAX_SIZE || this.weight + weight > this.#room;
+  #reserve(size: number, weight: number): boolean {
+    this.isTooLarge ||= this.size + size > MAX_SIZE || this.weight + weight > this.#maxBytes;
     if (this.isTooLarge) return false;
     this.size += size;
     this.weight += WEIGHT.field + weight;
@@ -117,7 +117,7 @@ export class ReplyReader {
 
   /** Throws what `read` throws. */
   next(): Uint8Array {
-    const piece = this.#held !== undefined && sizeOf(this.#held) > PIECE.bytes / 2 ? this.#takeHeld() : this.#fill();
+    const piece = this.#held !== undefined && sizeOf(this.#held) > CHUNK.bytes / 2 ? this.#takeHeld() : this.#fill();
     this.#left -= piece.length;
     return piece;
   }
@@ -129,12 +129,12 @@ export class ReplyReader {
   }
 
   #fill(): Uint8Array {
-    const [piece, room] = [WORKBENCH, Math.min(this.#left, PIECE.bytes)];
+    const [piece, maxBytes] = [SCRATCH, Math.min(this.#left, CHUNK.bytes)];
     let [end, rows] = [0, 0];
     if (!this.#isBegun) end = piece.writeUInt32BE(this.#left - PREFIX_BYTES, piece.writeUInt8(0));
     this.#isBegun = true;
     // The longest varint has 8 bytes.
-    while (end < room && end + 8 <= PIECE.bytes && rows < PIECE.rows) {
+    while (end < maxBytes && end + 8 <= CHUNK.bytes && rows < CHUNK.rows) {
       const part = this.#held === undefined ? this.#nextPart() : this.#takeHeld();
       if (typeof part === "number") {
         let rest = part;
@@ -142,7 +142,7 @@ export class ReplyReader {
         piece[end++] = rest;
         continue;
       }
-      if (end + sizeOf(part) > room) {
+      if (end + sizeOf(part) > maxBytes) {
         this.#held = part;
         break;
       }

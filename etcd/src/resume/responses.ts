@@ -38,7 +38,7 @@ function messageOf(piece: Uint8Array): Message {
 }
 
 /** The position in the next replica's output while a torn response is completed. */
-interface Mending {
+interface Repair {
   skipBytes: number;
   /** Its current response's bytes before the events. */
   start: Uint8Array;
@@ -52,7 +52,7 @@ export class Responses {
   #open: Message | undefined;
   /** Event bytes forwarded for that response, including earlier fragments. */
   #passedBytes = 0;
-  #mending: Mending | undefined;
+  #repair: Repair | undefined;
 
   /** `onWhole` is called for each response, or its last fragment, just before its final bytes are forwarded. */
   constructor(call: Pick<Call, "write">, onWhole: (head: Head) => void) {
@@ -62,7 +62,7 @@ export class Responses {
 
   /** The torn response. Until it is complete, only its watcher may be created on the new replica. */
   get torn(): Head | undefined {
-    return this.#mending && this.#open?.head;
+    return this.#repair && this.#open?.head;
   }
 
   /**
@@ -70,12 +70,12 @@ export class Responses {
    * `onWhole` throws.
    */
   take(piece: Uint8Array): boolean {
-    return this.#mending === undefined ? this.#pass(piece) : this.#mend(piece, this.#mending);
+    return this.#repair === undefined ? this.#pass(piece) : this.#completeTorn(piece, this.#repair);
   }
 
   /** Call it when the replica is lost. */
   rewind(): void {
-    this.#mending = this.#open && { skipBytes: this.#passedBytes, start: EMPTY_BYTES, missingBytes: 0 };
+    this.#repair = this.#open && { skipBytes: this.#passedBytes, start: EMPTY_BYTES, missingBytes: 0 };
   }
 
   #pass(piece: Uint8Array): boolean {
@@ -92,33 +92,33 @@ export class Responses {
     return message.head.isBookmark || this.#call.write(piece);
   }
 
-  #mend(piece: Uint8Array, mending: Mending): boolean {
-    let events = mending.missingBytes === 0 ? this.#takeStart(piece, mending) : piece;
-    const cut = (bytes: number): Uint8Array => {
+  #completeTorn(piece: Uint8Array, repair: Repair): boolean {
+    let events = repair.missingBytes === 0 ? this.#takeStart(piece, repair) : piece;
+    const consume = (bytes: number): Uint8Array => {
       const first = events.subarray(0, bytes);
       events = events.subarray(first.length);
-      mending.missingBytes -= first.length;
+      repair.missingBytes -= first.length;
       return first;
     };
-    mending.skipBytes -= cut(mending.skipBytes).length;
-    const owed = cut(this.#open?.missingBytes ?? 0);
-    const hasRoom = owed.length === 0 || this.#pass(owed);
-    if (mending.skipBytes > 0 || (this.#open?.missingBytes ?? 0) > 0) return hasRoom;
-    this.#mending = undefined;
-    if (mending.missingBytes === 0) return hasRoom;
+    repair.skipBytes -= consume(repair.skipBytes).length;
+    const owed = consume(this.#open?.missingBytes ?? 0);
+    const hasCapacity = owed.length === 0 || this.#pass(owed);
+    if (repair.skipBytes > 0 || (this.#open?.missingBytes ?? 0) > 0) return hasCapacity;
+    this.#repair = undefined;
+    if (repair.missingBytes === 0) return hasCapacity;
     // The new response has more events than the torn one, so the remainder becomes a separate response.
-    const rest = Buffer.concat([mending.start, events]);
-    rest.writeUInt32BE(mending.start.length - PREFIX_BYTES + mending.missingBytes, 1);
+    const rest = Buffer.concat([repair.start, events]);
+    rest.writeUInt32BE(repair.start.length - PREFIX_BYTES + repair.missingBytes, 1);
     return this.#pass(rest);
   }
 
   /** Returns the events in a response's first piece. */
-  #takeStart(piece: Uint8Array, mending: Mending): Uint8Array {
+  #takeStart(piece: Uint8Array, repair: Repair): Uint8Array {
     const { head, headBytes, missingBytes } = messageOf(piece);
     if (head.created) this.#onWhole(head);
     else if (head.canceled) throw ERRORS.overtaken;
-    mending.start = new Uint8Array(piece.subarray(0, headBytes));
-    mending.missingBytes = missingBytes;
+    repair.start = new Uint8Array(piece.subarray(0, headBytes));
+    repair.missingBytes = missingBytes;
     return piece.subarray(headBytes);
   }
 }

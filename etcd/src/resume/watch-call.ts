@@ -16,7 +16,7 @@ import { WatcherRegistry } from "./watcher-registry.js";
 import { Responses } from "./responses.js";
 
 /** Errors that concern the replica or the link rather than the call, and so trigger a failover. */
-const OF_THE_REPLICA = new Set(
+const REPLICA_ERRORS = new Set(
   [ERRORS.replicaGone, ERRORS.misdirected, ERRORS.connectionLost, ERRORS.stopped, ERRORS.timeout].map(
     ({ message }) => message,
   ),
@@ -24,19 +24,19 @@ const OF_THE_REPLICA = new Set(
 /** Backoff after an attempt that no replica accepted. */
 const PAUSE_MS = 500;
 
-interface Means {
+interface Dependencies {
   readonly host: Pick<Host, "clock" | "scheduler">;
   readonly tenant: Tenant;
   readonly route: Route;
   /** Whether this store still takes the keyspace's watches. */
-  readonly isWelcome: () => boolean;
+  readonly acceptsWatches: () => boolean;
   /** Whether this store reaches a leader. Never rejects. */
   readonly isLed: () => Promise<boolean>;
   readonly onOver: () => void;
 }
 
 /** The stream to one replica. Until its first response, the router may still redirect it. */
-interface Leg {
+interface Upstream {
   readonly listener: CallListener;
   isAnswered: boolean;
   isHeld: boolean;
@@ -44,22 +44,22 @@ interface Leg {
 
 export class WatchCall implements CallListener {
   readonly #call: Call;
-  readonly #means: Means;
-  readonly #book: WatcherRegistry;
+  readonly #deps: Dependencies;
+  readonly #registry: WatcherRegistry;
   readonly #responses: Responses;
   readonly #deadlineMs: number;
-  #leg: Leg | undefined;
+  #upstream: Upstream | undefined;
   /** `paused`: between two upstreams. */
   #state: "new" | "open" | "paused" | "over" = "new";
   #pause: TimerHandle | undefined;
   #isSending = false;
 
-  constructor(call: Call, means: Means) {
+  constructor(call: Call, deps: Dependencies) {
     this.#call = call;
-    this.#means = means;
-    this.#book = new WatcherRegistry(means.tenant.budgets);
-    this.#responses = new Responses(call, (head) => this.#book.hear(head));
-    this.#deadlineMs = means.host.clock.monotonicMs() + call.timeoutMs;
+    this.#deps = deps;
+    this.#registry = new WatcherRegistry(deps.tenant.budgets);
+    this.#responses = new Responses(call, (head) => this.#registry.onResponse(head));
+    this.#deadlineMs = deps.host.clock.monotonicMs() + call.timeoutMs;
   }
 
   onMessage(request: Uint8Array): void {
@@ -67,13 +67,13 @@ export class WatchCall implements CallListener {
     if (this.#state === "new") this.#state = "open";
     try {
       checkFieldCount(this.#call.path, request);
-      this.#book.add(decode(WatchRequest, request));
+      this.#registry.add(decode(WatchRequest, request));
     } catch (error) {
       this.#fail(error);
     }
     // The port already calls this as the tenant's scheduled work.
     if (!this.#isSending) this.#sendOne();
-    if (this.#book.hasUnsent) this.#call.hold(true);
+    if (this.#registry.hasUnsent) this.#call.hold(true);
   }
 
   /** A half-close leaves the watchers running. */
@@ -82,15 +82,15 @@ export class WatchCall implements CallListener {
   }
 
   onDrain(): void {
-    this.#leg?.listener.onDrain();
+    this.#upstream?.listener.onDrain();
   }
 
   onCancel(): void {
     this.#state = "over";
     this.#pause?.cancel();
-    this.#leg?.listener.onCancel();
-    this.#book.close();
-    this.#means.onOver();
+    this.#upstream?.listener.onCancel();
+    this.#registry.close();
+    this.#deps.onOver();
   }
 
   end(status: Status): void {
@@ -106,44 +106,44 @@ export class WatchCall implements CallListener {
 
   /** Deferred, because the replica must not be re-entered from its own callback. */
   #sendSoon(): void {
-    if (this.#isSending || !this.#book.hasUnsent) return;
+    if (this.#isSending || !this.#registry.hasUnsent) return;
     this.#isSending = true;
-    const { host, tenant } = this.#means;
+    const { host, tenant } = this.#deps;
     host.scheduler.nextTurn(() => tenant.run(() => (this.#isSending = this.#sendOne()), "long"));
   }
 
   /** Returns whether another request can be sent now. */
   #sendOne(): boolean {
-    const [leg, { torn }] = [this.#leg, this.#responses];
-    const isWaiting = leg !== undefined && (!leg.isAnswered || leg.isHeld || torn !== undefined);
-    const request = this.#state !== "open" || isWaiting ? undefined : this.#book.nextRequest(torn);
+    const [upstream, { torn }] = [this.#upstream, this.#responses];
+    const isWaiting = upstream !== undefined && (!upstream.isAnswered || upstream.isHeld || torn !== undefined);
+    const request = this.#state !== "open" || isWaiting ? undefined : this.#registry.nextRequest(torn);
     if (request === undefined) return false;
-    if (!this.#book.hasUnsent) this.#call.hold(false);
+    if (!this.#registry.hasUnsent) this.#call.hold(false);
     // Without a watcher, the other requests mean nothing.
-    if (request.createRequest !== undefined) this.#leg ??= this.#beginLeg();
-    this.#leg?.listener.onMessage(toBytes(WatchRequest, request));
-    return this.#book.hasUnsent;
+    if (request.createRequest !== undefined) this.#upstream ??= this.#openUpstream();
+    this.#upstream?.listener.onMessage(toBytes(WatchRequest, request));
+    return this.#registry.hasUnsent;
   }
 
-  #beginLeg(): Leg {
+  #openUpstream(): Upstream {
     const { path, token, requiresLeader } = this.#call;
-    const listener = this.#means.route({
+    const listener = this.#deps.route({
       path,
       token,
       requiresLeader,
-      timeoutMs: this.#deadlineMs - this.#means.host.clock.monotonicMs(),
+      timeoutMs: this.#deadlineMs - this.#deps.host.clock.monotonicMs(),
       write: (piece) => {
-        leg.isAnswered = true;
+        upstream.isAnswered = true;
         return this.#take(piece);
       },
       hold: (isHeld) => {
-        leg.isHeld = isHeld;
+        upstream.isHeld = isHeld;
         this.#sendSoon();
       },
-      end: (status = SUCCESS) => this.#onLegEnd(leg, status),
+      end: (status = SUCCESS) => this.#onUpstreamEnd(upstream, status),
     });
-    const leg: Leg = { listener, isAnswered: false, isHeld: false };
-    return leg;
+    const upstream: Upstream = { listener, isAnswered: false, isHeld: false };
+    return upstream;
   }
 
   #take(piece: Uint8Array): boolean {
@@ -156,20 +156,20 @@ export class WatchCall implements CallListener {
     }
   }
 
-  #onLegEnd({ isAnswered }: Leg, status: Status): void {
-    const { host, isWelcome, isLed } = this.#means;
-    const isUnled = isAnswered && status.message === ERRORS.noLeader.message;
+  #onUpstreamEnd({ isAnswered }: Upstream, status: Status): void {
+    const { host, acceptsWatches, isLed } = this.#deps;
+    const isLeaderless = isAnswered && status.message === ERRORS.noLeader.message;
     // All calls of a lost replica reach the next one at once, and may overload it.
-    const isCrowded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
-    const canGoOn = this.#book.wasAnswered && isWelcome();
-    if (!canGoOn || !(isUnled || isCrowded || OF_THE_REPLICA.has(status.message))) {
+    const isOverloaded = !isAnswered && status === resumable(this.#call.path, ERRORS.tooManyRequests);
+    const canResume = this.#registry.wasAnswered && acceptsWatches();
+    if (!canResume || !(isLeaderless || isOverloaded || REPLICA_ERRORS.has(status.message))) {
       this.end(status);
       return;
     }
-    [this.#state, this.#leg] = ["paused", undefined];
+    [this.#state, this.#upstream] = ["paused", undefined];
     this.#responses.rewind();
-    this.#book.rewind(this.#responses.torn);
-    if (isUnled) void isLed().then((isFound) => (isFound ? this.#resume() : this.end(status)));
+    this.#registry.rewind(this.#responses.torn);
+    if (isLeaderless) void isLed().then((isFound) => (isFound ? this.#resume() : this.end(status)));
     else this.#pause = host.scheduler.setTimer(isAnswered ? 0 : PAUSE_MS, () => this.#resume());
   }
 

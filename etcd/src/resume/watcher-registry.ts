@@ -11,7 +11,7 @@ import { NO_WATCHER } from "../watch/stream.js";
 import type { Head } from "./responses.js";
 
 /** The limit on one call's unanswered requests at its replica. */
-const UNDER_WAY = 128;
+const MAX_IN_FLIGHT = 128;
 const ENTRY_BYTES = 384;
 
 /** A watcher, or the request for one. */
@@ -69,7 +69,7 @@ export class WatcherRegistry {
   /** A creation moves to `watchers` when it gets its `next`. */
   readonly #reservations: { readonly requests: MemoryBudget; readonly watchers: MemoryBudget };
   /** Unanswered progress requests. An upper bound, since a replica coalesces them. */
-  #owedProgress = 0;
+  #pendingProgress = 0;
   #nextId = 0n;
   #toldRevision = 0;
   #keyspaceId: number | undefined;
@@ -98,7 +98,7 @@ export class WatcherRegistry {
 
   /** Undefined if nothing is unsent, or too many requests are in flight. */
   nextRequest(torn: Head | undefined): WatchRequestInit | undefined {
-    const entry = this.#sent.length < UNDER_WAY ? this.#unsent.shift() : undefined;
+    const entry = this.#sent.length < MAX_IN_FLIGHT ? this.#unsent.shift() : undefined;
     if (entry === undefined) return undefined;
     this.#sent.push(entry);
     this.#settle();
@@ -116,7 +116,7 @@ export class WatcherRegistry {
   }
 
   /** Records a complete response, or its last fragment. Throws `replicaGone` if the client has to resume by itself. */
-  hear(response: Head): void {
+  onResponse(response: Head): void {
     const { header, watchId, created, canceled, isBookmark } = response;
     const { clusterId = 0, revision = 0 } = header ?? {};
     if ((this.#keyspaceId ??= clusterId) !== clusterId) throw ERRORS.replicaGone;
@@ -127,7 +127,7 @@ export class WatcherRegistry {
     else if (canceled) this.#remove(watchId);
     else if (isBookmark || isProgress) for (const watcher of this.#watchers.values()) advance(watcher, revision);
     else advance(this.#watchers.get(watchId), revision);
-    if (isProgress && !created && !canceled) this.#owedProgress--;
+    if (isProgress && !created && !canceled) this.#pendingProgress--;
   }
 
   /** Requeues everything after a replica is lost: the watchers (a partly sent response's first), their cancel and progress requests, then the rest. */
@@ -136,10 +136,10 @@ export class WatcherRegistry {
     const watchers = [...this.#watchers.values()].filter((one) => one !== first);
     if (first !== undefined) watchers.unshift(first);
     const again = watchers.filter((one) => one.isCancelled).map(({ watchId }): Entry => ({ kind: "cancel", watchId }));
-    if (this.#owedProgress > 0) again.push({ kind: "progress" });
+    if (this.#pendingProgress > 0) again.push({ kind: "progress" });
     this.#reservations.requests.reserve(ENTRY_BYTES * again.length);
     for (const watcher of watchers) watcher.isCancelled = false;
-    this.#owedProgress = 0;
+    this.#pendingProgress = 0;
     this.#watchers.clear();
     for (const entries of [this.#sent.takeAll(), again, watchers]) this.#unsent.putBack(entries);
   }
@@ -170,7 +170,7 @@ export class WatcherRegistry {
       this.#reservations.requests.release(weightOf(entry));
       const watcher = entry.kind === "cancel" ? this.#watchers.get(entry.watchId) : undefined;
       if (watcher !== undefined) watcher.isCancelled = true;
-      if (entry.kind === "progress" && this.#watchers.size > 0) this.#owedProgress++;
+      if (entry.kind === "progress" && this.#watchers.size > 0) this.#pendingProgress++;
     }
   }
 

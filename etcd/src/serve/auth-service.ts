@@ -23,8 +23,8 @@ import { requireEntry, tokenFor } from "../state/authorizer.js";
 import { CODE, ERRORS, EtcdError, decode } from "../status.js";
 import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
-import { withRoom } from "./kv-service.js";
-import { RECORD_PRICE } from "./write-cost.js";
+import { withHeapReservation } from "./kv-service.js";
+import { RECORD_COST } from "./write-cost.js";
 
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
 const TOO_MANY = new EtcdError(
@@ -38,7 +38,7 @@ const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0
 export function* change(context: CallContext, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
   context.replica.authChanges++;
   try {
-    return yield* context.write(action, request, { secret, cost: RECORD_PRICE });
+    return yield* context.write(action, request, { secret, cost: RECORD_COST });
   } finally {
     context.replica.authChanges--;
   }
@@ -51,7 +51,12 @@ export const enable: Service = (context) =>
 export const growing =
   (action: Action, secret?: Uint8Array): Service =>
   (context, request) =>
-    withRoom(context, HEAP_BYTES.accountsByte * request.length, () => change(context, action, request, secret), false);
+    withHeapReservation(
+      context,
+      HEAP_BYTES.accountsByte * request.length,
+      () => change(context, action, request, secret),
+      false,
+    );
 
 export function* grantPermission(context: CallContext, request: Uint8Array): Work<Reply> {
   const { replica } = context;
@@ -120,7 +125,7 @@ export function* authenticate(context: CallContext, request: Uint8Array): Work<R
   const { name, password } = decode(AuthenticateRequest, request);
   const { replica, outbox } = context;
   const { state } = replica;
-  yield* replica.standing.catchUp();
+  yield* replica.health.catchUp();
   requireEntry(state, outbox.call.caller);
   if (!state.record.isAuthEnabled) throw ERRORS.authNotEnabled;
   const user = state.accounts.users.get(name);

@@ -86,7 +86,7 @@ export class CallContext implements CallListener {
       this.replica.noteRequest(this.outbox.call);
       return yield* this.replica.admit(this.outbox.call);
     }
-    yield* this.replica.standing.catchUp();
+    yield* this.replica.health.catchUp();
     return new Authorizer(this.replica.state, this.outbox.call.caller);
   }
 
@@ -99,9 +99,9 @@ export class CallContext implements CallListener {
   write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, cost }: Extras = {}): Work<Reply> {
     const { caller } = this.outbox.call;
     if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
-    const line = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
+    const queue = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;
-    const applied = line.submit({ action: numberOf(action), request, caller, secret }, cost, this);
+    const applied = queue.submit({ action: numberOf(action), request, caller, secret }, cost, this);
     return waitFor(applied.then((reply) => this.#counted(reply)));
   }
 

@@ -5,7 +5,7 @@
 import type { Group } from "../host.js";
 
 /** Poll after this much growth, and at this interval while the index exceeds half of its limit. */
-const ASK_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
+const POLL_EVERY = { bytes: 1 << 20, ms: 1_000 } as const;
 
 export class FollowerCapacity {
   /** The lowest limit among the other members. */
@@ -28,14 +28,14 @@ export class FollowerCapacity {
 
   tick(nowMs: number, indexBytes: number): void {
     const isNear = 2 * indexBytes > this.limitBytes;
-    const hasChanged = Math.abs(indexBytes - this.#asked.bytes) >= ASK_EVERY.bytes;
-    if (!hasChanged && !(isNear && nowMs - this.#asked.atMs >= ASK_EVERY.ms)) return;
+    const hasChanged = Math.abs(indexBytes - this.#asked.bytes) >= POLL_EVERY.bytes;
+    if (!hasChanged && !(isNear && nowMs - this.#asked.atMs >= POLL_EVERY.ms)) return;
     this.#asked = { bytes: indexBytes, atMs: nowMs };
     this.#findLeast();
-    for (const { storeId } of this.#group.members) if (storeId !== this.#ownStoreId) void this.#hear(storeId);
+    for (const { storeId } of this.#group.members) if (storeId !== this.#ownStoreId) void this.#poll(storeId);
   }
 
-  async #hear(storeId: number): Promise<void> {
+  async #poll(storeId: number): Promise<void> {
     const bytes = await this.#ask(storeId);
     if (bytes > 0) this.#limits.set(storeId, bytes);
     this.#findLeast();

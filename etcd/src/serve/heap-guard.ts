@@ -10,11 +10,11 @@ import type { Work } from "../work.js";
 /** The indexes' share of the heap limit. Calls have a separate share (`admission.memory`). */
 const HEAP_RATIO = 1 / 3;
 /** An index may use this fraction of what the others leave, so the largest stops growing first. */
-const ROOM_RATIO = 0.8;
+const FREE_SPACE_RATIO = 0.8;
 /** A follower never limits an index below this share of its heap, or one full store would block every keyspace that it hosts. */
 const SMALL_RATIO = HEAP_RATIO / 32;
 /** A guaranteed share, divided equally among the store's replicas. */
-const SURE_RATIO = HEAP_RATIO / 16;
+const GUARANTEED_RATIO = HEAP_RATIO / 16;
 /** Above this share, a replica is stopped. Leaders cannot prevent every overflow: a store may have been down, gained a replica or lost memory. */
 const OVERFLOW_RATIO = 1 / 2;
 /** Growth per tick above which a follower counts as catching up, since a leader lets no large index grow on a full store. */
@@ -27,8 +27,8 @@ interface Indexed {
   readonly name: string;
   readonly state: KeyspaceState;
   readonly group: Group;
-  readonly standing: { readonly hasCaughtUp: boolean };
-  readonly followerRoom: { readonly limitBytes: number };
+  readonly health: { readonly hasCaughtUp: boolean };
+  readonly followerCapacity: { readonly limitBytes: number };
 }
 
 export class HeapGuard {
@@ -43,7 +43,7 @@ export class HeapGuard {
   /** Each index at the last tick. */
   readonly #ticked = new WeakMap<KeyspaceState, number>();
   /** Bytes reserved for admitted writes that are not applied yet. */
-  readonly #promised = new WeakMap<KeyspaceState, number>();
+  readonly #reserved = new WeakMap<KeyspaceState, number>();
   #replicaCount = 0;
   #warnedMs = -Infinity;
 
@@ -59,8 +59,8 @@ export class HeapGuard {
     return HEAP_RATIO * this.#host.heapLimitBytes;
   }
 
-  mayGrow({ state, followerRoom }: Indexed, bytes = 0): boolean {
-    return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerRoom.limitBytes);
+  mayGrow({ state, followerCapacity }: Indexed, bytes = 0): boolean {
+    return this.#count(state) + bytes < Math.min(this.#limitOf(state), followerCapacity.limitBytes);
   }
 
   /** The limit that this store reports to a remote leader. */
@@ -69,17 +69,17 @@ export class HeapGuard {
     return Math.min(Math.floor(bytes), Number.MAX_SAFE_INTEGER);
   }
 
-  promisedTo(state: KeyspaceState): number {
-    return this.#promised.get(state) ?? 0;
+  reservedFor(state: KeyspaceState): number {
+    return this.#reserved.get(state) ?? 0;
   }
 
   /** Reserves index memory until a write has ended. */
-  *during<T>(state: KeyspaceState, bytes: number, write: Work<T>): Work<T> {
-    this.#promised.set(state, this.promisedTo(state) + bytes);
+  *withReservation<T>(state: KeyspaceState, bytes: number, write: Work<T>): Work<T> {
+    this.#reserved.set(state, this.reservedFor(state) + bytes);
     try {
       return yield* write;
     } finally {
-      this.#promised.set(state, this.promisedTo(state) - bytes);
+      this.#reserved.set(state, this.reservedFor(state) - bytes);
     }
   }
 
@@ -90,7 +90,7 @@ export class HeapGuard {
       this.#replicaCount++;
       const grownBytes = replica.state.heapBytes - (this.#ticked.get(replica.state) ?? 0);
       this.#ticked.set(replica.state, replica.state.heapBytes);
-      const catchesUp = !replica.standing.hasCaughtUp || (!replica.group.isLeader && grownBytes > BURST_BYTES);
+      const catchesUp = !replica.health.hasCaughtUp || (!replica.group.isLeader && grownBytes > BURST_BYTES);
       this.#counted.set(replica.state, 0);
       this.#count(replica.state);
       if (replica.state.heapBytes > (largest?.state.heapBytes ?? 0)) largest = replica;
@@ -126,12 +126,12 @@ export class HeapGuard {
   #limitOf(state: KeyspaceState): number {
     const own = this.#count(state);
     const { heapLimitBytes } = this.#host;
-    const sure = (SURE_RATIO * heapLimitBytes) / Math.max(2, this.#replicaCount);
-    return Math.max(sure, ROOM_RATIO * (HEAP_RATIO * heapLimitBytes - (this.#bytes - own)));
+    const guaranteed = (GUARANTEED_RATIO * heapLimitBytes) / Math.max(2, this.#replicaCount);
+    return Math.max(guaranteed, FREE_SPACE_RATIO * (HEAP_RATIO * heapLimitBytes - (this.#bytes - own)));
   }
 
   #count(state: KeyspaceState): number {
-    const bytes = state.heapBytes + this.promisedTo(state);
+    const bytes = state.heapBytes + this.reservedFor(state);
     this.#bytes += bytes - (this.#counted.get(state) ?? 0);
     this.#counted.set(state, bytes);
     return bytes;

@@ -14,7 +14,7 @@ import {
 } from "@rhea/proto/etcd";
 import { Reply } from "../replies/reply.js";
 import { HEAP_BYTES, heapBytesOfKey } from "../state/keyspace-state.js";
-import { isThorough } from "../state/range.js";
+import { needsFullScan } from "../state/range.js";
 import {
   checkDuplicates,
   deleteOperation,
@@ -31,7 +31,7 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
-import { RECORD_PRICE, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
+import { RECORD_COST, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
 
 /** Reads of up to this many keys bypass the concurrency limit for large ranges. */
 const SHORT_LIST = 100;
@@ -42,7 +42,7 @@ const PART_BYTES = 1 << 10;
 function listedBy(operation: Operation): number {
   if (operation.kind !== "range" || operation.span.isSingle || operation.request.countOnly) return 0;
   const { limit, keysOnly, sortTarget } = operation.request;
-  return limit <= 0 || keysOnly || sortTarget === SortTarget.BY_VALUE || isThorough(operation.request)
+  return limit <= 0 || keysOnly || sortTarget === SortTarget.BY_VALUE || needsFullScan(operation.request)
     ? Infinity
     : limit;
 }
@@ -55,9 +55,9 @@ function isSerializable(operation: Operation): boolean {
 
 /** Runs memory-intensive work under the keyspace's concurrency limit for large reads. */
 export function* asList<T>({ replica: { backlog } }: CallContext, work: Work<T>): Work<T> {
-  const turn = backlog.beginList();
+  const slot = backlog.beginList();
   try {
-    if (turn !== undefined) yield turn;
+    if (slot !== undefined) yield slot;
     return yield* work;
   } finally {
     backlog.endList();
@@ -90,17 +90,22 @@ const partsOf = (one: Operation): number => 1 + (one.kind === "txn" ? one.compar
 const indexedBy = (one: Operation): number => (one.kind === "put" ? heapBytesOfKey(one.request.key.length) : 0);
 
 /** Runs a write that may add `bytes` to the heap, or throws `noSpace`. */
-export function withRoom({ replica }: CallContext, bytes: number, write: () => Work<Reply>, isPut = true): Work<Reply> {
+export function withHeapReservation(
+  { replica }: CallContext,
+  bytes: number,
+  write: () => Work<Reply>,
+  isPut = true,
+): Work<Reply> {
   const { group, heap, state } = replica;
   const { compactedRevision, sweepFrom } = state.record;
-  const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.promisedTo(state) === 0;
+  const isSettled = compactedRevision === state.revision && sweepFrom === null && heap.reservedFor(state) === 0;
   // Deleted keys are freed only by a compaction at a later revision. Allow a put to create that revision, if it adds less than will be freed.
   const needsRevision = isPut && isSettled && bytes <= state.deletedHeapBytes;
   if (group.isShortOfSpace) throw ERRORS.noSpace;
-  if (needsRevision || heap.mayGrow(replica, bytes)) return heap.during(state, bytes, write());
+  if (needsRevision || heap.mayGrow(replica, bytes)) return heap.withReservation(state, bytes, write());
   heap.actions.refused_write++;
-  const { limitBytes, tightestStoreId: storeId } = replica.followerRoom;
-  if (state.heapBytes + heap.promisedTo(state) + bytes >= limitBytes)
+  const { limitBytes, tightestStoreId: storeId } = replica.followerCapacity;
+  if (state.heapBytes + heap.reservedFor(state) + bytes >= limitBytes)
     replica.logger.log(
       "warn",
       "a keyspace takes no puts, since another store has no heap for its index: delete keys and compact, or give that store more memory",
@@ -118,7 +123,7 @@ export const range: Service = (context, request) => read(context, rangeOperation
 
 export const put: Service = (context, request) => {
   const operation = putOperation(decode(PutRequest, request));
-  return withRoom(context, indexedBy(operation), () =>
+  return withHeapReservation(context, indexedBy(operation), () =>
     context.write("put", request, { cost: costOfPut(context, operation) }),
   );
 };
@@ -137,7 +142,7 @@ export function* txn(context: CallContext, request: Uint8Array): Work<Reply> {
     yield* checkDuplicates(transaction);
   const cost = yield* costOf(context, transaction);
   const write = () => context.write("txn", request, { cost });
-  return yield* puts ? withRoom(context, sumOver(transaction, indexedBy), write) : write();
+  return yield* puts ? withHeapReservation(context, sumOver(transaction, indexedBy), write) : write();
 }
 
 const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boolean =>
@@ -146,7 +151,7 @@ const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boo
 export function* compact(context: CallContext, request: Uint8Array): Work<Reply> {
   const { physical } = decode(CompactionRequest, request);
   const { replica } = context;
-  const reply = yield* context.write("compact", request, { cost: RECORD_PRICE });
+  const reply = yield* context.write("compact", request, { cost: RECORD_COST });
   // A replica that has left gets no more entries, and all its rows will go.
   while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;
@@ -155,7 +160,7 @@ export function* compact(context: CallContext, request: Uint8Array): Work<Reply>
 export const grantLease: Service = (context, request) => {
   decode(LeaseGrantRequest, request);
   const write = () => context.write("grantLease", request, { secret: context.replica.host.rng.bytes(8) });
-  return withRoom(context, HEAP_BYTES.lease, write, false);
+  return withHeapReservation(context, HEAP_BYTES.lease, write, false);
 };
 
 export const revokeLease: Service = (context, request) =>
@@ -166,9 +171,9 @@ export const renewLease: Service = (context, request) =>
 
 export function* timeToLive(context: CallContext, request: Uint8Array): Work<Reply> {
   const { id, keys } = decode(LeaseRequest, request);
-  const rights = yield* context.begin();
-  rights.requireUser();
-  return keys ? yield* asList(context, withKeys(context, rights, id)) : timeLeft(context, id);
+  const authorizer = yield* context.begin();
+  authorizer.requireUser();
+  return keys ? yield* asList(context, withKeys(context, authorizer, id)) : timeLeft(context, id);
 }
 
 function timeLeft(context: CallContext, id: bigint): Reply {
@@ -179,7 +184,7 @@ function timeLeft(context: CallContext, id: bigint): Reply {
   return context.reply(LeaseTimeToLiveResponse, { id, ttl, grantedTtl: lease.ttlSeconds });
 }
 
-function* withKeys(context: CallContext, rights: Authorizer, id: bigint): Work<Reply> {
+function* withKeys(context: CallContext, authorizer: Authorizer, id: bigint): Work<Reply> {
   const { replica } = context;
   const { reply, held } = yield* replica.betweenEntries(() => ({
     reply: timeLeft(context, id),
@@ -187,7 +192,7 @@ function* withKeys(context: CallContext, rights: Authorizer, id: bigint): Work<R
   }));
   const endsStep = keyCounter();
   for (const { key } of held) {
-    rights.requireRead(single(key));
+    authorizer.requireRead(single(key));
     if (reply.field(5, fromLatin1(key)).isTooLarge) break;
     if (endsStep(key)) yield;
   }

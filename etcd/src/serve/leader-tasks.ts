@@ -19,9 +19,9 @@ const GRACE_MS = 3_000;
 const SWEEPS_AT_ONCE = 4;
 const EXPIRIES_AT_ONCE = 256;
 /** How often auto-compaction runs per retention period. */
-const CUTS_PER_HISTORY = 10;
+const COMPACTIONS_PER_RETENTION = 10;
 
-interface Kept {
+interface Dependencies {
   readonly state: KeyspaceState;
   readonly group: Group;
   readonly tenant: Tenant;
@@ -30,25 +30,25 @@ interface Kept {
 }
 
 export class LeaderTasks {
-  readonly #kept: Kept;
+  readonly #deps: Dependencies;
   /** Samples of the revision over time, oldest first. Every replica records them, because it may become leader. */
-  #marks: { readonly atMs: number; readonly revision: number }[] = [];
+  #samples: { readonly atMs: number; readonly revision: number }[] = [];
   /** The ID of the sampled keyspace, which may be deleted and recreated between two ticks. */
-  #markedId = 0;
+  #sampledId = 0;
   #leading = { term: 0, sinceMs: 0 };
   #isSweeping = false;
   #isExpiring = false;
 
-  constructor(kept: Kept) {
-    this.#kept = kept;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   tick(nowMs: number): void {
-    const { state, group, tenant } = this.#kept;
+    const { state, group, tenant } = this.#deps;
     this.sweep();
     if (state.record.state !== Phase.KEYSPACE_SERVING) return;
-    if (this.#markedId !== state.record.id) [this.#marks, this.#markedId] = [[], state.record.id];
-    this.#cutHistory(nowMs);
+    if (this.#sampledId !== state.record.id) [this.#samples, this.#sampledId] = [[], state.record.id];
+    this.#autoCompact(nowMs);
     if (!group.isLeader) return;
     if (this.#leading.term !== group.term) this.#leading = { term: group.term, sinceMs: nowMs };
     const isInGrace = nowMs - this.#leading.sinceMs < GRACE_MS;
@@ -59,33 +59,34 @@ export class LeaderTasks {
 
   /** Proposes sweeps, if any are due and none is in flight. */
   sweep(): void {
-    const { state, group } = this.#kept;
+    const { state, group } = this.#deps;
     if (this.#isSweeping || !needsSweep(state) || !group.isLeader) return;
     this.#isSweeping = true;
-    const length = Math.max(1, Math.ceil(SWEEPS_AT_ONCE * this.#kept.proposals.fullness));
+    const length = Math.max(1, Math.ceil(SWEEPS_AT_ONCE * this.#deps.proposals.fullness));
     void Promise.all(Array.from({ length }, () => this.#propose("sweep", EMPTY_BYTES))).then((outcomes) => {
       this.#isSweeping = false;
       if (!outcomes.includes(false)) this.sweep();
     });
   }
 
-  #cutHistory(nowMs: number): void {
-    const { state, group } = this.#kept;
+  #autoCompact(nowMs: number): void {
+    const { state, group } = this.#deps;
     const historyMs = state.record.settings?.historyMs ?? 0;
-    const marks = this.#marks;
-    const last = marks.at(-1);
+    const samples = this.#samples;
+    const last = samples.at(-1);
     const isDue =
-      last === undefined || (last.revision < state.revision && nowMs - last.atMs >= historyMs / CUTS_PER_HISTORY);
+      last === undefined ||
+      (last.revision < state.revision && nowMs - last.atMs >= historyMs / COMPACTIONS_PER_RETENTION);
     if (historyMs === 0) return;
-    if (isDue) marks.push({ atMs: nowMs, revision: state.revision });
-    while (nowMs - (marks[1]?.atMs ?? Infinity) >= historyMs) marks.shift();
-    const { atMs, revision } = marks[0] ?? { atMs: nowMs, revision: 0 };
+    if (isDue) samples.push({ atMs: nowMs, revision: state.revision });
+    while (nowMs - (samples[1]?.atMs ?? Infinity) >= historyMs) samples.shift();
+    const { atMs, revision } = samples[0] ?? { atMs: nowMs, revision: 0 };
     if (group.isLeader && nowMs - atMs >= historyMs && revision > Math.max(1, state.record.compactedRevision))
       void this.#propose("compact", toBytes(CompactionRequest, { revision }));
   }
 
   *#expire(): Work<void> {
-    const { state, group } = this.#kept;
+    const { state, group } = this.#deps;
     const now = group.now();
     let [seen, expiries] = [0, [] as Promise<boolean>[]];
     // Leases that are granted meanwhile lower it by themselves.
@@ -104,7 +105,7 @@ export class LeaderTasks {
 
   /** Resolves to false on failure. The next tick retries. */
   #propose(action: Action, request: Uint8Array): Promise<boolean> {
-    return this.#kept.urgent.submit({ action: numberOf(action), request }).then(
+    return this.#deps.urgent.submit({ action: numberOf(action), request }).then(
       () => true,
       () => false,
     );

@@ -23,7 +23,7 @@ import {
   StatusResponse,
 } from "@rhea/proto/etcd";
 import { snapshotFile } from "../files/write-snapshot.js";
-import type { RowWalk } from "../host.js";
+import type { RowIterator } from "../host.js";
 import type { Image } from "../image.js";
 import { isScryptHash } from "../password-hash.js";
 import { Reply } from "../replies/reply.js";
@@ -36,7 +36,7 @@ import { waitFor, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
 import { asList } from "./kv-service.js";
 import type { Replica } from "./replica.js";
-import { RECORD_PRICE } from "./write-cost.js";
+import { RECORD_COST } from "./write-cost.js";
 
 const MOVES_PER_HOUR = 10;
 
@@ -49,7 +49,7 @@ const SNAPSHOT = {
   bytesPerMs: 1_000,
   bytesPerLease: 16,
   leastWrittenBytes: 256 << 20,
-  lookMs: 1_000,
+  checkMs: 1_000,
 } as const;
 const SLOW_SNAPSHOT = new EtcdError(
   CODE.unavailable,
@@ -97,12 +97,12 @@ function statusNow(context: CallContext): Reply {
 export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const { action, alarm: type } = decode(AlarmRequest, request);
   const { state, group } = context.replica;
-  const rights = yield* context.begin();
-  if (action === AlarmAction.GET) rights.requireUser();
-  else rights.requireRoot();
+  const authorizer = yield* context.begin();
+  if (action === AlarmAction.GET) authorizer.requireUser();
+  else authorizer.requireRoot();
   const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
-  if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_PRICE });
+  if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
   const alarms = isListed ? [{ memberId: group.leaderStoreId, alarm: AlarmType.NOSPACE }] : [];
   return context.reply(AlarmResponse, { alarms });
 }
@@ -115,16 +115,16 @@ export function* defragment(context: CallContext): Work<Reply> {
 }
 
 /** Requires root, but no quorum if there is no leader, so that a survivor's data can be saved. Returns true in that case, where the data may be stale. */
-function* beginRescue(context: CallContext): Work<boolean> {
+function* beginWithoutQuorum(context: CallContext): Work<boolean> {
   const { replica, outbox } = context;
-  const isLeaderless = replica.standing.isLeaderless && !(yield* waitFor(replica.standing.doubt()));
+  const isLeaderless = replica.health.isLeaderless && !(yield* waitFor(replica.health.checkIsolation()));
   (yield* isLeaderless ? replica.admitAsMember(outbox.call) : context.begin()).requireRoot();
   return isLeaderless;
 }
 
 export function* hash(context: CallContext, request: Uint8Array): Work<Reply> {
   const asked = decode(HashKVRequest, request).revision;
-  yield* beginRescue(context);
+  yield* beginWithoutQuorum(context);
   return yield* asList(context, hashAt(context, asked));
 }
 
@@ -184,7 +184,7 @@ export function* listMembers(context: CallContext): Work<Reply> {
 
 export function* snapshot(context: CallContext): Work<Reply> {
   const { replica, outbox } = context;
-  if (yield* beginRescue(context)) {
+  if (yield* beginWithoutQuorum(context)) {
     const fields = { keyspace: replica.name, revision: replica.state.revision };
     replica.logger.log("warn", "a snapshot is taken without a leader: it may lack the newest writes", fields);
   }
@@ -192,15 +192,15 @@ export function* snapshot(context: CallContext): Work<Reply> {
   while (replica.isApplying) yield;
   if (replica.snapshots >= SNAPSHOT.atOnce) throw ERRORS.tooManyRequests;
   context.keep(SNAPSHOT.bytesPerLease * replica.state.leases.size);
-  const walks = [replica.group.rows.walk(ROW.version), replica.group.rows.walk(ROW.version)];
+  const iterators = [replica.group.rows.scan(ROW.version), replica.group.rows.scan(ROW.version)];
   const stopLimiting = limitSnapshot(context);
-  const pieces = snapshotFile(imageOf(replica, [...walks]), () => replica.nextSlice());
+  const pieces = snapshotFile(imageOf(replica, [...iterators]), () => replica.nextSlice());
   replica.snapshots++;
   try {
     let response: Reply | undefined;
     for (let piece = yield* waitFor(pieces.next()); piece.done !== true; piece = yield* waitFor(pieces.next())) {
       if (response !== undefined) outbox.send(response);
-      if (outbox.queuedBytes > 0 && !outbox.isOver) yield new Promise<void>((resolve) => (outbox.onNews = resolve));
+      if (outbox.queuedBytes > 0 && !outbox.isOver) yield new Promise<void>((resolve) => (outbox.onFlushed = resolve));
       const { blob, remainingBytes } = piece.value;
       replica.tenant.charge(blob.length / 2 ** 18);
       response = new Reply().number(2, remainingBytes).field(3, blob).field(4, fromLatin1(VERSION));
@@ -209,7 +209,7 @@ export function* snapshot(context: CallContext): Work<Reply> {
   } finally {
     replica.snapshots--;
     stopLimiting();
-    for (const walk of walks) walk.close().catch(() => undefined);
+    for (const iterator of iterators) iterator.close().catch(() => undefined);
   }
 }
 
@@ -217,16 +217,16 @@ export function* snapshot(context: CallContext): Work<Reply> {
 function limitSnapshot({ replica: { state, host }, outbox }: CallContext): () => void {
   const endMs = host.clock.monotonicMs() + SNAPSHOT.leastMs + state.bytes / SNAPSHOT.bytesPerMs;
   const mostBytes = state.writtenBytes + Math.max(state.quotaBytes, SNAPSHOT.leastWrittenBytes);
-  const look = (): void => {
+  const check = (): void => {
     if (host.clock.monotonicMs() >= endMs) outbox.fail(SLOW_SNAPSHOT);
     else if (state.writtenBytes > mostBytes) outbox.fail(OUTRUN_SNAPSHOT);
-    else timer = host.scheduler.setTimer(SNAPSHOT.lookMs, look);
+    else timer = host.scheduler.setTimer(SNAPSHOT.checkMs, check);
   };
-  let timer = host.scheduler.setTimer(SNAPSHOT.lookMs, look);
+  let timer = host.scheduler.setTimer(SNAPSHOT.checkMs, check);
   return () => timer.cancel();
 }
 
-function imageOf(replica: Replica, walks: RowWalk[]): Image {
+function imageOf(replica: Replica, iterators: RowIterator[]): Image {
   const { revision, record, leases, accounts } = replica.state;
   const unread = [...leases.values()];
   const auth = accounts.toImage(record);
@@ -241,9 +241,9 @@ function imageOf(replica: Replica, walks: RowWalk[]): Image {
     compactedRevision: record.compactedRevision,
     leases: { [Symbol.iterator]: () => unread.splice(0).values() },
     async *versions() {
-      const walk = walks.pop();
-      if (walk === undefined) throw new RangeError("an image is read twice at most");
-      for (let rows = await replica.nextRows(walk); rows.length > 0; rows = await replica.nextRows(walk))
+      const iterator = iterators.pop();
+      if (iterator === undefined) throw new RangeError("an image is read twice at most");
+      for (let rows = await replica.nextRows(iterator); rows.length > 0; rows = await replica.nextRows(iterator))
         yield rows.map(versionOfRow);
     },
   };
@@ -271,7 +271,7 @@ export function* manage(context: CallContext, bytes: Uint8Array): Work<Reply> {
       CODE.unimplemented,
       `keyspace ${name}: this needs feature level ${KEYSPACE_AUTH_LEVEL}, and the cluster is at ${group.featureLevel}: upgrade all stores and PD members`,
     );
-  if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.standing.catchUp();
+  if (request.action === KeyspaceAction.KEYSPACE_DESCRIBE) yield* replica.health.catchUp();
   else yield* context.write("manage", bytes, { secret: isAuthLoad ? replica.host.rng.bytes(32) : undefined });
   const { regionId, leaderStoreId } = group;
   const stored = state.record.settings;

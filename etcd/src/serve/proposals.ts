@@ -7,9 +7,9 @@ import type { Reply } from "../replies/reply.js";
 import { ERRORS, type EtcdError } from "../status.js";
 import type { WriteWindow } from "./write-window.js";
 
-const UNDER_WAY = { commands: 1_024, bytes: 2 << 20 } as const;
+const MAX_IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 } as const;
 /** The cost in bytes that makes one operation of a transaction count as one command. */
-export const COMMAND_BYTES = UNDER_WAY.bytes / UNDER_WAY.commands;
+export const COMMAND_BYTES = MAX_IN_FLIGHT.bytes / MAX_IN_FLIGHT.commands;
 /** Their bytes count against their calls' memory budgets. */
 const MAX_WAITING_COMMANDS = 16_384;
 /** Estimated CPU time of a write in the log, network and engine, which the scheduler cannot measure. */
@@ -28,7 +28,7 @@ export interface Cost {
 const PLAIN: Cost = { bytes: 0, puts: 0 };
 
 /** The call that has caused a write. */
-interface Asker {
+interface Requester {
   /** False once it was cancelled or its deadline has passed. */
   isWanted(): boolean;
 }
@@ -37,19 +37,19 @@ export class Proposal implements Proposer {
   readonly command: Uint8Array;
   /** Its size plus its apply cost. */
   readonly bytes: number;
-  readonly asker: Asker | undefined;
+  readonly requester: Requester | undefined;
   proposedAtMs = 0;
   #settle: ((answer: Reply | EtcdError) => void) | undefined;
 
   constructor(
     command: Uint8Array,
     bytes: number,
-    asker: Asker | undefined,
+    requester: Requester | undefined,
     settle: (answer: Reply | EtcdError) => void,
   ) {
     this.command = command;
     this.bytes = bytes;
-    this.asker = asker;
+    this.requester = requester;
     this.#settle = settle;
   }
 
@@ -66,7 +66,7 @@ export class Proposal implements Proposer {
 
 export class Proposals {
   /** The total of all submitted writes: one unit per put and per 256 bytes. */
-  takenUnits = 0;
+  submittedUnits = 0;
   /** The size of the large puts that are queued or in flight. */
   longBytes = 0;
   readonly #group: Group;
@@ -74,8 +74,8 @@ export class Proposals {
   readonly #window: WriteWindow | undefined;
   readonly #clock: Clock;
   readonly #waiting = new Queue<{ readonly proposal: Proposal; readonly queuedAtMs: number }>();
-  #underWay = 0;
-  #underWayBytes = 0;
+  #inFlight = 0;
+  #inFlightBytes = 0;
   #isFeeding = false;
   #settledUnits = 0;
   /** The last term in which one of these proposals was applied, and with it all entries of earlier terms. */
@@ -96,38 +96,38 @@ export class Proposals {
 
   /** The used fraction of the in-flight limit, from 0 to 1. */
   get fullness(): number {
-    return this.#waiting.length > 0 ? 1 : Math.min(1, this.#underWayRatio);
+    return this.#waiting.length > 0 ? 1 : Math.min(1, this.#inFlightRatio);
   }
 
-  /** The part of {@link Proposals.takenUnits} that is applied. */
-  get seenUnits(): number {
+  /** The part of {@link Proposals.submittedUnits} that is applied. */
+  get appliedUnits(): number {
     return this.#settledUnits - (this.#appliedTerm === this.#group.term ? 0 : INHERITED_UNITS);
   }
 
-  get #underWayRatio(): number {
-    return Math.max(this.#underWay / UNDER_WAY.commands, this.#underWayBytes / UNDER_WAY.bytes);
+  get #inFlightRatio(): number {
+    return Math.max(this.#inFlight / MAX_IN_FLIGHT.commands, this.#inFlightBytes / MAX_IN_FLIGHT.bytes);
   }
 
   get #mayPropose(): boolean {
     const { hasNeighbours, weight } = this.#tenant;
-    const size = hasNeighbours ? this.#window?.size(this.#underWay + this.#waiting.length, weight) : undefined;
-    return this.#underWayRatio < 1 && this.#underWay < (size ?? Infinity);
+    const size = hasNeighbours ? this.#window?.size(this.#inFlight + this.#waiting.length, weight) : undefined;
+    return this.#inFlightRatio < 1 && this.#inFlight < (size ?? Infinity);
   }
 
   /** Resolves to the command's response. Rejects with an EtcdError. */
-  submit(init: KeyspaceCommandInit, cost = PLAIN, asker?: Asker): Promise<Reply> {
+  submit(init: KeyspaceCommandInit, cost = PLAIN, requester?: Requester): Promise<Reply> {
     if (this.#waiting.length >= MAX_WAITING_COMMANDS) return Promise.reject(ERRORS.tooManyRequests);
     const command = toBytes(KeyspaceCommand, init);
     const bytes = command.length + cost.bytes;
     const units = cost.puts === 0 ? 0 : cost.puts + (command.length >> 8);
     const { term } = this.#group;
     const { longBytes = 0 } = cost;
-    this.takenUnits += units;
+    this.submittedUnits += units;
     this.longBytes += longBytes;
     return new Promise((resolve, reject) => {
       const settle = (answer: Reply | EtcdError): void => {
-        this.#underWay--;
-        this.#underWayBytes -= bytes;
+        this.#inFlight--;
+        this.#inFlightBytes -= bytes;
         this.#settledUnits += units;
         this.longBytes -= longBytes;
         if (answer instanceof Error) reject(answer);
@@ -138,7 +138,7 @@ export class Proposals {
         }
         this.#feed();
       };
-      const proposal = new Proposal(command, bytes, asker, settle);
+      const proposal = new Proposal(command, bytes, requester, settle);
       this.#waiting.push({
         proposal,
         queuedAtMs: this.#clock.monotonicMs(),
@@ -157,10 +157,10 @@ export class Proposals {
     const proposal = this.#mayPropose ? this.#waiting.shift()?.proposal : undefined;
     if (proposal !== undefined) {
       const { length } = proposal.command;
-      this.#underWay++;
-      this.#underWayBytes += proposal.bytes;
+      this.#inFlight++;
+      this.#inFlightBytes += proposal.bytes;
       // Drop abandoned writes, or an overload would long outlast its callers.
-      if (proposal.asker?.isWanted() === false) proposal.answer(ERRORS.deadline);
+      if (proposal.requester?.isWanted() === false) proposal.answer(ERRORS.deadline);
       else {
         this.#tenant.charge(COST_MS.command + length * COST_MS.byte);
         proposal.proposedAtMs = this.#clock.monotonicMs();

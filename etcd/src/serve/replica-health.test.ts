@@ -122,7 +122,7 @@ describe("a replica whose cut has healed", () => {
     await rig.at(1).must("Compact", { revision: 4 });
     await rig.time.advance(20_000);
     rig.net.heal();
-    await rig.time.until("a doubt", () => rig.peer(2).replica.standing.isStranded);
+    await rig.time.until("a doubt", () => rig.peer(2).replica.health.isIsolated);
     await rig.time.advance(3_000);
     Object.assign(rig.peer(2), { isForgotten: false, isStalled: false }).goOn();
     await rig.time.until("the events", () => eventsOf(call).length === 3);
@@ -135,7 +135,7 @@ describe("a follower that another store asks", () => {
     await rig.at(2).must("Range", LOCAL);
     rig.peer(2).isStalled = true;
     await rig.at(4).must("Put", { key: "k" });
-    rig.store(4).locator.note("a", 2);
+    rig.store(4).locator.setHint("a", 2);
     assert.equal((await rig.at(4).must("Range", LOCAL)).count, 1);
   });
 });

@@ -10,13 +10,13 @@ import type { Work } from "../work.js";
 /** About three elections. */
 export const LEADERLESS_MS = 3_000;
 /** After this long with no leader anywhere, an isolated replica serves again, since it may be the only copy left. */
-const STRANDED_MS = 10_000;
+const ISOLATED_MS = 10_000;
 /** A replica can know a leader and still receive no entries, for example with a full disk. If it has watchers, it probes after this long without any. */
 const SILENT_MS = 2_000;
 /** After a long partition, the other stores answer RPCs up to this long before raft reconnects. */
 const REJOIN_MS = 5_000;
 
-interface Means {
+interface Dependencies {
   readonly group: Group;
   readonly clock: Clock;
   /** Asks the other stores. Never rejects. */
@@ -29,10 +29,10 @@ export class ReplicaHealth {
   /** Until then it may lack writes that this store has answered, be no member any more, or hold a keyspace that was deleted. */
   hasCaughtUp = false;
   /** Another store leads, and this replica cannot catch up with it. It may have been removed without hearing of it. */
-  isStranded = false;
-  readonly #means: Means;
+  isIsolated = false;
+  readonly #deps: Dependencies;
   /** Since the last ReadIndex, another replica has served a call that arrived at this store. */
-  #isBehindOwnAnswers = false;
+  #mayLackAcknowledged = false;
   #catchingUp: Promise<void> | undefined;
   #isProbing = false;
   #hasProbeFailed = false;
@@ -41,17 +41,17 @@ export class ReplicaHealth {
   #silentSinceMs = 0;
   #ledAtMs: number;
   #ledElsewhereAtMs = -Infinity;
-  #doubtedAtMs = -Infinity;
-  #strandedAtMs = 0;
+  #checkedAtMs = -Infinity;
+  #isolatedAtMs = 0;
 
-  constructor(means: Means) {
-    this.#means = means;
-    this.#ledAtMs = means.clock.monotonicMs();
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#ledAtMs = deps.clock.monotonicMs();
   }
 
   /** Whether it has had no leader for longer than an election takes. */
   get isLeaderless(): boolean {
-    const { group, clock } = this.#means;
+    const { group, clock } = this.#deps;
     return group.leaderStoreId === 0 && clock.monotonicMs() - this.#ledAtMs >= LEADERLESS_MS;
   }
 
@@ -59,33 +59,33 @@ export class ReplicaHealth {
    * When its watchers fail over. Raft may still deliver events that the others have compacted, so it waits as long as it was leaderless, up to
    * REJOIN_MS.
    */
-  get givesUpAtMs(): number {
-    return this.isStranded ? this.#strandedAtMs + Math.min(REJOIN_MS, this.#strandedAtMs - this.#ledAtMs) : Infinity;
+  get failoverAtMs(): number {
+    return this.isIsolated ? this.#isolatedAtMs + Math.min(REJOIN_MS, this.#isolatedAtMs - this.#ledAtMs) : Infinity;
   }
 
-  noteAnswerElsewhere(): void {
-    this.#isBehindOwnAnswers = true;
+  onServedElsewhere(): void {
+    this.#mayLackAcknowledged = true;
   }
 
   /** Waits for ReadIndex. Throws `misdirected`, which makes the router try another replica. */
   *catchUp(): Work<void> {
-    if (this.isStranded) throw ERRORS.misdirected;
+    if (this.isIsolated) throw ERRORS.misdirected;
     try {
-      yield this.#means.group.readIndex();
+      yield this.#deps.group.readIndex();
       this.#onCaughtUp();
     } catch {
-      void this.doubt();
+      void this.checkIsolation();
       throw ERRORS.misdirected;
     }
   }
 
   /** Waits until the writes acknowledged through this store are applied, or ReadIndex has failed. Undefined if no wait is needed. */
-  ownAnswers(): Promise<void> | undefined {
-    if (this.#isBehindOwnAnswers && !this.isStranded) {
-      this.#isBehindOwnAnswers = false;
-      const round: Promise<void> = (this.#catchingUp = this.#means.group
+  waitForAcknowledged(): Promise<void> | undefined {
+    if (this.#mayLackAcknowledged && !this.isIsolated) {
+      this.#mayLackAcknowledged = false;
+      const round: Promise<void> = (this.#catchingUp = this.#deps.group
         .readIndex()
-        .catch(() => this.doubt())
+        .catch(() => this.checkIsolation())
         .then(() => {
           if (this.#catchingUp === round) this.#catchingUp = undefined;
         }));
@@ -94,18 +94,18 @@ export class ReplicaHealth {
   }
 
   /** Asks the other stores after a failure to reach the leader. Resolves to true if one leads, which means that this replica is isolated. */
-  async doubt(): Promise<boolean> {
-    const isLed = await this.#means.isLedElsewhere();
-    const nowMs = this.#means.clock.monotonicMs();
-    if (isLed && !this.isStranded) this.#strandedAtMs = nowMs;
-    if (isLed) [this.isStranded, this.#ledElsewhereAtMs] = [true, nowMs];
-    else if (nowMs - this.#ledElsewhereAtMs >= STRANDED_MS) this.isStranded = false;
+  async checkIsolation(): Promise<boolean> {
+    const isLed = await this.#deps.isLedElsewhere();
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (isLed && !this.isIsolated) this.#isolatedAtMs = nowMs;
+    if (isLed) [this.isIsolated, this.#ledElsewhereAtMs] = [true, nowMs];
+    else if (nowMs - this.#ledElsewhereAtMs >= ISOLATED_MS) this.isIsolated = false;
     return isLed;
   }
 
   /** Runs ReadIndex in the background, because there may be no leader when a call needs it. */
   async probe(): Promise<void> {
-    const { group } = this.#means;
+    const { group } = this.#deps;
     if (this.#isProbing || group.leaderStoreId === 0) return;
     this.#isProbing = true;
     const isAnswered = await group.readIndex().then(
@@ -118,22 +118,22 @@ export class ReplicaHealth {
   }
 
   /** Runs the isolation check at most once per LEADERLESS_MS. */
-  doubtSeldom(): void {
-    const nowMs = this.#means.clock.monotonicMs();
-    if (nowMs - this.#doubtedAtMs < LEADERLESS_MS) return;
-    this.#doubtedAtMs = nowMs;
-    void this.doubt();
+  checkIsolationIfDue(): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (nowMs - this.#checkedAtMs < LEADERLESS_MS) return;
+    this.#checkedAtMs = nowMs;
+    void this.checkIsolation();
   }
 
   /** Returns true if the replica has been without a leader for too long. */
   tick(nowMs: number, isWatched: boolean): boolean {
-    const { appliedIndex, isLeader, leaderStoreId } = this.#means.group;
-    if (!isWatched || isLeader || appliedIndex !== this.#appliedIndex) this.#onSignOfLife(nowMs);
+    const { appliedIndex, isLeader, leaderStoreId } = this.#deps.group;
+    if (!isWatched || isLeader || appliedIndex !== this.#appliedIndex) this.#onProgress(nowMs);
     this.#appliedIndex = appliedIndex;
-    if (!this.hasCaughtUp || this.isStranded || nowMs - this.#silentSinceMs >= SILENT_MS) void this.probe();
+    if (!this.hasCaughtUp || this.isIsolated || nowMs - this.#silentSinceMs >= SILENT_MS) void this.probe();
     if (leaderStoreId !== 0 && !this.#hasProbeFailed) this.#ledAtMs = nowMs;
     // Early, so that the answer is there before watchers are told that there is no leader.
-    if (this.isStranded || (isWatched && nowMs - this.#ledAtMs >= LEADERLESS_MS / 2)) this.doubtSeldom();
+    if (this.isIsolated || (isWatched && nowMs - this.#ledAtMs >= LEADERLESS_MS / 2)) this.checkIsolationIfDue();
     return nowMs - this.#ledAtMs >= LEADERLESS_MS;
   }
 
@@ -141,21 +141,21 @@ export class ReplicaHealth {
    * Call after a tick. Returns true if ticks may be skipped for that long. Skipped time counts as time with a leader, so a loss is noticed late rather
    * than early.
    */
-  rest(nowMs: number, restMs: number): boolean {
-    if (!this.hasCaughtUp || this.isStranded || this.#ledAtMs !== nowMs) return false;
-    this.#ledAtMs += restMs;
+  tryIdle(nowMs: number, idleMs: number): boolean {
+    if (!this.hasCaughtUp || this.isIsolated || this.#ledAtMs !== nowMs) return false;
+    this.#ledAtMs += idleMs;
     return true;
   }
 
-  #onSignOfLife(nowMs: number): void {
+  #onProgress(nowMs: number): void {
     this.#silentSinceMs = nowMs;
     this.#hasProbeFailed = false;
   }
 
   #onCaughtUp(): void {
-    this.#onSignOfLife(this.#means.clock.monotonicMs());
-    if (!this.hasCaughtUp) this.#means.onCaughtUp();
+    this.#onProgress(this.#deps.clock.monotonicMs());
+    if (!this.hasCaughtUp) this.#deps.onCaughtUp();
     this.hasCaughtUp = true;
-    this.isStranded = false;
+    this.isIsolated = false;
   }
 }

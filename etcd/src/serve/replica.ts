@@ -7,7 +7,7 @@ import type { LaneName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
-import type { Committed, Group, Host, Row, RowWalk } from "../host.js";
+import type { Committed, Group, Host, Row, RowIterator } from "../host.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
@@ -29,14 +29,14 @@ import { LeaderTasks } from "./leader-tasks.js";
 import { WriteWindow } from "./write-window.js";
 
 /** The tick interval of a replica without calls, leases or new entries. */
-const REST_MS = 1_000;
+const IDLE_TICK_MS = 1_000;
 /** Estimated CPU time of reading a batch of rows, which the scheduler cannot measure. */
-const WALK_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
+const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 
 /** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
 
-interface Means extends Pick<Replica, "host" | "tenant" | "passwords" | "heap"> {
+interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap"> {
   readonly isLedElsewhere: () => Promise<boolean>;
   readonly askIndexLimit: (storeId: number) => Promise<number>;
 }
@@ -50,9 +50,9 @@ export class Replica implements Watched {
   readonly tenant: Tenant;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
-  readonly followerRoom: FollowerCapacity;
+  readonly followerCapacity: FollowerCapacity;
   readonly state: KeyspaceState;
-  readonly standing: ReplicaHealth;
+  readonly health: ReplicaHealth;
   readonly backlog: Backlog;
   readonly calls = new Set<Outbox>();
   readonly streams = new Set<WatchStream>();
@@ -80,33 +80,33 @@ export class Replica implements Watched {
   /** Resolved when the next entry is applied, or none will be. */
   #nextEntry: Deferred | undefined;
   /** Reads that wait until the current entry is applied. */
-  readonly #looks: (() => void)[] = [];
+  readonly #deferredReads: (() => void)[] = [];
   /** Bytes that the current command may still write before its tenant is charged extra. Only the proposing store charges. */
   #paidBytes = Infinity;
   /** Ticks before this time are skipped, unless the replica has calls. */
-  #restsUntilMs = 0;
+  #idleUntilMs = 0;
 
-  constructor(name: string, group: Group, means: Means) {
+  constructor(name: string, group: Group, deps: Dependencies) {
     this.name = name;
     this.group = group;
-    ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = means);
+    ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = deps);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.backlog = new Backlog(this.tenant.budgets.responses);
-    this.followerRoom = new FollowerCapacity(group, this.host.storeId, means.askIndexLimit);
+    this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
     const onError = (error: unknown) => this.endCalls(this.statusOf(error));
-    this.hub = new WatchHub({ ...means, state: this.state, backlog: this.backlog, group, onError });
+    this.hub = new WatchHub({ ...deps, state: this.state, backlog: this.backlog, group, onError });
     this.#bookmarks = new Bookmarks(this.streams, this.tenant);
-    this.backlog.onRoom = () => this.hub.wake();
+    this.backlog.onCapacity = () => this.hub.wake();
     this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
     this.#leaderTasks = new LeaderTasks(this);
     // Loading ends only once the entries committed meanwhile are applied.
     const onCaughtUp = () => this.#isClosed || group.setLoading(false);
-    this.standing = new ReplicaHealth({
+    this.health = new ReplicaHealth({
       group,
       clock: this.host.clock,
-      isLedElsewhere: means.isLedElsewhere,
+      isLedElsewhere: deps.isLedElsewhere,
       onCaughtUp,
     });
     this.#loading = this.#load();
@@ -130,7 +130,7 @@ export class Replica implements Watched {
   }
 
   lacksLeaderFor({ requiresLeader }: Pick<ReplicaCall, "requiresLeader">): boolean {
-    return requiresLeader && this.isServing && this.standing.isLeaderless && !this.standing.isStranded;
+    return requiresLeader && this.isServing && this.health.isLeaderless && !this.health.isIsolated;
   }
 
   readonly read = (version: Version): Uint8Array => {
@@ -147,8 +147,8 @@ export class Replica implements Watched {
    * Applies the commands of one entry, calls `publish` when their rows are complete, and notifies the watchers. If it returns a promise, the next entry
    * must wait for it. An exception fails this peer.
    */
-  apply(commands: readonly Committed[], stamp: number, publish: () => void): Promise<void> | undefined {
-    if (this.#loading !== undefined) return this.#loading.then(() => this.apply(commands, stamp, publish));
+  apply(commands: readonly Committed[], timestamp: number, publish: () => void): Promise<void> | undefined {
+    if (this.#loading !== undefined) return this.#loading.then(() => this.apply(commands, timestamp, publish));
     const outcome: { isDone: boolean; failure?: RheaError; waited?: Deferred } = { isDone: false };
     const finish = (): void => {
       outcome.isDone = true;
@@ -159,14 +159,14 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    perform(this.tenant, this.#applyEntry(commands, stamp, publish, finish), fail, { lane: "apply" });
+    perform(this.tenant, this.#applyEntry(commands, timestamp, publish, finish), fail, { lane: "apply" });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
 
   /** Call before {@link Replica.admit}. A forwarding store may have acknowledged writes that this replica lacks. */
   noteRequest({ isRelayed }: ReplicaCall): void {
-    if (isRelayed === true && !this.group.isLeader && !this.standing.isLeaderless) this.standing.noteAnswerElsewhere();
+    if (isRelayed === true && !this.group.isLeader && !this.health.isLeaderless) this.health.onServedElsewhere();
   }
 
   /**
@@ -174,22 +174,22 @@ export class Replica implements Watched {
    * restart.
    */
   *admit(call: ReplicaCall): Work<Authorizer> {
-    if (!this.standing.hasCaughtUp) yield* this.standing.catchUp();
-    if (this.standing.isLeaderless) this.standing.doubtSeldom();
-    const rights = yield* this.admitAsMember(call);
-    if (this.standing.isStranded) throw ERRORS.misdirected;
-    return rights;
+    if (!this.health.hasCaughtUp) yield* this.health.catchUp();
+    if (this.health.isLeaderless) this.health.checkIsolationIfDue();
+    const authorizer = yield* this.admitAsMember(call);
+    if (this.health.isIsolated) throw ERRORS.misdirected;
+    return authorizer;
   }
 
   /** Prepares a call about this member, such as Status, which must work without a quorum. */
   *admitAsMember({ caller }: ReplicaCall): Work<Authorizer> {
-    const ownAnswers = this.standing.ownAnswers();
+    const ownAnswers = this.health.waitForAcknowledged();
     if (ownAnswers !== undefined) yield ownAnswers;
     try {
       return new Authorizer(this.state, caller);
     } catch {
       // The keyspace, its CA or the user may be newer than what is applied here.
-      yield* this.standing.catchUp();
+      yield* this.health.catchUp();
       return new Authorizer(this.state, caller);
     }
   }
@@ -200,22 +200,22 @@ export class Replica implements Watched {
   }
 
   /** Reads unversioned state, which is inconsistent during an entry, as soon as the current entry ends. The callback must not throw. */
-  *betweenEntries<T>(look: () => T): Work<T> {
-    if (!this.isApplying) return look();
-    return yield* waitFor(new Promise<T>((resolve) => this.#looks.push(() => resolve(look()))));
+  *betweenEntries<T>(read: () => T): Work<T> {
+    if (!this.isApplying) return read();
+    return yield* waitFor(new Promise<T>((resolve) => this.#deferredReads.push(() => resolve(read()))));
   }
 
   /** Resolves at the keyspace's next time slice, for async work that is not a generator. */
   nextSlice(lane: LaneName = "long"): Promise<void> {
-    this.tenant.charge(WALK_MS.slice, lane);
+    this.tenant.charge(SCAN_COST_MS.slice, lane);
     return new Promise((resolve) => this.tenant.run(() => (resolve(), false), lane));
   }
 
   /** Reads the next rows of a scan, and charges them to the keyspace. */
-  async nextRows(walk: RowWalk, lane?: LaneName): Promise<readonly Row[]> {
-    const rows = await walk.next();
+  async nextRows(iterator: RowIterator, lane?: LaneName): Promise<readonly Row[]> {
+    const rows = await iterator.next();
     this.tenant.charge(
-      rows.reduce((sum, { value }) => sum + WALK_MS.row + value.length * WALK_MS.byte, 0),
+      rows.reduce((sum, { value }) => sum + SCAN_COST_MS.row + value.length * SCAN_COST_MS.byte, 0),
       lane,
     );
     await this.nextSlice(lane);
@@ -238,20 +238,20 @@ export class Replica implements Watched {
   }
 
   tick(nowMs: number): void {
-    if (nowMs < this.#restsUntilMs && this.calls.size === 0) return;
+    if (nowMs < this.#idleUntilMs && this.calls.size === 0) return;
     if (!this.isServing) {
-      this.#giveCallsBack();
+      this.#redirectCalls();
       return;
     }
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
-    this.state.forgetFresh();
-    this.hub.forgetIdleTrail();
+    this.state.clearRecentRows();
+    this.hub.clearIdleHistory();
     this.backlog.tick(nowMs);
     this.#leaderTasks.tick(nowMs);
-    this.followerRoom.tick(nowMs, this.state.heapBytes);
-    if (this.calls.size + this.state.leases.size === 0 && this.standing.rest(nowMs, REST_MS))
-      this.#restsUntilMs = nowMs + REST_MS;
+    this.followerCapacity.tick(nowMs, this.state.heapBytes);
+    if (this.calls.size + this.state.leases.size === 0 && this.health.tryIdle(nowMs, IDLE_TICK_MS))
+      this.#idleUntilMs = nowMs + IDLE_TICK_MS;
   }
 
   endCalls(status: Status): void {
@@ -260,14 +260,14 @@ export class Replica implements Watched {
   }
 
   close(): void {
-    if (!this.#isClosed && !this.standing.hasCaughtUp) this.group.setLoading(false);
+    if (!this.#isClosed && !this.health.hasCaughtUp) this.group.setLoading(false);
     if (!this.#isClosed) this.tenant.weight = TENANT_WEIGHT.default;
     this.#isClosed = true;
-    this.#giveCallsBack();
+    this.#redirectCalls();
   }
 
   /** Sends open calls back to their routers. A cleanly removed replica finishes those that cannot be retried. */
-  #giveCallsBack(): void {
+  #redirectCalls(): void {
     for (const stream of this.streams) stream.onLeave(ERRORS.replicaGone);
     for (const call of this.calls) {
       if (!call.isBound) call.fail(ERRORS.misdirected);
@@ -277,23 +277,23 @@ export class Replica implements Watched {
   }
 
   #endWaits(): void {
-    while (this.#looks.length > 0) this.#looks.pop()?.();
+    while (this.#deferredReads.length > 0) this.#deferredReads.pop()?.();
     this.#nextEntry?.resolve();
     this.#nextEntry = undefined;
   }
 
   /** Watchers must not wait in silence while their keyspace goes on elsewhere. */
   #tickStreams(nowMs: number): void {
-    const { standing, streams } = this;
-    const isUnled = standing.tick(nowMs, streams.size > 0);
+    const { health, streams } = this;
+    const isLeaderless = health.tick(nowMs, streams.size > 0);
     for (const stream of streams) {
       const { requiresLeader, isRelayed = false } = stream.outbox.call;
       // The store with the connection may reach a leader that this one does not.
       // Never fail over in the middle of a response: without a leader, no replica could complete it.
       const isIdle = stream.outbox.queuedBytes === 0 && nowMs - stream.beganMs >= LEADERLESS_MS;
       const mayDoBetter = isRelayed && !requiresLeader && isIdle;
-      if (isUnled && (nowMs >= standing.givesUpAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
-      else if (isUnled && requiresLeader && !standing.isStranded) stream.outbox.fail(ERRORS.noLeader);
+      if (isLeaderless && (nowMs >= health.failoverAtMs || mayDoBetter)) stream.onLeave(ERRORS.replicaGone);
+      else if (isLeaderless && requiresLeader && !health.isIsolated) stream.outbox.fail(ERRORS.noLeader);
       else stream.tick(nowMs);
     }
   }
@@ -306,30 +306,30 @@ export class Replica implements Watched {
   }
 
   async #load(): Promise<void> {
-    const walk = this.group.rows.walk("");
+    const iterator = this.group.rows.scan("");
     try {
-      for (let slices = 1, rows; (rows = await this.nextRows(walk, "apply")).length > 0; slices++) {
+      for (let slices = 1, rows; (rows = await this.nextRows(iterator, "apply")).length > 0; slices++) {
         for (const row of rows) this.state.restore(row);
         // Repeated, because the raft peer may have started only meanwhile.
         if (slices % LONG_LOAD_SLICES === 0) this.group.setLoading(true);
       }
     } finally {
-      await walk.close();
+      await iterator.close();
     }
     this.#loading = undefined;
     this.#applyWeight();
-    void this.standing.probe();
+    void this.health.probe();
   }
 
   #applyWeight(): void {
     if (!this.#isClosed) this.tenant.weight = weightOf(this.state.record.settings);
   }
 
-  *#applyEntry(commands: readonly Committed[], stamp: number, publish: () => void, finish: () => void): Work<void> {
+  *#applyEntry(commands: readonly Committed[], timestamp: number, publish: () => void, finish: () => void): Work<void> {
     const { state } = this;
     const before = state.record;
     this.isApplying = true;
-    this.#restsUntilMs = 0;
+    this.#idleUntilMs = 0;
     for (const [at, { command, proposer }] of commands.entries()) {
       if (at > 0) yield;
       const { action, request, caller, secret } = KeyspaceCommand.decode(command);
@@ -338,18 +338,18 @@ export class Replica implements Watched {
       const { record } = state;
       this.#paidBytes = proposal === undefined ? Infinity : command.length;
       try {
-        yield* applyCommand(action, { state, request, caller, secret, stamp, reply });
+        yield* applyCommand(action, { state, request, caller, secret, stamp: timestamp, reply });
         if (reply !== undefined) proposal?.answer(reply.field(1, this.header(state.revision)));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         proposal?.answer(error);
       }
       // At once: the next command may create another keyspace of this name, or write what somebody may no longer see.
-      if (state.record !== record) yield* this.#review(record);
+      if (state.record !== record) yield* this.#reauthorize(record);
     }
     publish();
     this.isApplying = false;
-    this.hub.handOut(state.takeChanges());
+    this.hub.publish(state.takeChanges());
     if (state.record !== before) this.#applyWeight();
     if (state.record !== before) this.#leaderTasks.sweep();
     if (state.record.compactedRevision !== before.compactedRevision) this.#bookmarks.send();
@@ -358,7 +358,7 @@ export class Replica implements Watched {
   }
 
   /** Ends the calls that are no longer authorized. */
-  *#review(before: KeyspaceState["record"]): Work<void> {
+  *#reauthorize(before: KeyspaceState["record"]): Work<void> {
     const { record } = this.state;
     const cas = (one: typeof record) => Buffer.concat(one.settings?.clientCas?.certificates ?? []);
     if (record.state !== before.state || !cas(record).equals(cas(before))) {
@@ -372,7 +372,7 @@ export class Replica implements Watched {
     }
     if (record.authRevision === before.authRevision && record.isAuthEnabled === before.isAuthEnabled) return;
     for (const stream of this.streams) {
-      yield* stream.review();
+      yield* stream.reauthorize();
       yield;
     }
   }

@@ -2,7 +2,7 @@
  * Estimates a write's apply cost beyond its size, in bytes. The cost limits how many writes are in the log at once, where they delay lease renewals,
  * administrators and restarts. Only the leader computes it, so these numbers may change freely.
  */
-import { allowedEffort, effortOf, effortOnUnseen, readsManyValues } from "../state/txn-cost.js";
+import { maxTxnCost, txnCost, costOfPending, readsManyValues } from "../state/txn-cost.js";
 import { sumOver, type Operation, type OperationOf } from "../state/requests.js";
 import { Authorizer } from "../state/authorizer.js";
 import { authorize, beginRun } from "../state/transaction.js";
@@ -23,7 +23,7 @@ const BLOCK_RATIO = 1 / 8;
 const MAX_LONG_BYTES = 8 << 20;
 
 /** For auth changes, alarms and compactions. They rewrite the keyspace record, and an auth change may also rewrite all users and recheck all watchers. */
-export const RECORD_PRICE: Cost = { bytes: 128 << 10, puts: 0 };
+export const RECORD_COST: Cost = { bytes: 128 << 10, puts: 0 };
 
 /** Whether the caller will still be root at apply, and so skip the permission checks on a lease's keys. */
 function staysRoot({ replica, outbox }: CallContext): boolean {
@@ -35,7 +35,7 @@ function staysRoot({ replica, outbox }: CallContext): boolean {
 }
 
 function leasedKeys({ replica: { state, proposals } }: CallContext, id: bigint): number {
-  return id === 0n ? 0 : (state.leases.get(id)?.keys.size ?? 0) + proposals.takenUnits - proposals.seenUnits;
+  return id === 0n ? 0 : (state.leases.get(id)?.keys.size ?? 0) + proposals.submittedUnits - proposals.appliedUnits;
 }
 
 const bytesToCheck = (context: CallContext, keys: number): number =>
@@ -57,28 +57,28 @@ export function costOfPut(context: CallContext, put: OperationOf<"put">): Cost {
 }
 
 /** The cost of the operation's scans. Throws where the deterministic limit of state/txn-cost.ts would be too lenient. */
-function* effortAhead({ replica: { state, proposals }, outbox }: CallContext, operation: Operation): Work<number> {
-  const { seenUnits, longBytes } = proposals;
+function* estimateScanCost({ replica: { state, proposals }, outbox }: CallContext, operation: Operation): Work<number> {
+  const { appliedUnits: seenUnits, longBytes } = proposals;
   const blockBytes = state.longestRowBytes > LONG_BYTES ? BLOCK_RATIO * state.longestRowBytes : 0;
-  const effort = yield* effortOf(state, operation, blockBytes);
-  const unseen = proposals.takenUnits - seenUnits;
+  const cost = yield* txnCost(state, operation, blockBytes);
+  const pending = proposals.submittedUnits - seenUnits;
   if (Math.max(longBytes, proposals.longBytes) > MAX_LONG_BYTES && readsManyValues(operation))
     throw ERRORS.tooManyRequests;
-  if (blockBytes > 0 && effort > allowedEffort(state) && readsManyValues(operation)) {
+  if (blockBytes > 0 && cost > maxTxnCost(state) && readsManyValues(operation)) {
     // Authorize first, or the error would reveal the size of a forbidden range.
     yield* authorize(beginRun(state, new Authorizer(state, outbox.call.caller)), operation);
-    throw ERRORS.tooMuchEffort;
+    throw ERRORS.txnTooCostly;
   }
-  return effort + effortOnUnseen(operation, unseen);
+  return cost + costOfPending(operation, pending);
 }
 
 /** Submit the write immediately: the estimate includes the pending writes, which may fill a range that is still empty. */
 export function* costOf(context: CallContext, operation: Operation): Work<Cost> {
-  const effort = yield* effortAhead(context, operation);
+  const cost = yield* estimateScanCost(context, operation);
   const keys = sumOver(operation, (one) => (one.kind === "put" ? leasedKeys(context, one.request.lease) : 0));
   const parts = sumOver(operation, (one) => (one.kind === "txn" ? 0 : COMMAND_BYTES + copiedBy(one)));
   return {
-    bytes: effort + parts + bytesToCheck(context, keys),
+    bytes: cost + parts + bytesToCheck(context, keys),
     puts: sumOver(operation, ({ kind }) => Number(kind === "put")),
     longBytes: sumOver(operation, longBytesOf),
   };

@@ -83,7 +83,7 @@ function* sweepTheRest(state: KeyspaceState): Work<void> {
   if (state.leases.size > 0) return;
   for (const name of [...state.accounts.users.keys()]) state.accounts.saveUser(name, undefined);
   for (const name of [...state.accounts.roles.keys()]) state.accounts.saveRole(name, undefined);
-  state.vanish();
+  state.erase();
 }
 
 /** A checksum of all that can be read up to a revision; the same on all replicas, however far each has swept. Throws `overtaken`. */

@@ -133,7 +133,7 @@ export class KeyIndex {
   *count({ start, end }: Span, revision: number): Work<number> {
     let count = 0;
     const passes = ({ newest, live }: Leaf): boolean => newest <= revision && (count += live) >= 0;
-    yield* this.#walk(start, end, passes, (history) => {
+    yield* this.#scan(start, end, passes, (history) => {
       count += Number(liveAt(history, revision) !== undefined);
       return 1;
     });
@@ -142,11 +142,11 @@ export class KeyIndex {
 
   /** Visits at least those keys of a span that have a version at or above a revision. `visit` says how many versions it has looked at. */
   visitChanged({ start, end }: Span, revision: number, visit: (history: History) => number): Work<void> {
-    return this.#walk(start, end, ({ newest }) => newest < revision, visit);
+    return this.#scan(start, end, ({ newest }) => newest < revision, visit);
   }
 
   /** `passes` is called for each leaf that lies entirely in the range, and returns true to skip its keys. */
-  *#walk(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => number): Work<void> {
+  *#scan(start: string, end: string, passes: (leaf: Leaf) => boolean, visit: (history: History) => number): Work<void> {
     for (let from = start, isPast = false; from < end; yield) {
       let at = this.#leafAt(from, isPast);
       for (const last = at + STEP_LEAVES; at < last; at++) {

@@ -32,7 +32,7 @@ export interface Change {
 /** The NOSPACE alarm is raised above this fraction of the quota, and clears below it. */
 const ALARM_RATIO = 0.9;
 /** The size of the cache of just-written rows, each of which may go to thousands of watchers. */
-const FRESH_BYTES = 256 << 10;
+const RECENT_ROWS_BYTES = 256 << 10;
 /** Estimated heap bytes per item. `key` excludes the key's own bytes. */
 export const HEAP_BYTES = { key: 250, version: 120, lease: 400, accountsByte: 48 } as const;
 
@@ -63,8 +63,8 @@ export class KeyspaceState {
   /** The size of the largest version that this replica has seen. */
   longestRowBytes = 0;
   readonly #rows: Pick<Rows, "get" | "put">;
-  readonly #fresh = new Map<Version, Uint8Array>();
-  #freshBytes = 0;
+  readonly #recentRows = new Map<Version, Uint8Array>();
+  #recentBytes = 0;
   #record = NO_RECORD;
   #authorities: ReadonlySet<string> = new Set();
   #revision = 1;
@@ -137,7 +137,7 @@ export class KeyspaceState {
   /** A version's encoded KeyValue. Throws `overtaken` for one that is gone, and CORRUPTION. */
   read(version: Version): Uint8Array {
     if (version.isSwept) throw ERRORS.overtaken;
-    const row = this.#fresh.get(version) ?? this.#rows.get(versionKey(version));
+    const row = this.#recentRows.get(version) ?? this.#rows.get(versionKey(version));
     if (row?.length === version.size) return row;
     const what = `the row of revision ${version.revision}.${version.sub} is ${row === undefined ? "missing" : "another"}`;
     throw new RheaError("CORRUPTION", `a keyspace's index and rows differ: ${what}; this peer must be replaced`);
@@ -148,7 +148,7 @@ export class KeyspaceState {
   }
 
   /** Throws `noSpace` unless so many more bytes fit. */
-  requireRoom(bytes: number): void {
+  requireQuota(bytes: number): void {
     if (!this.#record.isOutOfSpace && this.bytes + bytes <= this.quotaBytes) return;
     if (!this.#record.isOutOfSpace && this.isNearQuota) this.update({ isOutOfSpace: true });
     throw ERRORS.noSpace;
@@ -161,7 +161,7 @@ export class KeyspaceState {
   }
 
   /** Deletes the last row: the keyspace is as if it had never been. */
-  vanish(): void {
+  erase(): void {
     this.#rows.put(ROW.record, undefined);
     this.#revision = 1;
     this.longestRowBytes = 0;
@@ -222,9 +222,9 @@ export class KeyspaceState {
     return changes;
   }
 
-  forgetFresh(): void {
-    if (this.#freshBytes > 0) this.#fresh.clear();
-    this.#freshBytes = 0;
+  clearRecentRows(): void {
+    if (this.#recentBytes > 0) this.#recentRows.clear();
+    this.#recentBytes = 0;
   }
 
   #change(key: string, kv: KeyValueInit): void {
@@ -236,9 +236,9 @@ export class KeyspaceState {
     const row = toBytes(KeyValue, kv);
     const [history, version] = this.#index(key, kv, sub, row.length);
     this.#rows.put(versionKey(version), row);
-    if (this.#freshBytes > FRESH_BYTES) this.forgetFresh();
-    this.#fresh.set(version, row);
-    this.#freshBytes += row.length + ROW_OVERHEAD;
+    if (this.#recentBytes > RECENT_ROWS_BYTES) this.clearRecentRows();
+    this.#recentRows.set(version, row);
+    this.#recentBytes += row.length + ROW_OVERHEAD;
     return [history, version];
   }
 

@@ -25,7 +25,7 @@ export function grantLease({ state, request, caller, secret, stamp, reply }: App
   if (asked.ttl > LEASE_TTL.max) throw ERRORS.leaseTooLong;
   const id = asked.id === 0n ? (asBuffer(secret).readBigUInt64BE() >> 11n) | (1n << 52n) : asked.id;
   if (state.leases.has(id)) throw ERRORS.leaseExists;
-  state.requireRoom(ROW_OVERHEAD);
+  state.requireQuota(ROW_OVERHEAD);
   const ttl = Math.max(asked.ttl, LEASE_TTL.min);
   startLease(state, id, ttl, stamp);
   reply?.raw(toBytes(LeaseResponse, { id, ttl }));

@@ -48,7 +48,7 @@ export function requireRevision(state: KeyspaceState, asked: number, present: nu
 }
 
 /** Whether sorting or filtering needs every key in the range, whatever the limit. Without a sort order, etcd sorts only the first `limit + 1`. */
-export function isThorough(request: RangeRequest): boolean {
+export function needsFullScan(request: RangeRequest): boolean {
   const { sortOrder, sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   const isSorted =
     sortOrder === SortOrder.DESCEND || (sortOrder === SortOrder.ASCEND && sortTarget !== SortTarget.BY_KEY);
@@ -64,7 +64,7 @@ export function* range(
 ): Work<void> {
   const revision = request.revision > 0 ? request.revision : present;
   const limit = request.limit > 0 ? request.limit : Infinity;
-  const enough = request.countOnly ? 0 : isThorough(request) ? Infinity : limit + 1;
+  const enough = request.countOnly ? 0 : needsFullScan(request) ? Infinity : limit + 1;
   let found: Found[] = [];
   let count = 0;
   yield* eachLive(state, span, revision, (key, version) => {

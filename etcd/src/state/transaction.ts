@@ -4,7 +4,7 @@ import { IdMap } from "../id-map.js";
 import type { Reply } from "../replies/reply.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, keyCounter, type Work } from "../work.js";
-import { isTooMuchEffort } from "./txn-cost.js";
+import { exceedsCostLimit } from "./txn-cost.js";
 import { liveAt, type Version } from "./key-index.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { eachLive, range, requireRevision } from "./range.js";
@@ -29,7 +29,7 @@ type Step =
 /** The execution state of one request. */
 export interface Run {
   readonly state: KeyspaceState;
-  readonly rights: Authorizer;
+  readonly authorizer: Authorizer;
   /** The revision of its comparisons, and of its reads before its first write. */
   readonly revision: number;
   /** True if it runs as part of apply, and so blocks the log. */
@@ -41,48 +41,48 @@ export interface Run {
   hasWritten: boolean;
 }
 
-export function beginRun(state: KeyspaceState, rights: Authorizer, isApplied = false): Run {
+export function beginRun(state: KeyspaceState, authorizer: Authorizer, isApplied = false): Run {
   const { revision } = state;
-  return { state, rights, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
+  return { state, authorizer, revision, isApplied, oldest: revision, growth: 0, hasWritten: false };
 }
 
 /** Executes an operation and writes its response, without a header. Without `reply`, as on followers, ranges are skipped. */
 export function* execute(run: Run, operation: Operation, reply: Reply | undefined): Work<void> {
-  if (!run.rights.isRoot) yield* authorize(run, operation);
-  if (run.isApplied && operation.kind === "txn" && (yield* isTooMuchEffort(run.state, operation)))
-    throw ERRORS.tooMuchEffort;
+  if (!run.authorizer.isRoot) yield* authorize(run, operation);
+  if (run.isApplied && operation.kind === "txn" && (yield* exceedsCostLimit(run.state, operation)))
+    throw ERRORS.txnTooCostly;
   // etcd looks at the lease of a put first, unless it is inside a transaction.
   if (operation.kind === "put") requireGranted(run.state, operation.request.lease);
   const step = operation.kind === "txn" ? yield* decide(run, operation) : check(run, operation);
   if (run.growth > MAX_GROWTH) throw ERRORS.requestTooLarge;
-  if (run.growth > 0) run.state.requireRoom(run.growth);
-  yield* carryOut(run, step, reply);
+  if (run.growth > 0) run.state.requireQuota(run.growth);
+  yield* executeStep(run, step, reply);
   if (run.hasWritten) run.state.endRevision();
 }
 
 /** Checks both branches, so that the result reveals nothing about unreadable data. Each lease is checked only once, because this blocks apply. */
 export function* authorize(run: Run, operation: Operation, checkedLeases = new IdMap<true>()): Work<void> {
-  const { rights, state } = run;
+  const { authorizer, state } = run;
   if (operation.kind === "txn") {
-    for (const { span } of operation.compares) rights.requireRead(span);
+    for (const { span } of operation.compares) authorizer.requireRead(span);
     for (const inner of [...operation.success, ...operation.failure]) yield* authorize(run, inner, checkedLeases);
     yield;
     return;
   }
-  if (operation.kind !== "range") rights.requireWrite(operation.span);
-  if (operation.kind === "range" || operation.request.prevKv) rights.requireRead(operation.span);
+  if (operation.kind !== "range") authorizer.requireWrite(operation.span);
+  if (operation.kind === "range" || operation.request.prevKv) authorizer.requireRead(operation.span);
   if (operation.kind !== "put" || checkedLeases.has(operation.request.lease)) return;
   checkedLeases.set(operation.request.lease, true);
-  yield* requireLease(state, rights, operation.request.lease);
+  yield* requireLease(state, authorizer, operation.request.lease);
 }
 
 /** Using a lease requires write permission on all its keys. */
-export function* requireLease(state: KeyspaceState, rights: Authorizer, id: bigint): Work<void> {
-  rights.requireUser();
-  if (rights.isRoot) return;
+export function* requireLease(state: KeyspaceState, authorizer: Authorizer, id: bigint): Work<void> {
+  authorizer.requireUser();
+  if (authorizer.isRoot) return;
   const endsStep = keyCounter();
   for (const { key } of state.leases.get(id)?.keys ?? []) {
-    rights.requireWrite(single(key));
+    authorizer.requireWrite(single(key));
     if (endsStep(key)) yield;
   }
 }
@@ -91,10 +91,10 @@ function* decide(run: Run, { compares, success, failure }: Transaction): Work<St
   let succeeded = true;
   for (const { span, request } of compares) {
     const byValue = request.target === CompareTarget.VALUE;
-    let verdict: boolean | undefined;
-    const visit = (_: string, version: Version) => (verdict = holds(request, difference(run.state, request, version)));
+    let result: boolean | undefined;
+    const visit = (_: string, version: Version) => (result = holds(request, difference(run.state, request, version)));
     yield* eachLive(run.state, span, run.revision, visit, byValue ? 1 : STEP_KEYS);
-    succeeded = verdict ?? (!byValue && holds(request, difference(run.state, request, undefined)));
+    succeeded = result ?? (!byValue && holds(request, difference(run.state, request, undefined)));
     if (byValue || !span.isSingle) yield;
     if (!succeeded) break;
   }
@@ -159,7 +159,7 @@ function requireGranted({ leases }: KeyspaceState, lease: bigint): void {
 
 const presentOf = (run: Run): number => run.revision + Number(run.hasWritten);
 
-function* carryOut(run: Run, step: Step, reply: Reply | undefined): Work<void> {
+function* executeStep(run: Run, step: Step, reply: Reply | undefined): Work<void> {
   switch (step.kind) {
     case "range":
       if (reply !== undefined) yield* range(run.state, step, presentOf(run), reply);
@@ -175,7 +175,7 @@ function* carryOut(run: Run, step: Step, reply: Reply | undefined): Work<void> {
       for (const [at, inner] of step.steps.entries()) {
         if (at > 0) yield;
         const response = reply?.inner();
-        yield* carryOut(run, inner, response);
+        yield* executeStep(run, inner, response);
         if (reply === undefined || response === undefined) continue;
         response.field(1, reply.inner().number(3, inner.kind === "txn" ? 0 : presentOf(run)));
         reply.field(3, reply.inner().field(RESPONSE_FIELD[inner.kind], response));

@@ -11,16 +11,16 @@ import { ROW_OVERHEAD } from "./rows.js";
 import type { Span } from "./span.js";
 
 /** One scan of a key range, with its visits per key and its reads per value. */
-interface Pass {
+interface Scan {
   readonly span: Span;
-  readonly looks: number;
+  readonly visits: number;
   readonly reads: number;
   /** Default: the newest. */
   readonly revision?: number;
 }
 
 interface Parts {
-  readonly passes: Pass[];
+  readonly scans: Scan[];
   /** The key and value lengths of its puts, which later scans may visit. */
   readonly puts: (readonly [key: number, value: number])[];
 }
@@ -30,68 +30,68 @@ const SORT = { looks: 3, reads: 32 } as const;
 const VALUE_UNITS = 6 << 10;
 
 /** About one second of work, plus three scans of all keys. */
-export const allowedEffort = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
+export const maxTxnCost = ({ bytes }: KeyspaceState): number => 2 ** 22 + Math.floor(bytes / 64);
 
-const costOf = ({ looks, reads }: Pass, keyBytes: number, valueBytes: number): number =>
-  looks * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
+const costOf = ({ visits, reads }: Scan, keyBytes: number, valueBytes: number): number =>
+  visits * (1 + (keyBytes >> 8)) + reads * (8 + (valueBytes >> 8));
 
-function passOf({ span, request: { sortTarget, revision } }: OperationOf<"range">): Pass {
-  const looks = sortTarget === SortTarget.BY_KEY ? 1 : SORT.looks;
+function scanOf({ span, request: { sortTarget, revision } }: OperationOf<"range">): Scan {
+  const visits = sortTarget === SortTarget.BY_KEY ? 1 : SORT.looks;
   const reads = sortTarget === SortTarget.BY_VALUE ? SORT.reads : 0;
-  return { span, looks, reads, revision: revision > 0 ? revision : Infinity };
+  return { span, visits, reads, revision: revision > 0 ? revision : Infinity };
 }
 
-function gather(one: Operation, parts: Parts = { passes: [], puts: [] }): Parts {
+function gather(one: Operation, parts: Parts = { scans: [], puts: [] }): Parts {
   if (one.kind === "txn") {
     for (const { span, request } of one.compares) {
       const reads = Number(request.target === CompareTarget.VALUE);
-      if (reads > 0 || !span.isSingle) parts.passes.push({ span, looks: 1, reads });
+      if (reads > 0 || !span.isSingle) parts.scans.push({ span, visits: 1, reads });
     }
     for (const inner of [...one.success, ...one.failure]) gather(inner, parts);
   } else if (one.kind === "put") parts.puts.push([one.request.key.length, one.request.value.length]);
   else if (!one.span.isSingle)
-    parts.passes.push(one.kind === "range" ? passOf(one) : { span: one.span, looks: 1, reads: 0 });
+    parts.scans.push(one.kind === "range" ? scanOf(one) : { span: one.span, visits: 1, reads: 0 });
   return parts;
 }
 
 /** Whether it compares or sorts the values of a range. */
 export const readsManyValues = (operation: Operation): boolean =>
-  gather(operation).passes.some(({ reads, span }) => reads > 0 && !span.isSingle);
+  gather(operation).scans.some(({ reads, span }) => reads > 0 && !span.isSingle);
 
 /** An upper bound for the extra cost if pending writes are applied first. `units` counts one per key and per 256 bytes. */
-export function effortOnUnseen(operation: Operation, units: number): number {
-  const mostOf = (pass: Pass) => (pass.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(pass, 0, 0));
-  return gather(operation).passes.reduce((sum, pass) => sum + mostOf(pass), 0);
+export function costOfPending(operation: Operation, units: number): number {
+  const mostOf = (scan: Scan) => (scan.span.isSingle ? Math.min(units, VALUE_UNITS) : units * costOf(scan, 0, 0));
+  return gather(operation).scans.reduce((sum, scan) => sum + mostOf(scan), 0);
 }
 
 /** Scans only if the keyspace is large enough to exceed the limit, since a follower has no other reason to read the ranges. */
-export function* isTooMuchEffort(state: KeyspaceState, transaction: Transaction): Work<boolean> {
-  const { passes, puts } = gather(transaction);
+export function* exceedsCostLimit(state: KeyspaceState, transaction: Transaction): Work<boolean> {
+  const { scans, puts } = gather(transaction);
   // Each key has a row, so this is at least one for each key and for each 256 bytes of keys and values.
   let units = state.bytes / Math.min(ROW_OVERHEAD, 256);
   for (const [key, value] of puts) units += 1 + ((key + value) >> 8);
-  const most = passes.reduce((sum, pass) => sum + units * costOf(pass, 0, 0), 0);
-  return most > allowedEffort(state) && (yield* effortOf(state, transaction)) > allowedEffort(state);
+  const most = scans.reduce((sum, scan) => sum + units * costOf(scan, 0, 0), 0);
+  return most > maxTxnCost(state) && (yield* txnCost(state, transaction)) > maxTxnCost(state);
 }
 
 /** The cost of both branches. Counting stops above the limit, and each value counts as at least `leastBytes`. */
-export function* effortOf(state: KeyspaceState, operation: Operation, leastBytes = 0): Work<number> {
-  const { passes, puts } = gather(operation);
-  const [allowed, endsStep] = [allowedEffort(state), keyCounter()];
-  let effort = 0;
-  for (const pass of passes) {
-    const { start, end, isSingle } = pass.span;
-    if (!isSingle) for (const [key, value] of puts) effort += costOf(pass, key, value);
+export function* txnCost(state: KeyspaceState, operation: Operation, leastBytes = 0): Work<number> {
+  const { scans, puts } = gather(operation);
+  const [allowed, endsStep] = [maxTxnCost(state), keyCounter()];
+  let cost = 0;
+  for (const scan of scans) {
+    const { start, end, isSingle } = scan.span;
+    if (!isSingle) for (const [key, value] of puts) cost += costOf(scan, key, value);
     // Deleted keys count too, because a scan has to skip them.
     for (const slice of state.index.slices(start, end)) {
       for (const history of slice) {
-        const size = liveAt(history, pass.revision ?? Infinity)?.size;
-        effort += costOf(pass, history.key.length, size === undefined ? 0 : Math.max(leastBytes, size));
-        if (effort > allowed) return effort;
+        const size = liveAt(history, scan.revision ?? Infinity)?.size;
+        cost += costOf(scan, history.key.length, size === undefined ? 0 : Math.max(leastBytes, size));
+        if (cost > allowed) return cost;
         if (endsStep(history.key)) yield;
       }
     }
     yield;
   }
-  return effort;
+  return cost;
 }

@@ -2,7 +2,7 @@
 import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import type { VirtualTime } from "@rhea/testkit";
-import type { Committed, Group, GroupMember, Proposer, RowWalk, Rows } from "../host.js";
+import type { Committed, Group, GroupMember, Proposer, RowIterator, Rows } from "../host.js";
 import type { Keyspaces } from "../keyspaces.js";
 import type { Replica } from "../serve/replica.js";
 
@@ -134,7 +134,7 @@ export class MemoryPeer implements Group, Rows {
     this.#pending.set(key, value && Buffer.from(value));
   }
 
-  walk(prefix: string): RowWalk {
+  scan(prefix: string): RowIterator {
     const rows = [...this.published].filter(([key]) => key.startsWith(prefix)).map(([key, value]) => ({ key, value }));
     rows.sort((a, b) => (a.key < b.key ? -1 : 1));
     return { next: async () => rows.splice(0, 128), close: async () => undefined };

@@ -9,7 +9,7 @@ import { ChangeHistory } from "./change-history.js";
 const SPAN = { start: "k", end: "k99", isSingle: false };
 
 function emptyState(): KeyspaceState {
-  const rows = { get: () => undefined, put: () => undefined, walk: () => assert.fail("no rows are read") };
+  const rows = { get: () => undefined, put: () => undefined, scan: () => assert.fail("no rows are read") };
   return new KeyspaceState(rows, () => undefined);
 }
 
@@ -119,7 +119,7 @@ describe("the trail of a watcher that is behind", function () {
       for (let n = 0; n < 20; n++) call.send({ createRequest: { key: keyOf(n), rangeEnd: "l", startRevision } });
       for (let n = 0; n < 400; n++) await put(n);
       assert.deepEqual(
-        [...streams].map(({ behind }) => behind.size),
+        [...streams].map(({ unsynced: behind }) => behind.size),
         [0],
       );
       assert.ok(counts.walks <= mostWalks, `${counts.walks} walks`);

@@ -6,7 +6,7 @@ import { Queue } from "@rhea/common/admission";
 import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import { STEP_KEYS, costOfKey, keyCounter, type Work } from "../work.js";
-import { changesSince, since, type Stride } from "./events.js";
+import { changesSince, since, type ChangeBatch } from "./events.js";
 
 /** How many changes (of short keys) are recorded after the scan began. */
 const FOLLOWED_KEYS = 32_768;
@@ -19,7 +19,7 @@ export class ChangeHistory {
   readonly #span: Span;
   readonly #from: number;
   /** All changes of the span from `#from` on. */
-  #found: Stride | undefined;
+  #found: ChangeBatch | undefined;
   /** Entries with changes of any keys, up to the revision `#end`. The first may overlap what was found. */
   readonly #later = new Queue<readonly Change[]>();
   #end: number;
@@ -47,8 +47,8 @@ export class ChangeHistory {
   }
 
   /** As {@link changesSince}. */
-  *read(from: number): Work<Stride> {
-    const { changes, to } = this.#found ?? (yield* this.#walk());
+  *read(from: number): Work<ChangeBatch> {
+    const { changes, to } = this.#found ?? (yield* this.#scan());
     this.#found = undefined;
     const endsStep = keyCounter(4 * STEP_KEYS);
     for (let entry; (entry = this.#later.shift()) !== undefined;) {
@@ -61,7 +61,7 @@ export class ChangeHistory {
     return { changes: since(changes, from), to: this.#end };
   }
 
-  *#walk(): Work<Stride> {
+  *#scan(): Work<ChangeBatch> {
     const present = this.#end;
     const found = yield* changesSince(this.#state, this.#span, this.#from);
     if (found.to < present) {

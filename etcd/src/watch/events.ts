@@ -7,7 +7,7 @@ import type { Span } from "../state/span.js";
 import { STEP_KEYS, sortInSteps, type Work } from "../work.js";
 
 /** A watcher's options, other than its key range. */
-export interface Taste {
+export interface WatchFilter {
   readonly wantsPuts: boolean;
   readonly wantsDeletions: boolean;
   readonly wantsPrevious: boolean;
@@ -28,15 +28,15 @@ export interface Page {
 /** A response ends with the revision that exceeds this size. With `fragment`, it ends before the event that does. */
 const PAGE = { bytes: 1 << 20, weight: 512 << 10 } as const;
 /** An unsynced watcher catches up by at most this many revisions, and about this many changes, at a time. */
-const STRIDE = 32_768;
+const BATCH_SIZE = 32_768;
 
-export const tasteKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragments }: Taste): number =>
+export const filterKey = ({ wantsPuts, wantsDeletions, wantsPrevious, takesFragments }: WatchFilter): number =>
   Number(wantsPuts) + 2 * Number(wantsDeletions) + 4 * Number(wantsPrevious) + 8 * Number(takesFragments);
 
 /** Filters changes and divides them into responses. Events up to the revision `compacted` have no `prev_kv`. */
 export function* pagesOf(
   changes: readonly Change[],
-  taste: Taste,
+  filter: WatchFilter,
   compacted: number,
   host: Pick<Host, "heapLimitBytes">,
 ): Work<Page[]> {
@@ -45,12 +45,12 @@ export function* pagesOf(
   for (const [at, { version, previous }] of changes.entries()) {
     if (at % STEP_KEYS === STEP_KEYS - 1) yield;
     const isDeletion = version.count === 0;
-    if (!(isDeletion ? taste.wantsDeletions : taste.wantsPuts)) continue;
+    if (!(isDeletion ? filter.wantsDeletions : filter.wantsPuts)) continue;
     const event = new Reply().number(1, Number(isDeletion)).field(2, version);
-    if (taste.wantsPrevious && previous !== undefined && version.revision > compacted) event.field(3, previous);
+    if (filter.wantsPrevious && previous !== undefined && version.revision > compacted) event.field(3, previous);
     const isFragment = version.revision === revision;
     const isFull = events.size + event.size > PAGE.bytes || events.weight > PAGE.weight;
-    if (events.size > 0 && isFull && (!isFragment || taste.takesFragments)) {
+    if (events.size > 0 && isFull && (!isFragment || filter.takesFragments)) {
       pages.push({ events, revision, isFragment });
       events = Reply.onHeapOf(host);
     }
@@ -62,7 +62,7 @@ export function* pagesOf(
 }
 
 /** Changes in order, complete up to the revision `to`. */
-export interface Stride {
+export interface ChangeBatch {
   readonly changes: Change[];
   readonly to: number;
 }
@@ -71,16 +71,16 @@ export const since = (changes: readonly Change[], revision: number): Change[] =>
   changes.slice(firstWhere(changes, ({ version }) => version.revision >= revision));
 
 /** The changes of a key range from a revision on. The result is valid only if `from` is still uncompacted afterwards. */
-export function* changesSince(state: KeyspaceState, span: Span, from: number): Work<Stride> {
-  let to = Math.min(state.revision, from + STRIDE);
+export function* changesSince(state: KeyspaceState, span: Span, from: number): Work<ChangeBatch> {
+  let to = Math.min(state.revision, from + BATCH_SIZE);
   let changes: Change[] = [];
   yield* state.index.visitChanged(span, from, (history) => {
     const { versions } = history;
     const after = (bound: number) => firstWhere(versions, ({ revision }) => revision > bound);
     const own = versions.slice(after(from - 1), after(to));
     for (const version of own) changes.push(changeOf(history, version));
-    if (to > from && changes.length > 2 * STRIDE) {
-      to = endOfStride(changes, from);
+    if (to > from && changes.length > 2 * BATCH_SIZE) {
+      to = endOfBatch(changes, from);
       changes = changes.filter(({ version }) => version.revision <= to);
     }
     return own.length;
@@ -90,9 +90,9 @@ export function* changesSince(state: KeyspaceState, span: Span, from: number): W
 }
 
 /** The last revision whose changes still fit in one batch, and at least `from`. */
-function endOfStride(changes: readonly Change[], from: number): number {
-  const counts = new Uint32Array(STRIDE + 1);
+function endOfBatch(changes: readonly Change[], from: number): number {
+  const counts = new Uint32Array(BATCH_SIZE + 1);
   for (const { version } of changes) counts[version.revision - from] = (counts[version.revision - from] ?? 0) + 1;
   let sum = 0;
-  return from + Math.max(0, counts.findIndex((count) => (sum += count) > STRIDE) - 1);
+  return from + Math.max(0, counts.findIndex((count) => (sum += count) > BATCH_SIZE) - 1);
 }

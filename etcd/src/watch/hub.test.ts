@@ -194,7 +194,7 @@ describe("watchers", function () {
     const before = queryObjects(WatchStream, { format: "count" });
     for (let count = 0; count < 100; count++) (await rig.at(1).watch({ key: "k", startRevision: 1 })).cancel();
     const kept = queryObjects(WatchStream, { format: "count" }) - before;
-    assert.equal(rig.peer(1).replica.backlog.hasRoom, false);
+    assert.equal(rig.peer(1).replica.backlog.hasCapacity, false);
     assert.ok(kept < 10, `${kept} streams`);
   });
 
@@ -206,7 +206,7 @@ describe("watchers", function () {
       for (const count of [1, 40_000, 1, 1]) {
         for (const key of keysUpTo(count)) state.put(key, Uint8Array.of(), 0n, undefined);
         state.endRevision();
-        hub.handOut(state.takeChanges());
+        hub.publish(state.takeChanges());
       }
       return false;
     }, "apply");
@@ -305,7 +305,7 @@ describe("watchers", function () {
       await rig.time.advance(100);
       assert.deepEqual(revisionsOf(quick), due);
       assert.ok(slow.receivedBytes < 2 * LARGE.length);
-      assert.equal([...rig.peer(1).replica.streams].filter(({ behind }) => behind.size > 0).length, 1);
+      assert.equal([...rig.peer(1).replica.streams].filter(({ unsynced: behind }) => behind.size > 0).length, 1);
       slow.readOn();
       await rig.time.advance(100);
       assert.deepEqual(revisionsOf(slow), due);

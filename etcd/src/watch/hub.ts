@@ -13,23 +13,23 @@ import type { Change, KeyspaceState } from "../state/keyspace-state.js";
 import { contains, type Span } from "../state/span.js";
 import { ERRORS } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, perform, type Work } from "../work.js";
-import { pagesOf, since, tasteKey, type Page, type Taste } from "./events.js";
+import { pagesOf, since, filterKey, type Page, type WatchFilter } from "./events.js";
 import { ChangeHistory } from "./change-history.js";
 
 /** One stream, as its watchers see it. */
 export interface Listener {
   /** Whether more events may be queued for it. */
-  readonly hasRoom: boolean;
+  readonly hasCapacity: boolean;
   deliver(watcher: Watcher, pages: readonly Page[]): void;
   /** The watcher's next revision is compacted: it has to be removed. */
   onCompacted(watcher: Watcher): void;
   /** Its unsynced watchers, longest waiting first. Maintained by the hub. */
-  readonly behind: Set<Watcher>;
+  readonly unsynced: Set<Watcher>;
   /** Synced watchers have received all events up to this revision. Return true to be called again after the next round. */
   onProgress(revision: number): boolean;
 }
 
-export interface Watcher extends Taste {
+export interface Watcher extends WatchFilter {
   readonly span: Span;
   readonly listener: Listener;
   /** The lowest revision that it may still receive. An unsynced watcher has received all events below it. */
@@ -38,23 +38,23 @@ export interface Watcher extends Taste {
   readonly mendsTo: number;
   isRemoved: boolean;
   /** Cached by the hub, so that closing a stream does not have to hash the keys of all its watchers. */
-  audience?: Audience;
+  group?: WatcherGroup;
 }
 
 /** The watchers of one key or range. */
-interface Audience extends Span {
+interface WatcherGroup extends Span {
   readonly name: string;
   readonly watchers: Set<Watcher>;
 }
 
 /** With this many watchers in a group, events are encoded once, if they are within `bytes` or take no more memory that way. */
-const CROWD = { watchers: 4, bytes: 64 << 10 } as const;
+const SHARED_ENCODING = { watchers: 4, bytes: 64 << 10 } as const;
 /** If more changes wait for a round, they are dropped and all watchers become unsynced. */
 const WAITING_CHANGES = 32_768;
 /** The same limit for the size of their keys, which are unaccounted for once compacted. */
 const WAITING_KEYS_HEAP_RATIO = 1 / 32;
 /** Extra consecutive catch-up batches for a watcher that lacks only the changes applied during its last batch. */
-const SPURTS = 4;
+const EXTRA_BATCHES = 4;
 const weightOf = ({ start, end }: Span): number => 768 + 2 * (start.length + end.length);
 /** V8 hashes a string of over 16,383 characters by its length alone, and in many versions a number by its value. A caller could make all names in a Map collide. */
 function hashable(name: string): string {
@@ -63,7 +63,7 @@ function hashable(name: string): string {
 }
 const nameOf = ({ start, end, isSingle }: Span): string => hashable(isSingle ? start : `${start}\u0100${end}`);
 
-interface Means {
+interface Dependencies {
   readonly host: Pick<Host, "rng" | "heapLimitBytes">;
   readonly state: KeyspaceState;
   readonly tenant: Tenant;
@@ -84,7 +84,7 @@ class Feed {
   ended: number;
   isRunning = false;
   /** The cache for unsynced watchers. */
-  trail: ChangeHistory | undefined;
+  history: ChangeHistory | undefined;
   readonly awaitingProgress = new Set<Listener>();
 
   constructor(revision: number) {
@@ -93,19 +93,19 @@ class Feed {
 }
 
 export class WatchHub {
-  readonly #means: Means;
-  readonly #ofKeys = new Map<string, Audience>();
-  readonly #ofRanges = new Map<string, Audience>();
+  readonly #deps: Dependencies;
+  readonly #ofKeys = new Map<string, WatcherGroup>();
+  readonly #ofRanges = new Map<string, WatcherGroup>();
   /** Invariant: holds the values of `#ofRanges`. */
-  readonly #rangeTree: RangeTree<Audience>;
+  readonly #rangeTree: RangeTree<WatcherGroup>;
   /** Streams with an unsynced watcher that may be able to take events. */
   readonly #lagging = new Set<Listener>();
   #feed: Feed | undefined;
   #isCatchingUp = false;
 
-  constructor(means: Means) {
-    this.#means = means;
-    this.#rangeTree = new RangeTree(means.host.rng);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#rangeTree = new RangeTree(deps.host.rng);
   }
 
   /** Whether synced watchers have received the events of all entries. */
@@ -113,34 +113,34 @@ export class WatchHub {
     return this.#feed?.isRunning !== true;
   }
 
-  takes(span: Span): boolean {
-    return this.#means.tenant.budgets.watchers.canReserve(weightOf(span));
+  canAdd(span: Span): boolean {
+    return this.#deps.tenant.budgets.watchers.canReserve(weightOf(span));
   }
 
   add(watcher: Watcher): void {
     const { span } = watcher;
-    const audiences = span.isSingle ? this.#ofKeys : this.#ofRanges;
+    const groups = span.isSingle ? this.#ofKeys : this.#ofRanges;
     const name = nameOf(span);
-    const audience = (watcher.audience = audiences.get(name) ?? { ...span, name, watchers: new Set() });
-    audiences.set(name, audience);
-    if (!span.isSingle && audience.watchers.size === 0) this.#rangeTree.add(audience);
-    audience.watchers.add(watcher);
-    this.#means.tenant.budgets.watchers.reserve(weightOf(span));
-    this.#feed ??= new Feed(this.#means.state.revision);
-    this.#leaveBehind(watcher);
+    const group = (watcher.group = groups.get(name) ?? { ...span, name, watchers: new Set() });
+    groups.set(name, group);
+    if (!span.isSingle && group.watchers.size === 0) this.#rangeTree.add(group);
+    group.watchers.add(watcher);
+    this.#deps.tenant.budgets.watchers.reserve(weightOf(span));
+    this.#feed ??= new Feed(this.#deps.state.revision);
+    this.#markUnsynced(watcher);
   }
 
   remove(watcher: Watcher): void {
-    const { span, listener, audience } = watcher;
-    if (audience?.watchers.delete(watcher) !== true) return;
-    if (audience.watchers.size === 0) {
-      (span.isSingle ? this.#ofKeys : this.#ofRanges).delete(audience.name);
-      this.#rangeTree.delete(audience);
+    const { span, listener, group } = watcher;
+    if (group?.watchers.delete(watcher) !== true) return;
+    if (group.watchers.size === 0) {
+      (span.isSingle ? this.#ofKeys : this.#ofRanges).delete(group.name);
+      this.#rangeTree.delete(group);
     }
     watcher.isRemoved = true;
-    listener.behind.delete(watcher);
-    if (listener.behind.size === 0) this.#lagging.delete(listener);
-    this.#means.tenant.budgets.watchers.release(weightOf(span));
+    listener.unsynced.delete(watcher);
+    if (listener.unsynced.size === 0) this.#lagging.delete(listener);
+    this.#deps.tenant.budgets.watchers.release(weightOf(span));
     if (this.#ofKeys.size + this.#ofRanges.size === 0) this.#feed = undefined;
   }
 
@@ -154,13 +154,13 @@ export class WatchHub {
     return this.#feed?.ended ?? 0;
   }
 
-  tellProgress(listener: Listener): void {
+  notifyProgress(listener: Listener): void {
     if (listener.onProgress(this.progress)) this.#feed?.awaitingProgress.add(listener);
   }
 
   /** Takes the changes of an entry. */
-  handOut(changes: readonly Change[]): void {
-    const { host, state, tenant, onError } = this.#means;
+  publish(changes: readonly Change[]): void {
+    const { host, state, tenant, onError } = this.#deps;
     const feed = this.#feed;
     if (feed === undefined || changes.length === 0) return;
     for (const { key } of changes) feed.keyBytes += key.length;
@@ -169,23 +169,23 @@ export class WatchHub {
     else feed.entries.push(changes);
     feed.changeCount += changes.length;
     feed.applied = state.revision;
-    feed.trail?.follow(changes);
+    feed.history?.follow(changes);
     if (feed.isRunning) return;
     feed.isRunning = true;
     perform(tenant, this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
   }
 
   /** Frees the catch-up cache, whose memory is unaccounted for. */
-  forgetIdleTrail(): void {
-    if (this.#feed !== undefined && !this.#isCatchingUp) this.#feed.trail = undefined;
+  clearIdleHistory(): void {
+    if (this.#feed !== undefined && !this.#isCatchingUp) this.#feed.history = undefined;
   }
 
   /** Resumes catch-up, after backpressure on a stream or the keyspace has ended. */
   wake(listener?: Listener): void {
-    if (listener !== undefined && listener.behind.size > 0) this.#lagging.add(listener);
+    if (listener !== undefined && listener.unsynced.size > 0) this.#lagging.add(listener);
     if (this.#isCatchingUp || this.#lagging.size === 0) return;
     this.#isCatchingUp = true;
-    perform(this.#means.tenant, this.#catchUp(), this.#means.onError, { lane: "bulk" });
+    perform(this.#deps.tenant, this.#catchUp(), this.#deps.onError, { lane: "bulk" });
   }
 
   /** An exception here ends all watchers, and with them the feed. */
@@ -193,94 +193,94 @@ export class WatchHub {
     while (feed.changeCount > 0) {
       const changes = feed.entries.length === 1 ? (feed.entries[0] ?? []) : feed.entries.flat();
       [feed.entries, feed.changeCount, feed.keyBytes, feed.begun] = [[], 0, 0, feed.applied];
-      if (changes.length === 0) yield* this.#leaveAllBehind(feed.ended + 1);
+      if (changes.length === 0) yield* this.#markAllUnsynced(feed.ended + 1);
       if (this.#ofKeys.size > 0) yield* this.#toKeys(changes);
       if (this.#ofRanges.size > 0) yield* this.#toRanges(changes);
       feed.ended = feed.begun;
       for (const listener of [...feed.awaitingProgress]) {
         feed.awaitingProgress.delete(listener);
-        this.tellProgress(listener);
+        this.notifyProgress(listener);
         yield;
       }
     }
     feed.isRunning = false;
   }
 
-  *#leaveAllBehind(from: number): Work<void> {
-    for (const audiences of [this.#ofKeys, this.#ofRanges]) {
-      for (const { watchers } of audiences.values()) {
+  *#markAllUnsynced(from: number): Work<void> {
+    for (const groups of [this.#ofKeys, this.#ofRanges]) {
+      for (const { watchers } of groups.values()) {
         for (const watcher of watchers) {
           yield;
-          this.#leaveBehind(watcher, from);
+          this.#markUnsynced(watcher, from);
         }
       }
     }
   }
 
   *#toKeys(changes: readonly Change[]): Work<void> {
-    const byAudience = new Map<Audience, Change[]>();
+    const byGroup = new Map<WatcherGroup, Change[]>();
     const endsStep = keyCounter();
     for (const change of changes) {
       if (endsStep(change.key)) yield;
-      const audience = this.#ofKeys.get(hashable(change.key));
-      if (audience === undefined) continue;
-      if (byAudience.get(audience)?.push(change) === undefined) byAudience.set(audience, [change]);
+      const group = this.#ofKeys.get(hashable(change.key));
+      if (group === undefined) continue;
+      if (byGroup.get(group)?.push(change) === undefined) byGroup.set(group, [change]);
     }
-    for (const [audience, own] of byAudience) yield* this.#toAudience(audience, own);
+    for (const [group, own] of byGroup) yield* this.#toGroup(group, own);
   }
 
   *#toRanges(changes: readonly Change[]): Work<void> {
     const endsStep = keyCounter(4 * STEP_KEYS);
-    const affected = new Set<Audience>();
+    const affected = new Set<WatcherGroup>();
     for (const { key } of changes) {
       if (endsStep(key)) yield;
-      for (const audience of this.#rangeTree.holding(key)) {
-        affected.add(audience);
+      for (const group of this.#rangeTree.holding(key)) {
+        affected.add(group);
         if (endsStep(key)) yield;
       }
     }
     // The changes are listed for one range at a time, because overlapping ranges would multiply their memory.
-    for (const audience of affected) {
+    for (const group of affected) {
       let own: Change[] | undefined;
       for (const change of changes) {
-        if (contains(audience, change.key)) (own ??= []).push(change);
+        if (contains(group, change.key)) (own ??= []).push(change);
         if (endsStep(change.key)) yield;
       }
-      if (own !== undefined) yield* this.#toAudience(audience, own);
+      if (own !== undefined) yield* this.#toGroup(group, own);
     }
   }
 
-  *#toAudience({ watchers }: Audience, changes: readonly Change[]): Work<void> {
+  *#toGroup({ watchers }: WatcherGroup, changes: readonly Change[]): Work<void> {
     const [first, last] = [changes[0]?.version.revision ?? 0, changes.at(-1)?.version.revision ?? 0];
-    const byTaste: (readonly Page[] | undefined)[] = [];
+    const byFilter: (readonly Page[] | undefined)[] = [];
     for (const watcher of watchers) {
       yield;
       const { listener } = watcher;
-      if (watcher.next > last || listener.behind.has(watcher)) continue;
-      if (!listener.hasRoom || !this.#means.backlog.hasRoom) {
-        this.#leaveBehind(watcher, first);
+      if (watcher.next > last || listener.unsynced.has(watcher)) continue;
+      if (!listener.hasCapacity || !this.#deps.backlog.hasCapacity) {
+        this.#markUnsynced(watcher, first);
         continue;
       }
       // In a huge round, keep the responses for only one filter at a time.
-      if (changes.length > WAITING_CHANGES && byTaste[tasteKey(watcher)] === undefined) byTaste.length = 0;
+      if (changes.length > WAITING_CHANGES && byFilter[filterKey(watcher)] === undefined) byFilter.length = 0;
       const pages =
         watcher.next > first
-          ? yield* pagesOf(since(changes, watcher.next), watcher, 0, this.#means.host)
-          : (byTaste[tasteKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
-      if (pages[0]?.isRead === true) this.#means.group.noteRead(pages[0].events.size);
+          ? yield* pagesOf(since(changes, watcher.next), watcher, 0, this.#deps.host)
+          : (byFilter[filterKey(watcher)] ??= yield* this.#pagesFor(watchers.size, changes, watcher));
+      if (pages[0]?.isRead === true) this.#deps.group.noteRead(pages[0].events.size);
       // Until the round ends, progress would name a revision below these events.
       watcher.next = Math.max(watcher.next, (pages.at(-1)?.revision ?? 0) + 1);
       if (!watcher.isRemoved) listener.deliver(watcher, pages);
     }
   }
 
-  *#pagesFor(watchers: number, changes: readonly Change[], taste: Taste): Work<readonly Page[]> {
-    const pages = yield* pagesOf(changes, taste, 0, this.#means.host);
+  *#pagesFor(watchers: number, changes: readonly Change[], filter: WatchFilter): Work<readonly Page[]> {
+    const pages = yield* pagesOf(changes, filter, 0, this.#deps.host);
     const [page] = pages;
-    if (watchers < CROWD.watchers || page === undefined || pages.length > 1) return pages;
-    if (page.events.size > Math.max(CROWD.bytes, page.events.weight)) return pages;
+    if (watchers < SHARED_ENCODING.watchers || page === undefined || pages.length > 1) return pages;
+    if (page.events.size > Math.max(SHARED_ENCODING.bytes, page.events.weight)) return pages;
     try {
-      const events = yield* readOnce(page.events, (version) => this.#means.state.read(version));
+      const events = yield* readOnce(page.events, (version) => this.#deps.state.read(version));
       return [{ ...page, events, isRead: true }];
     } catch (error) {
       // That must end only the calls of these watchers.
@@ -290,10 +290,10 @@ export class WatchHub {
   }
 
   /** `from`: the first revision that the watcher, if it was synced, has not received. */
-  #leaveBehind(watcher: Watcher, from = watcher.next): void {
-    if (watcher.isRemoved || watcher.listener.behind.has(watcher) || watcher.next > this.#means.state.revision) return;
+  #markUnsynced(watcher: Watcher, from = watcher.next): void {
+    if (watcher.isRemoved || watcher.listener.unsynced.has(watcher) || watcher.next > this.#deps.state.revision) return;
     watcher.next = Math.max(watcher.next, from);
-    watcher.listener.behind.add(watcher);
+    watcher.listener.unsynced.add(watcher);
     this.wake(watcher.listener);
   }
 
@@ -301,14 +301,14 @@ export class WatchHub {
   *#catchUp(): Work<void> {
     try {
       for (const listener of this.#lagging) {
-        if (!this.#means.backlog.hasRoom) return;
+        if (!this.#deps.backlog.hasCapacity) return;
         this.#lagging.delete(listener);
-        const [watcher] = listener.behind;
-        if (watcher === undefined || !listener.hasRoom) continue;
+        const [watcher] = listener.unsynced;
+        if (watcher === undefined || !listener.hasCapacity) continue;
         yield* this.#advance(watcher);
-        for (let left = SPURTS; left > 0 && this.#maySpurt(watcher); left--) yield* this.#advance(watcher);
-        if (listener.behind.size > 0) this.#lagging.add(listener);
-        else this.tellProgress(listener);
+        for (let left = EXTRA_BATCHES; left > 0 && this.#canContinue(watcher); left--) yield* this.#advance(watcher);
+        if (listener.unsynced.size > 0) this.#lagging.add(listener);
+        else this.notifyProgress(listener);
         yield;
       }
     } finally {
@@ -316,22 +316,22 @@ export class WatchHub {
     }
   }
 
-  #maySpurt(watcher: Watcher): boolean {
-    const [{ listener, span, next }, trail] = [watcher, this.#feed?.trail];
-    const hasRoom = listener.hasRoom && this.#means.backlog.hasRoom;
-    return hasRoom && listener.behind.has(watcher) && trail?.covers(span, next) === true;
+  #canContinue(watcher: Watcher): boolean {
+    const [{ listener, span, next }, history] = [watcher, this.#feed?.history];
+    const hasCapacity = listener.hasCapacity && this.#deps.backlog.hasCapacity;
+    return hasCapacity && listener.unsynced.has(watcher) && history?.covers(span, next) === true;
   }
 
-  #trailFor({ span, next }: Watcher): ChangeHistory {
+  #historyFor({ span, next }: Watcher): ChangeHistory {
     const feed = this.#feed;
-    const trail =
-      feed?.trail?.covers(span, next) === true ? feed.trail : new ChangeHistory(this.#means.state, span, next);
-    if (feed !== undefined) feed.trail = trail;
-    return trail;
+    const history =
+      feed?.history?.covers(span, next) === true ? feed.history : new ChangeHistory(this.#deps.state, span, next);
+    if (feed !== undefined) feed.history = history;
+    return history;
   }
 
   *#advance(watcher: Watcher): Work<void> {
-    const { state } = this.#means;
+    const { state } = this.#deps;
     const { listener, next } = watcher;
     const { compactedRevision } = state.record;
     const lacksPrevious = watcher.wantsPrevious && next === compactedRevision;
@@ -339,16 +339,17 @@ export class WatchHub {
       listener.onCompacted(watcher);
       return;
     }
-    const isOfUse = () => !watcher.isRemoved && state.record.compactedRevision <= Math.max(compactedRevision, next - 1);
-    const found = yield* asLongAs(isOfUse, this.#trailFor(watcher).read(next));
+    const isNeeded = () =>
+      !watcher.isRemoved && state.record.compactedRevision <= Math.max(compactedRevision, next - 1);
+    const found = yield* asLongAs(isNeeded, this.#historyFor(watcher).read(next));
     if (found === undefined) return;
     const { changes, to } = found;
-    const pages = yield* asLongAs(isOfUse, pagesOf(changes, watcher, compactedRevision, this.#means.host));
+    const pages = yield* asLongAs(isNeeded, pagesOf(changes, watcher, compactedRevision, this.#deps.host));
     if (pages === undefined) return;
     watcher.next = to + 1;
-    listener.behind.delete(watcher);
+    listener.unsynced.delete(watcher);
     // A round that has already begun may have skipped this watcher.
-    if (to < (this.#feed?.begun ?? 0)) listener.behind.add(watcher);
+    if (to < (this.#feed?.begun ?? 0)) listener.unsynced.add(watcher);
     listener.deliver(watcher, pages);
   }
 }

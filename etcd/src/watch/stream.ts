@@ -37,7 +37,7 @@ export interface Watched extends Sender {
   noteRequest(call: ReplicaCall): void;
   /** Waits until the replica has the writes acknowledged through this store, and authenticates the caller. */
   admit(call: ReplicaCall): Work<Authorizer>;
-  readonly standing: { catchUp(): Work<void>; noteAnswerElsewhere(): void };
+  readonly health: { catchUp(): Work<void>; onServedElsewhere(): void };
 }
 
 interface OwnWatcher extends Watcher {
@@ -61,7 +61,7 @@ const CODE_NAMES: Readonly<Record<number, string>> = {
 };
 
 export class WatchStream implements CallListener, Listener {
-  readonly behind = new Set<Watcher>();
+  readonly unsynced = new Set<Watcher>();
   readonly outbox: Outbox;
   readonly beganMs: number;
   readonly #replica: Watched;
@@ -84,17 +84,17 @@ export class WatchStream implements CallListener, Listener {
     this.beganMs = this.#periodBeganMs = replica.host.clock.monotonicMs();
     this.#reservation = replica.tenant.budgets.requests.child();
     this.outbox = new Outbox(call, replica, true);
-    this.outbox.onNews = () => (this.outbox.isOver ? this.#close() : this.#goOn());
+    this.outbox.onFlushed = () => (this.outbox.isOver ? this.#close() : this.#advance());
     replica.streams.add(this);
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#mayAnswer && this.outbox.queuedBytes < QUEUED_BYTES;
   }
 
   /** A short response takes many times its size in memory, so only one may be queued while the backlog is full. */
   get #mayAnswer(): boolean {
-    return !this.outbox.isOver && (this.outbox.queuedBytes === 0 || this.#replica.backlog.hasRoom);
+    return !this.outbox.isOver && (this.outbox.queuedBytes === 0 || this.#replica.backlog.hasCapacity);
   }
 
   get lacksBookmark(): boolean {
@@ -110,12 +110,12 @@ export class WatchStream implements CallListener, Listener {
     this.#requests.push(unpooled(request));
     this.#requestBytes += request.length;
     if (this.#requests.length > WAITING.requests || this.#requestBytes > WAITING.bytes) this.outbox.call.hold(true);
-    this.#goOn();
+    this.#advance();
   }
 
   /** A half-close leaves the watchers running. */
   onEnd(): void {
-    this.#goOn();
+    this.#advance();
   }
 
   onDrain(): void {
@@ -131,7 +131,7 @@ export class WatchStream implements CallListener, Listener {
     const { progress } = this.#replica.hub;
     if (this.#bookmark !== undefined) this.outbox.sendAtOnce(this.#response({ isBookmark: true }, this.#reached()));
     for (const watcher of this.#watchers.values()) {
-      if (!watcher.wantsProgress || !this.#mayHear(watcher, progress)) continue;
+      if (!watcher.wantsProgress || !this.#mayNotify(watcher, progress)) continue;
       if (!this.outbox.sendAtOnce(this.#response({ watchId: watcher.id }, progress))) break;
     }
     this.outbox.fail(status);
@@ -157,31 +157,31 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onProgress(revision: number): boolean {
-    const isTold = (watcher: OwnWatcher) => this.#mayHear(watcher, revision);
+    const isTold = (watcher: OwnWatcher) => this.#mayNotify(watcher, revision);
     if (this.#watchers.size === 0) this.#asked = undefined;
-    if (this.#asked !== undefined && this.#asked.first <= revision && this.behind.size === 0) {
+    if (this.#asked !== undefined && this.#asked.first <= revision && this.unsynced.size === 0) {
       const { last } = this.#asked;
       if ([...this.#watchers.values()].every(isTold)) {
         this.#asked = last > revision ? { first: last, last } : undefined;
-        this.#say({ watchId: NO_WATCHER }, revision);
+        this.#send({ watchId: NO_WATCHER }, revision);
       } else if (revision === this.#replica.state.revision) this.#asked = undefined;
     }
     if (this.#owesPeriodic) {
       this.#owesPeriodic = false;
       for (const watcher of this.#watchers.values()) {
-        if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasRoom)
-          this.#say({ watchId: watcher.id }, revision);
+        if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasCapacity)
+          this.#send({ watchId: watcher.id }, revision);
         watcher.hadEvents = false;
       }
     }
-    return this.#asked !== undefined && this.behind.size === 0;
+    return this.#asked !== undefined && this.unsynced.size === 0;
   }
 
   tick(nowMs: number): void {
     const periodMs = this.#replica.state.record.settings?.progressMs ?? KEYSPACE_SETTINGS.progressMs.default;
     if (nowMs - this.#periodBeganMs < periodMs) return;
     [this.#periodBeganMs, this.#owesPeriodic] = [nowMs, true];
-    this.#replica.tenant.run(() => (this.#replica.hub.tellProgress(this), false), "bulk");
+    this.#replica.tenant.run(() => (this.#replica.hub.notifyProgress(this), false), "bulk");
   }
 
   /** Tells the store that holds the connection where another replica could resume. Bookmarks do not accumulate for a stalled client. */
@@ -198,12 +198,12 @@ export class WatchStream implements CallListener, Listener {
   }
 
   /** Ends the call if one of its watchers would not be created now. The client creates them again, and so learns which. */
-  *review(): Work<void> {
+  *reauthorize(): Work<void> {
     const endsStep = keyCounter();
     try {
-      const rights = new Authorizer(this.#replica.state, this.outbox.call.caller);
-      for (const { span } of rights.isRoot ? [] : this.#watchers.values()) {
-        rights.requireRead(span);
+      const authorizer = new Authorizer(this.#replica.state, this.outbox.call.caller);
+      for (const { span } of authorizer.isRoot ? [] : this.#watchers.values()) {
+        authorizer.requireRead(span);
         if (endsStep(span.start) || endsStep(span.end)) yield;
       }
     } catch {
@@ -214,17 +214,17 @@ export class WatchStream implements CallListener, Listener {
   /** All events of all its watchers up to this revision are queued or sent. */
   #reached(): number {
     let revision = this.#replica.hub.progress;
-    for (const { next } of this.behind) revision = Math.min(revision, next - 1);
+    for (const { next } of this.unsynced) revision = Math.min(revision, next - 1);
     return Math.max(0, revision);
   }
 
   /** Whether progress may be reported. A client would resume from that revision, even if it is below its start or its last event. */
-  #mayHear(watcher: OwnWatcher, revision: number): boolean {
-    return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.behind.has(watcher);
+  #mayNotify(watcher: OwnWatcher, revision: number): boolean {
+    return watcher.startRevision <= revision && watcher.next <= revision + 1 && !this.unsynced.has(watcher);
   }
 
   /** Requests go first, because an unsynced watcher would refill the queue every time. */
-  #goOn(): void {
+  #advance(): void {
     if (!this.#isReading && this.#requests.length > 0) this.#beginReading();
     this.#replica.hub.wake(this);
   }
@@ -243,7 +243,7 @@ export class WatchStream implements CallListener, Listener {
       const reservation = this.#replica.tenant.budgets.requests.child();
       if (!reservation.tryReserve(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;
       try {
-        yield* this.#follow(decode(WatchRequest, bytes));
+        yield* this.#handle(decode(WatchRequest, bytes));
       } finally {
         reservation.release();
       }
@@ -252,25 +252,25 @@ export class WatchStream implements CallListener, Listener {
     if (this.#requests.length === 0) this.outbox.call.hold(false);
   }
 
-  *#follow({ createRequest, cancelRequest, progressRequest }: WatchRequest): Work<void> {
+  *#handle({ createRequest, cancelRequest, progressRequest }: WatchRequest): Work<void> {
     if (createRequest !== null) yield* this.#create(createRequest);
     else if (cancelRequest !== null) {
       this.#remove(this.#watchers.get(cancelRequest.watchId), {});
       // It may have been the last unsynced watcher.
-      if (this.#asked !== undefined) this.#replica.hub.tellProgress(this);
+      if (this.#asked !== undefined) this.#replica.hub.notifyProgress(this);
     } else if (progressRequest !== null) {
       yield* this.#refusal(this.#replica.admit(this.outbox.call));
       const last = this.#replica.state.revision;
       this.#asked = { first: this.#asked?.first ?? last, last };
-      this.#replica.hub.tellProgress(this);
+      this.#replica.hub.notifyProgress(this);
     }
   }
 
   /** Returns etcd's cancel reason for an auth error. Other errors are thrown, and end the call. */
   *#refusal(admission: Work<Authorizer>, span?: Span): Work<string | undefined> {
     try {
-      const rights = yield* admission;
-      if (span !== undefined) rights.requireRead(span);
+      const authorizer = yield* admission;
+      if (span !== undefined) authorizer.requireRead(span);
       return undefined;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
@@ -284,11 +284,11 @@ export class WatchStream implements CallListener, Listener {
    * Catches up with the previous replica after a failover. Only completing a partly sent response needs a leader, since this replica may have missed a
    * compaction.
    */
-  *#takeOver(isMending: boolean): Work<Authorizer> {
-    const { standing } = this.#replica;
-    if (isMending) yield* standing.catchUp();
+  *#takeOver(isTorn: boolean): Work<Authorizer> {
+    const { health } = this.#replica;
+    if (isTorn) yield* health.catchUp();
     else if (!this.#isTakenOver) {
-      standing.noteAnswerElsewhere();
+      health.onServedElsewhere();
       yield* this.#replica.admit(this.outbox.call);
     }
     this.#isTakenOver = true;
@@ -314,9 +314,9 @@ export class WatchStream implements CallListener, Listener {
     );
     if (span.start >= span.end) cancelReason ??= "mvcc: watcher range is empty";
     if (hasId && this.#watchers.has(watchId)) cancelReason ??= "mvcc: duplicate watch ID provided on the WatchStream";
-    if (lacksRoom || !hub.takes(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
+    if (lacksRoom || !hub.canAdd(span)) cancelReason ??= "rhea: this keyspace has too many watchers on this store";
     if (cancelReason !== undefined) {
-      this.#say({ watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
+      this.#send({ watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
       return;
     }
     const id = hasId ? watchId : this.#freeId(nextId);
@@ -349,10 +349,10 @@ export class WatchStream implements CallListener, Listener {
     if (watcher === undefined) return;
     this.#watchers.delete(watcher.id);
     this.#replica.hub.remove(watcher);
-    this.#say({ ...why, watchId: watcher.id, canceled: true });
+    this.#send({ ...why, watchId: watcher.id, canceled: true });
   }
 
-  #say(response: WatchResponseInit, revision?: number): void {
+  #send(response: WatchResponseInit, revision?: number): void {
     this.outbox.send(this.#response(response, revision));
   }
 

@@ -40,7 +40,7 @@ export const KEYSPACE_MUTANTS: readonly TestedMutant[] = [
   {
     name: "keyspaceWatchStaysCutOff",
     file: "etcd/src/resume/watch-call.ts",
-    find: "this.#book.rewind(this.#responses.torn);",
+    find: "this.#registry.rewind(this.#responses.torn);",
     replace: "",
     breaks: "a watch falls silent when its replica is lost",
     test: KEYSPACE_WORLDS,

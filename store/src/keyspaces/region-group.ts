@@ -1,6 +1,6 @@
 /** A region as its keyspace sees it. */
 import { RheaError } from "@rhea/common";
-import type { Group, GroupMember, Proposer, RowWalk, Rows } from "@rhea/etcd";
+import type { Group, GroupMember, Proposer, RowIterator, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";
 import { KEYSPACES } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
@@ -132,7 +132,7 @@ export class RegionGroup implements Group, Rows {
     this.#pending.put(key, value && encodeEnvelope(key, value, this.#region.revision + 1));
   }
 
-  walk(prefix: string): RowWalk {
+  scan(prefix: string): RowIterator {
     const start = this.#prefix + prefix;
     const iterator = this.#region.context.overlay.iterate({ start, end: `${start}\xff` });
     const { length } = this.#prefix;

@@ -5,7 +5,7 @@ import { warn } from "../notes.js";
 import { OPERATION_HEADERS, operationJson, operationRow } from "./cluster.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { waitUntilDrained } from "./drain-wait.js";
-import { storeIdOf } from "./which-store.js";
+import { storeIdOf } from "./resolve-store.js";
 
 const POLL_MS = 100;
 /** Keys that PD takes for one split. */

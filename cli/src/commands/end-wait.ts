@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { warn } from "../notes.js";
 import { ask, print, wholeNumber, type CommandContext } from "./context.js";
-import { storeAddressOf } from "./which-store.js";
+import { storeAddressOf } from "./resolve-store.js";
 
 /** Shows what waits, has the store's id typed, and ends the wait. */
 export async function endWait(

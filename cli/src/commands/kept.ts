@@ -5,7 +5,7 @@ import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
 import { warn } from "../notes.js";
 import { bytesText, durationText, jsonBytes, keyText } from "../output.js";
 import { print, printText, wholeNumber, type CommandContext } from "./context.js";
-import { storeAddressOf } from "./which-store.js";
+import { storeAddressOf } from "./resolve-store.js";
 
 const HOUR_MS = 3_600_000;
 

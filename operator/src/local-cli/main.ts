@@ -2,7 +2,7 @@ import { RheaError } from "@rhea/common";
 import type { MainContext } from "@rhea/common/env-node";
 import { inspectLocalCluster, renderStatus, resetLocalCluster, stopLocalCluster } from "../platforms/process/index.js";
 import { parseOptions, type Installation, type Options } from "./command.js";
-import { agrees } from "./question.js";
+import { agrees } from "./confirm.js";
 import { runCluster } from "./run.js";
 
 /** The main function of `rhea` and `npm start`. */

@@ -1,7 +1,7 @@
 import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
-import { isMember, type Context } from "./judge.js";
-import { outdatedOf } from "./member-facts.js";
+import { isMember, type Context } from "./store-health.js";
+import { outdatedOf } from "./member-state.js";
 import type { AutoscaleMemory, MemberRecord, Observed } from "./observed.js";
 import { LOW_RATIO, judgePressure } from "./pressure.js";
 

@@ -1,7 +1,7 @@
 import { TENANT_WEIGHT, WEIGHTS_LEVEL, weightOf } from "@rhea/proto";
 import { clusterSettings } from "../api/index.js";
 import { NOTHING, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
+import type { Context } from "./store-health.js";
 import type { PdUser } from "./observed.js";
 
 /** Gives PD the settings that the spec asks for. */

@@ -1,6 +1,6 @@
 /** Finds the regions that have a majority of their voters on one node or in one zone. */
 import type { TimelessCondition } from "./conditions.js";
-import type { Context } from "./judge.js";
+import type { Context } from "./store-health.js";
 import type { Host, PdView } from "./observed.js";
 
 const ZONE = "topology.kubernetes.io/zone";

@@ -1,6 +1,6 @@
 import { NOTHING, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
-import { outdatedOf } from "./member-facts.js";
+import type { Context } from "./store-health.js";
+import { outdatedOf } from "./member-state.js";
 import { LEASE_MS, RENEW_BELOW_MS } from "./rollout.js";
 import { isRegistered } from "./victim.js";
 

@@ -1,5 +1,5 @@
-import { answers, isMember, type Context } from "./judge.js";
-import { isPodUnready, looksReady } from "./member-facts.js";
+import { answers, isMember, type Context } from "./store-health.js";
+import { isPodUnready, looksReady } from "./member-state.js";
 import type { MemberRecord } from "./observed.js";
 
 /** How many processes must go on when somebody drains hosts: for a PodDisruptionBudget. */

@@ -1,5 +1,5 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { crowdingByReplacement } from "./crowding.js";
+import { crowdingByReplacement } from "./spread.js";
 import {
   isInTransit,
   isMember,
@@ -8,7 +8,7 @@ import {
   neverRegistered,
   type Context,
   type JudgedStore,
-} from "./judge.js";
+} from "./store-health.js";
 import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";

@@ -23,7 +23,7 @@ export type {
   SpreadAttempt,
   StoreRecord,
 } from "./observed.js";
-export { EXIT_DISK_LOST } from "./member-facts.js";
+export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
-export { hasLeft } from "./judge.js";
-export { JUST_ASKED_MS } from "./member-facts.js";
+export { hasLeft } from "./store-health.js";
+export { JUST_ASKED_MS } from "./member-state.js";

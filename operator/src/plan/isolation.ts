@@ -1,6 +1,6 @@
 import { labelNames } from "@rhea/proto";
 import { NOTHING, blocked, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
+import type { Context } from "./store-health.js";
 import type { PdConfig, PdStore } from "./observed.js";
 
 /** Whether PD's isolation level allows a voter on `store` beside voters on `others`. PD decides; this only keeps the plan from asking in vain. */

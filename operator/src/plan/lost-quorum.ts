@@ -1,6 +1,6 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { isInTransit, type Context, type JudgedStore } from "./judge.js";
-import { hostLossOf } from "./member-facts.js";
+import { isInTransit, type Context, type JudgedStore } from "./store-health.js";
+import { hostLossOf } from "./member-state.js";
 import type { PdRegion, PdView } from "./observed.js";
 
 /** The command for a forced recovery. The operator never runs one itself, because it can lose acknowledged writes. */

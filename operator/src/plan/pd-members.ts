@@ -1,8 +1,8 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
-import { isGone, pdQuorum, type JudgedPd } from "./judge-pd.js";
+import type { Context } from "./store-health.js";
+import { isGone, pdQuorum, type JudgedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
-import { JUST_ASKED_MS, describeEnd, hadEnded, hostLossOf } from "./member-facts.js";
+import { JUST_ASKED_MS, describeEnd, hadEnded, hostLossOf } from "./member-state.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeGoing } from "./volumes.js";
 

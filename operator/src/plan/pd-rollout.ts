@@ -1,7 +1,7 @@
 import { NOTHING, act, blocked, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
-import { isUnproven, pdQuorum, type JudgedPd } from "./judge-pd.js";
-import { isPodUnready, outdatedOf } from "./member-facts.js";
+import type { Context } from "./store-health.js";
+import { isUnproven, pdQuorum, type JudgedPd } from "./pd-health.js";
+import { isPodUnready, outdatedOf } from "./member-state.js";
 
 /**
  * Restarts PD members with outdated settings one by one, followers first, the leader last and only after leadership has moved. Each waits until all

@@ -1,6 +1,6 @@
 import type { Action, PlanPart } from "./action.js";
-import type { Crowding } from "./crowding.js";
-import { isMember, type Context } from "./judge.js";
+import type { Crowding } from "./spread.js";
+import { isMember, type Context } from "./store-health.js";
 
 /** Gives each store that is started its placement. Dead and leaving stores are left out, so that a replacement can take over their host. */
 export function placeStores({ observed, stores }: Context, { extra }: Crowding, part: PlanPart): PlanPart {

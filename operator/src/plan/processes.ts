@@ -1,7 +1,7 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import type { Context, JudgedStore } from "./judge.js";
-import { isGone, type JudgedPd } from "./judge-pd.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, earlierOomKill, hostLossOf, outdatedOf } from "./member-facts.js";
+import type { Context, JudgedStore } from "./store-health.js";
+import { isGone, type JudgedPd } from "./pd-health.js";
+import { START_GRACE_MS, describeEnd, diskLossOf, earlierOomKill, hostLossOf, outdatedOf } from "./member-state.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 

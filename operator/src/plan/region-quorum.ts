@@ -1,5 +1,5 @@
-import { answers, type Context, type JudgedStore } from "./judge.js";
-import { hostLossOf, looksReady } from "./member-facts.js";
+import { answers, type Context, type JudgedStore } from "./store-health.js";
+import { hostLossOf, looksReady } from "./member-state.js";
 import type { PdRegion, PdView } from "./observed.js";
 
 /** A leader reports all its regions every 30 s; older than this is not proof of anything. */

@@ -1,8 +1,8 @@
 import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
-import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
+import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
-import { hadEnded, hostLossOf, seconds } from "./member-facts.js";
+import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
 import { compareOrders, isRegistered, type RegisteredStore } from "./victim.js";

@@ -1,6 +1,6 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { answers, isMember, isServing, type Context } from "./judge.js";
-import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-facts.js";
+import { answers, isMember, isServing, type Context } from "./store-health.js";
+import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";

@@ -1,8 +1,8 @@
 import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./judge.js";
-import type { Crowding } from "./crowding.js";
+import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./store-health.js";
+import type { Crowding } from "./spread.js";
 import { planDrains } from "./drains.js";
-import { START_GRACE_MS, hadEnded } from "./member-facts.js";
+import { START_GRACE_MS, hadEnded } from "./member-state.js";
 import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 

@@ -1,5 +1,5 @@
 import { blocked, joinParts, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
+import type { Context } from "./store-health.js";
 import type { Observed } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { planPdRollout } from "./pd-rollout.js";

@@ -4,9 +4,9 @@ import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { spreadCondition, type Colocation } from "./colocation.js";
 import { makeConditions, type Facts, type TimelessCondition } from "./conditions.js";
-import { isMember, type Context, type JudgedStore } from "./judge.js";
-import { pdQuorum, type JudgedPd } from "./judge-pd.js";
-import { earlierOomKill, outdatedOf } from "./member-facts.js";
+import { isMember, type Context, type JudgedStore } from "./store-health.js";
+import { pdQuorum, type JudgedPd } from "./pd-health.js";
+import { earlierOomKill, outdatedOf } from "./member-state.js";
 import { spareLearners } from "./region-quorum.js";
 
 /**

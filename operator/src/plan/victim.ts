@@ -1,5 +1,5 @@
 import { soleInDomain } from "./isolation.js";
-import type { Context, JudgedStore } from "./judge.js";
+import type { Context, JudgedStore } from "./store-health.js";
 import type { Host, PdStore } from "./observed.js";
 
 /** A store that PD knows. */

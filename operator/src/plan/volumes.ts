@@ -1,5 +1,5 @@
 import { blocked, joinParts, act, type Action, type PlanPart } from "./action.js";
-import type { Context } from "./judge.js";
+import type { Context } from "./store-health.js";
 import type { MemberRecord } from "./observed.js";
 
 /** Whether a member's data last only as long as its process: its volume is being deleted, and waits for nothing else. */

@@ -13,11 +13,11 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "copyUnnoticed",
-    file: "operator/src/platforms/process/place.ts",
+    file: "operator/src/platforms/process/relocation.ts",
     find: "if (!isElsewhere) return here;",
     replace: "return here;",
     breaks: "a moved or copied data directory passes for the original",
-    test: ["operator/src/platforms/process/place.test.ts", "has changed after a move"],
+    test: ["operator/src/platforms/process/relocation.test.ts", "has changed after a move"],
   },
   {
     name: "copyVotesByItsLog",

@@ -11,7 +11,7 @@ import { record } from "../../plan/testing/plan-fixture.js";
 import { secretTexts, tlsSecretName } from "../../specs/index.js";
 import { keepCertificates } from "./certificates.js";
 import { CLUSTERS } from "./deps.js";
-import type { Pass } from "./pass.js";
+import type { Pass } from "./reconcile-context.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 type Data = Readonly<Record<string, string>>;

@@ -22,8 +22,8 @@ import {
 import { isForeign, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import { trustOfKeyspaces } from "./keyspaces/trust.js";
 import { wantedLeaves } from "./leaves.js";
-import type { Pass } from "./pass.js";
-import { pdTrustOf, trustElsewhere } from "./sharing.js";
+import type { Pass } from "./reconcile-context.js";
+import { pdTrustOf, trustElsewhere } from "./shared-pd.js";
 import { keep } from "./sync-objects.js";
 import { attempt } from "./writer.js";
 

@@ -4,7 +4,7 @@ import type { Environment } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
 import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Resource } from "../../kube/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
-import type { ClusterMemory } from "./memory.js";
+import type { ClusterMemory } from "./reconciler-state.js";
 import type { PlatformMetrics } from "./metrics.js";
 
 /** A RheaCluster as the API server keeps it. */

@@ -3,7 +3,7 @@ import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
 import { operation } from "../../plan/testing/plan-fixture.js";
 import { tellRepairs } from "./events.js";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 const repair = (operationId: number, change: Partial<PdOperation> = {}) =>

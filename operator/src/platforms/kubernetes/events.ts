@@ -4,8 +4,8 @@ import { defined } from "../../defined.js";
 import { describeStep, type Action, type Blocked, type PdOperation } from "../../plan/index.js";
 import type { EventInput } from "../../runtime/index.js";
 import type { PlatformDeps } from "./deps.js";
-import type { Pass } from "./pass.js";
-import { withoutNumbers } from "./wording.js";
+import type { Pass } from "./reconcile-context.js";
+import { withoutNumbers } from "./without-numbers.js";
 
 /** A wait that is shorter is not worth an event. */
 const TELL_AFTER_MS = 10_000;

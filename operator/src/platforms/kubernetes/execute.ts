@@ -16,7 +16,7 @@ import {
 import { asksPd, executeOnPd } from "../pd-actions.js";
 import { STORES, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
-import type { Pass } from "./pass.js";
+import type { Pass } from "./reconcile-context.js";
 import { imageForPods } from "./cluster-image.js";
 import { createClaim } from "./new-claims.js";
 

@@ -4,7 +4,7 @@ import { observed, pdStore, record, view } from "../../plan/testing/plan-fixture
 import { buildRheaStore } from "../../specs/index.js";
 import { requestOf } from "./claim-size.js";
 import { CLUSTERS, STORES } from "./deps.js";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { createClaim, discardUnboundClaims } from "./new-claims.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 

@@ -16,7 +16,7 @@ import {
 } from "../../specs/index.js";
 import { boundClaims, grantedSize, requestOf } from "./claim-size.js";
 import { claimsOf, hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
-import type { Pass } from "./pass.js";
+import type { Pass } from "./reconcile-context.js";
 import { attempt } from "./writer.js";
 
 /** How long a replacement waits for a volume of the specified size and class. */

@@ -2,8 +2,8 @@ import { defined } from "../../defined.js";
 import type { AutoscaleMemory, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
-import type { ClusterMemory } from "./memory.js";
-import { openHosts } from "./open-hosts.js";
+import type { ClusterMemory } from "./reconciler-state.js";
+import { openHosts } from "./schedulable-hosts.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 

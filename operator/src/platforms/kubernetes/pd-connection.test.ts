@@ -4,7 +4,7 @@ import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
 import { JUST_ASKED_MS } from "../../plan/index.js";
 import type { PdTarget } from "./deps.js";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { pollPd } from "./pd-connection.js";
 import { containerWith, makeFixture, metadataOf } from "./testing/platform-fixture.js";
 

@@ -7,8 +7,8 @@ import { clientSecretName, memberAddress, serviceAddress } from "../../specs/ind
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PdTarget, PlatformDeps } from "./deps.js";
-import type { ClusterMemory } from "./memory.js";
-import { withoutNumbers } from "./wording.js";
+import type { ClusterMemory } from "./reconciler-state.js";
+import { withoutNumbers } from "./without-numbers.js";
 import { isRheaReady } from "./readiness.js";
 
 /** An answer older than this is asked for anew. Events of Kubernetes come in bursts. */

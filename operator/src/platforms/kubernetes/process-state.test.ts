@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
-import type { ContainerRun } from "./memory.js";
+import type { ContainerRun } from "./reconciler-state.js";
 import { processState } from "./process-state.js";
 import { takeTime } from "./times.js";
 

@@ -10,7 +10,7 @@ import {
 } from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
 import { isOfAnother } from "./cluster-objects.js";
-import type { ContainerRun } from "./memory.js";
+import type { ContainerRun } from "./reconciler-state.js";
 import { findInitProblem, findProblem } from "./pending.js";
 import type { Times } from "./times.js";
 import { isRheaReady, unreadyOthers } from "./readiness.js";

@@ -23,9 +23,9 @@ import {
 } from "../../specs/index.js";
 import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
-import { hostOf } from "./host.js";
+import { hostOf } from "./member-node.js";
 import { claimsOf, outdatedStorageOf, volumesOf } from "./member-volumes.js";
-import type { ContainerRun } from "./memory.js";
+import type { ContainerRun } from "./reconciler-state.js";
 import { processState } from "./process-state.js";
 import type { Times } from "./times.js";
 import { imageForPods } from "./cluster-image.js";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 
 /** The memory of an operator that wrote `written` at time 0, or that has just started. */

@@ -1,7 +1,7 @@
 /** Decides whether a status is worth a write. */
-import type { ClusterMemory } from "./memory.js";
+import type { ClusterMemory } from "./reconciler-state.js";
 import { isSubset } from "./subset.js";
-import { withoutNumbers } from "./wording.js";
+import { withoutNumbers } from "./without-numbers.js";
 
 /** Counts that move all the time are written no more often than this. */
 const COUNTS_EVERY_MS = 5_000;

@@ -5,7 +5,7 @@ import { RESOURCES } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { ownedBy } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { observe } from "./observe.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";

@@ -13,7 +13,7 @@ import { withTimes } from "../conditions.js";
 import type { CertificatesState } from "./certificates.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { formatTime, type Times } from "./times.js";
-import { withoutNumbers } from "./wording.js";
+import { withoutNumbers } from "./without-numbers.js";
 import { minVolumeSizes } from "./claim-size.js";
 import { currentImage } from "./cluster-image.js";
 

@@ -6,8 +6,8 @@ import { RESOURCES, type KubeClient, type KubeObject, type Resource } from "../.
 import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } from "../../specs/index.js";
 import { gatherObjects } from "./cluster-objects.js";
 import { CLUSTERS } from "./deps.js";
-import { ClusterMemory } from "./memory.js";
-import { SHARED_PD_FINALIZER, observeSharing, trustElsewhere } from "./sharing.js";
+import { ClusterMemory } from "./reconciler-state.js";
+import { SHARED_PD_FINALIZER, observeSharing, trustElsewhere } from "./shared-pd.js";
 import { holdForGuests, syncGuests } from "./sync-guests.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 

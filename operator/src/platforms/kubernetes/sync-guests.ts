@@ -7,8 +7,8 @@ import { caSecretName, namedClusterId } from "../../specs/index.js";
 import { gatherObjects, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { nameOf } from "./guests-of.js";
-import type { ClusterMemory, GuestAtPd } from "./memory.js";
-import { SHARED_PD_FINALIZER, authoritiesOf } from "./sharing.js";
+import type { ClusterMemory, GuestAtPd } from "./reconciler-state.js";
+import { SHARED_PD_FINALIZER, authoritiesOf } from "./shared-pd.js";
 import { attempt, type Writer } from "./writer.js";
 
 const CALL = { timeoutMs: 1_500 } as const;

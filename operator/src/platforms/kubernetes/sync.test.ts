@@ -19,7 +19,7 @@ import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./d
 import { execute } from "./execute.js";
 import { wantedLeaves } from "./leaves.js";
 import { outdatedStorageOf } from "./member-volumes.js";
-import { ClusterMemory } from "./memory.js";
+import { ClusterMemory } from "./reconciler-state.js";
 import { findHiddenClaims } from "./missing-claims.js";
 import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";

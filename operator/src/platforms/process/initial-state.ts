@@ -6,14 +6,14 @@ import { namedClusterId } from "../../specs/index.js";
 import type { SourceReader } from "./cluster-source.js";
 import { startCommand } from "./command-names.js";
 import { refuseLostState } from "./data-dir.js";
-import { takeInFound } from "./found-directories.js";
+import { takeInFound } from "./orphaned-directories.js";
 import type { Layout } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { countProcesses } from "./maintenance.js";
-import { settlePlace, type PlaceAnswer } from "./place.js";
+import { settlePlace, type PlaceAnswer } from "./relocation.js";
 import { withPortBase } from "./port-base.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
-import { refuseTwin } from "./twin.js";
+import { refuseTwin } from "./duplicate-cluster.js";
 
 /** Writes and returns the state for running the cluster `first`. The directory must be locked. */
 export async function initialState(

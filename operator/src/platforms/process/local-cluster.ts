@@ -10,7 +10,7 @@ import {
 } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
-import { createAlarm } from "./alarm.js";
+import { createAlarm } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";
 import { LocalJobs } from "./backups/local-jobs.js";
 import { createSourceReader, type SourceReader } from "./cluster-source.js";

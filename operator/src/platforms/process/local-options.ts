@@ -2,7 +2,7 @@ import type { plan } from "../../plan/index.js";
 import type { ClusterSource } from "./cluster-source.js";
 import type { CommandNames } from "./command-names.js";
 import type { LocalStatus } from "./local-status.js";
-import type { PlaceAnswer } from "./place.js";
+import type { PlaceAnswer } from "./relocation.js";
 import type { Programs } from "./platform-options.js";
 
 export interface LocalClusterOptions {

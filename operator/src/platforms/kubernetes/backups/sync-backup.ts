@@ -15,8 +15,8 @@ import {
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
-import type { ClusterMemory } from "../memory.js";
-import type { Pass } from "../pass.js";
+import type { ClusterMemory } from "../reconciler-state.js";
+import type { Pass } from "../reconcile-context.js";
 import { isRheaReady } from "../readiness.js";
 import { attempt } from "../writer.js";
 import { findJobPod, jobStateOf, keepJobPod } from "./job-pod.js";

@@ -1,7 +1,7 @@
 import type { KeyspaceAdmin } from "@rhea/client";
 import { isRheaReady } from "../readiness.js";
 import type { ClusterObjects } from "../cluster-objects.js";
-import { ClusterMemory } from "../memory.js";
+import { ClusterMemory } from "../reconciler-state.js";
 import { canAnswer, pdCalls } from "../pd-connection.js";
 
 type Deps = Parameters<typeof pdCalls>[0];

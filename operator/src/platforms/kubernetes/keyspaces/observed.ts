@@ -8,7 +8,7 @@ import { PORTS, etcdUrl, keyspaceLabels, secretTexts } from "../../../specs/inde
 import { isReady } from "../../conditions.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
-import { authoritiesOf } from "../sharing.js";
+import { authoritiesOf } from "../shared-pd.js";
 import { isSubset } from "../subset.js";
 
 /** A RheaKeyspace as the API server keeps it. */

@@ -6,7 +6,7 @@ import { keyspaceSecretNames } from "../../../specs/index.js";
 import { withTimes } from "../../conditions.js";
 import { isSubset } from "../subset.js";
 import { formatTime } from "../times.js";
-import { withoutNumbers } from "../wording.js";
+import { withoutNumbers } from "../without-numbers.js";
 import { REASONS, type ObservedKeyspace, type Verdict } from "./observed.js";
 
 /** Figures alone are worth a write no more often than this: a kube-apiserver changes the revision all the time. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Node } from "../../kube/index.js";
 import { wanted } from "../../plan/testing/plan-fixture.js";
-import { openHosts } from "./open-hosts.js";
+import { openHosts } from "./schedulable-hosts.js";
 import { takeTime } from "./times.js";
 
 const node = (name: string, spec: NonNullable<Node["spec"]> = {}, status = "True", pool = "kv"): Node => ({

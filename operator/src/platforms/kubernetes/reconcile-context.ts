@@ -1,7 +1,7 @@
 import type { Observed, Plan } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
-import type { ClusterMemory } from "./memory.js";
+import type { ClusterMemory } from "./reconciler-state.js";
 import type { Times } from "./times.js";
 import type { Writer } from "./writer.js";
 

@@ -4,8 +4,8 @@
  *
  * Every move lowers {@link costOf}, so the moves end. An extra store that cannot start is deleted without moving any data, and retried with backoff.
  */
-import { isMember, isServing, type Context, type JudgedStore } from "./judge.js";
-import { outdatedOf } from "./member-facts.js";
+import { isMember, isServing, type Context, type JudgedStore } from "./store-health.js";
+import { outdatedOf } from "./member-state.js";
 import type { Host, OpenHost, SpreadAttempt } from "./observed.js";
 import { chooseVictim, compareOrders, isRegistered, type RegisteredStore } from "./victim.js";
 

@@ -1,6 +1,6 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { distrustUnready, judgePds, type JudgedPd } from "./judge-pd.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf, seconds } from "./member-facts.js";
+import { distrustUnready, judgePds, type JudgedPd } from "./pd-health.js";
+import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf, seconds } from "./member-state.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
 /** An answer of PD older than this is not acted upon. */

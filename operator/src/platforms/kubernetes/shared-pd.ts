@@ -4,7 +4,7 @@ import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches, PlatformDeps } from "./deps.js";
 import { misfit, nameOf } from "./guests-of.js";
-import type { GuestAtPd } from "./memory.js";
+import type { GuestAtPd } from "./reconciler-state.js";
 
 /** On a host while it has guests: its PD outlives its deletion until they are gone. */
 export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { agrees } from "./question.js";
+import { agrees } from "./confirm.js";
 
 describe("question", () => {
   const answers: readonly (readonly [name: string, typed: string, agreed: boolean])[] = [

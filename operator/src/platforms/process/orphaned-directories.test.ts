@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { asYaml } from "../../api/index.js";
-import { takeInFound } from "./found-directories.js";
+import { takeInFound } from "./orphaned-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { newState, type OperatorState } from "./state-file.js";
 

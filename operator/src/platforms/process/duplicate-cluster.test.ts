@@ -4,7 +4,7 @@ import { grpcNet } from "@rhea/common/env-node";
 import { PdMethods } from "@rhea/proto";
 import { layoutOf } from "./layout.js";
 import { newState } from "./state-file.js";
-import { refuseTwin } from "./twin.js";
+import { refuseTwin } from "./duplicate-cluster.js";
 
 describe("a cluster that runs on another directory too", () => {
   let server: RpcServer;

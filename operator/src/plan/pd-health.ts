@@ -1,5 +1,5 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-facts.js";
+import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
 
 /** What a PD member is, all facts taken together. `why` never has a running time in it. */

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { nodeRng } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { layoutOf } from "./layout.js";
-import { settlePlace, type PlaceAnswer } from "./place.js";
+import { settlePlace, type PlaceAnswer } from "./relocation.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
 describe("the place of a data directory", () => {

@@ -1,10 +1,10 @@
 /** `bench`: puts a load on keys of its own, and prints throughput and latency. */
 import { RheaError } from "@rhea/common";
 import type { RheaClient } from "@rhea/client";
-import { mayPass, printText, type CommandContext } from "../commands/context.js";
+import { isTransient, printText, type CommandContext } from "../commands/context.js";
 import { withScratch, type Scratch } from "../commands/scratch.js";
 import { createValues, keepCalling } from "../load/index.js";
-import { renderReport, reportOf, Tally } from "./report.js";
+import { renderReport, reportOf, BenchStats } from "./report.js";
 import { keyChooser, kindAt, workloadOf, type BenchOptions, type CallKind, type Workload } from "./workload.js";
 
 /** Writes at a time while the keys are filled, and their bytes: stores take large writes one by one, and each deadline runs from the start. */
@@ -17,16 +17,16 @@ type Calls = Readonly<Record<CallKind, (keyNumber: number) => Promise<unknown>>>
 export async function bench(context: CommandContext, options: BenchOptions): Promise<void> {
   const workload = workloadOf(options);
   const client = await context.client();
-  const tally = new Tally();
+  const stats = new BenchStats();
   const where = { name: "bench", base: options.prefix };
   const { result, isInterrupted, leftover } = await withScratch(context, where, async (scratch) => {
     const calls = callsOf(client, workload, scratch);
     if (workload.mix.put < 1) await fill(calls, workload, scratch);
-    const seconds = scratch.signal.aborted ? 0 : await measure(calls, workload, scratch, tally);
-    return reportOf(workload, scratch.prefix, tally, seconds);
+    const seconds = scratch.signal.aborted ? 0 : await measure(calls, workload, scratch, stats);
+    return reportOf(workload, scratch.prefix, stats, seconds);
   });
   await printText(context, { ...result, interrupted: isInterrupted }, renderReport(result));
-  const { firstError, failed, notSent } = tally;
+  const { firstError, failed, notSent } = stats;
   if (isInterrupted) throw new RheaError("CANCELLED", `bench: interrupted after ${result.seconds} s`);
   if (firstError !== undefined) {
     throw new RheaError(firstError.code, `bench: ${failed.all} calls failed, the first with: ${firstError.message}`);
@@ -75,8 +75,8 @@ async function fill(calls: Calls, { keys, valueBytes }: Workload, scratch: Scrat
 }
 
 /** Returns the seconds that it took. Faults that may pass are counted; any other ends the run, once all calls have ended. */
-async function measure(calls: Calls, workload: Workload, scratch: Scratch, tally: Tally): Promise<number> {
-  const { mix, pace, seconds, maxOpen } = workload;
+async function measure(calls: Calls, workload: Workload, scratch: Scratch, stats: BenchStats): Promise<number> {
+  const { mix, loadModel, seconds, maxOpen } = workload;
   const nextKey = keyChooser(workload.distribution, workload.keys, Math.random);
   const stop = new AbortController();
   scratch.signal.addEventListener("abort", () => stop.abort());
@@ -87,27 +87,27 @@ async function measure(calls: Calls, workload: Workload, scratch: Scratch, tally
     const second = Math.floor((startMs - beginMs) / 1_000);
     if (second > shownSecond) {
       shownSecond = second;
-      scratch.progress.show(`${second} of ${seconds} s: ${tally.succeeded} calls, ${tally.failed.all} failed`);
+      scratch.progress.show(`${second} of ${seconds} s: ${stats.succeeded} calls, ${stats.failed.all} failed`);
     }
     if (open >= maxOpen) {
-      tally.notSent++;
+      stats.notSent++;
       return;
     }
     const kind = kindAt(mix, Math.random());
     open++;
     try {
       await calls[kind](nextKey());
-      tally.succeed(kind, performance.now() - startMs);
+      stats.succeed(kind, performance.now() - startMs);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      tally.fail(kind, error);
+      stats.fail(kind, error);
       if (kind === "put") scratch.writeFailed(error);
-      if (!mayPass(error)) failure ??= error;
+      if (!isTransient(error)) failure ??= error;
       if (failure !== undefined) stop.abort();
     }
     open--;
   };
-  const result = await keepCalling({ ...pace, seconds, signal: stop.signal }, { call });
+  const result = await keepCalling({ ...loadModel, seconds, signal: stop.signal }, { call });
   if (failure !== undefined) throw failure;
   return result.seconds;
 }

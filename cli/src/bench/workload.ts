@@ -37,7 +37,7 @@ export interface Workload {
   readonly keys: number;
   readonly valueBytes: number;
   readonly scanLength: number;
-  readonly pace: { readonly outstanding: number } | { readonly perSecond: number };
+  readonly loadModel: { readonly outstanding: number } | { readonly perSecond: number };
   readonly seconds: number;
   /** At a fixed rate, a call that is due while this many wait is not sent. */
   readonly maxOpen: number;
@@ -73,7 +73,7 @@ export function workloadOf(options: BenchOptions): Workload {
   }
   const callBytes = (valueBytes + 100) * (mix.scan > 0 ? Math.min(keys, scanLength) : 1);
   const maxOpen = Math.max(1, Math.min(MAX_OPEN_CALLS, Math.floor(MAX_OPEN_BYTES / callBytes)));
-  const pace =
+  const loadModel =
     options.rate === undefined
       ? {
           outstanding: numberWithin(
@@ -85,7 +85,7 @@ export function workloadOf(options: BenchOptions): Workload {
         }
       : { perSecond: numberWithin(options.rate, "--rate", 1, 1_000_000) };
   const seconds = durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 86_400_000 }) / 1_000;
-  return { mix, distribution: options.distribution, keys, valueBytes, scanLength, pace, seconds, maxOpen };
+  return { mix, distribution: options.distribution, keys, valueBytes, scanLength, loadModel, seconds, maxOpen };
 }
 
 /** The kind of call for a random number in [0, 1). */

@@ -22,9 +22,9 @@ export async function check(context: CommandContext, options: CheckOptions): Pro
   const where = { name: "check", base: options.prefix };
   const { result, isInterrupted, leftover } = await withScratch(context, where, async (scratch) => {
     const beginMs = cli.now();
-    const judgement = await runRounds({ clients, seconds, scratch, time: cli, random: Math.random });
+    const checked = await runRounds({ clients, seconds, scratch, time: cli, random: Math.random });
     return {
-      ...judgement,
+      ...checked,
       clients: count,
       seconds: Math.round((cli.now() - beginMs) / 100) / 10,
       prefix: scratch.prefix,

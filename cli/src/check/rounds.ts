@@ -7,7 +7,7 @@
  */
 import type { RheaError } from "@rhea/common";
 import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";
-import { mayPass } from "../commands/context.js";
+import { isTransient } from "../commands/context.js";
 import type { Scratch } from "../commands/scratch.js";
 import type { CliEnvironment } from "../environment.js";
 
@@ -40,7 +40,7 @@ interface Counts {
 
 const COUNTED_AS = { read: "reads", written: "writes", failed: "failed", unknown: "unknown" } as const;
 
-export interface Judgement {
+export interface CheckResult {
   /** `undecided`: no violation was found, but there may be one. */
   readonly verdict: "linearizable" | "violation" | "undecided";
   /** Why it is not `linearizable`, or empty. */
@@ -51,7 +51,7 @@ export interface Judgement {
 }
 
 /** Works until the time is over, a violation is found, or it is interrupted. Throws an error that will not pass, such as PERMISSION_DENIED. */
-export async function runRounds(options: RoundsOptions): Promise<Judgement> {
+export async function runRounds(options: RoundsOptions): Promise<CheckResult> {
   const rounds = new Rounds(options);
   try {
     return await rounds.run();
@@ -69,7 +69,7 @@ class Rounds {
   readonly #sequences: string[] = [];
   #mixes = 0;
   #failure: RheaError | undefined;
-  #doubt: Pick<Judgement, "reason" | "witness"> | undefined;
+  #inconclusive: Pick<CheckResult, "reason" | "witness"> | undefined;
 
   constructor(options: RoundsOptions) {
     this.#options = options;
@@ -79,7 +79,7 @@ class Rounds {
     this.#beginMs = options.time.now();
   }
 
-  async run(): Promise<Judgement> {
+  async run(): Promise<CheckResult> {
     const operations = this.#counts;
     let mix: Mix | undefined;
     while (!this.#isOver()) {
@@ -87,14 +87,14 @@ class Rounds {
       mix ??= this.#newMix();
       await this.#work(mix);
       await this.#readBack(mix);
-      const violation = this.#judge(mix);
+      const violation = this.#findViolation(mix);
       if (violation !== undefined) return { verdict: "violation", ...violation, operations };
       if (operations.unknown > unknownBefore) mix = undefined;
       else mix.beginRound();
     }
     if (this.#failure !== undefined) throw this.#failure;
-    if (operations.writes === 0) this.#doubt ??= { reason: "no write succeeded", witness: [] };
-    if (this.#doubt !== undefined) return { verdict: "undecided", ...this.#doubt, operations };
+    if (operations.writes === 0) this.#inconclusive ??= { reason: "no write succeeded", witness: [] };
+    if (this.#inconclusive !== undefined) return { verdict: "undecided", ...this.#inconclusive, operations };
     return { verdict: "linearizable", reason: "", witness: [], operations };
   }
 
@@ -135,7 +135,7 @@ class Rounds {
     let left = this.#callers.length * OPERATIONS_PER_KEY;
     const call = async (caller: MixCaller): Promise<void> => {
       while (left-- > 0 && counts.unknown < maxUnknown && !this.#isOver()) {
-        await this.#note(await mix.call(caller));
+        await this.#record(await mix.call(caller));
         const done = `${counts.reads + counts.writes} operations, ${counts.failed} failed, ${counts.unknown} unknown`;
         scratch.progress.show(`${Math.floor(this.#elapsedMs() / 1_000)} of ${seconds} s: ${done}`);
       }
@@ -143,35 +143,38 @@ class Rounds {
     await Promise.all(this.#callers.map(call));
   }
 
-  async #note({ outcome, error }: Called): Promise<void> {
+  async #record({ outcome, error }: Called): Promise<void> {
     const { scratch, time } = this.#options;
     this.#counts[COUNTED_AS[outcome]]++;
     if (error === undefined) return;
     if (outcome === "unknown") scratch.writeFailed(error);
-    if (mayPass(error)) await time.sleep(PAUSE_AFTER_ERROR_MS);
+    if (isTransient(error)) await time.sleep(PAUSE_AFTER_ERROR_MS);
     else this.#failure ??= error;
   }
 
   /** Asks until the cluster answers, or the run is over: what it holds after an outage is what matters most. */
   async #readBack(mix: Mix): Promise<void> {
-    for (let turn = 0; ; turn++) {
-      const called = await mix.readBack(this.#callers[turn % this.#callers.length] as MixCaller);
-      await this.#note(called);
+    for (let attempt = 0; ; attempt++) {
+      const called = await mix.readBack(this.#callers[attempt % this.#callers.length] as MixCaller);
+      await this.#record(called);
       if (called.outcome === "read") return;
       if (!this.#isOver()) continue;
-      this.#doubt ??= { reason: "a key could not be read at the end, so a lost write would not show", witness: [] };
+      this.#inconclusive ??= {
+        reason: "a key could not be read at the end, so a lost write would not show",
+        witness: [],
+      };
       return;
     }
   }
 
   /** Returns the first violation. */
-  #judge(mix: Mix): Pick<Judgement, "reason" | "witness"> | undefined {
+  #findViolation(mix: Mix): Pick<CheckResult, "reason" | "witness"> | undefined {
     const { maxStepsPerKey = MAX_STEPS_PER_KEY } = this.#options;
     for (const { kind, key, witness: text } of mix.judge({ maxStepsPerKey })) {
       const witness = text.split("\n");
       if (kind === "violation")
         return { reason: `no order of the operations on ${key} explains their answers`, witness };
-      this.#doubt ??= { reason: `the search for an order of the operations on ${key} was given up`, witness };
+      this.#inconclusive ??= { reason: `the search for an order of the operations on ${key} was given up`, witness };
     }
     return undefined;
   }

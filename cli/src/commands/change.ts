@@ -21,10 +21,10 @@ async function change(context: CommandContext, request: OperationRequest, option
   const admin = await context.admin();
   const { cli, timeoutMs } = context;
   const deadlineMs = cli.now() + timeoutMs;
-  const answer = await admin.addOperation({ ...request, origin: "user", reason: `rheactl ${request.kind}` });
-  let operation: Operation | undefined = answer.operation ?? undefined;
+  const response = await admin.addOperation({ ...request, origin: "user", reason: `rheactl ${request.kind}` });
+  let operation: Operation | undefined = response.operation ?? undefined;
   if (operation === undefined) {
-    await print(context, { alreadyDone: answer.alreadyDone }, ["STATE"], [["already done"]]);
+    await print(context, { alreadyDone: response.alreadyDone }, ["STATE"], [["already done"]]);
     return;
   }
   const { operationId } = operation;

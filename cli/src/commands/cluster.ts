@@ -158,14 +158,14 @@ export interface RegionsOptions extends RangeOptions {
 export async function regions(context: CommandContext, options: RegionsOptions): Promise<void> {
   const { start, end } = rangeOf(options);
   const admin = await context.admin();
-  const answer = await admin.regions({
+  const response = await admin.regions({
     startKey: start,
     endKey: end,
     withHealth: true,
     ...(options.limit === undefined ? {} : { limit: wholeNumber(options.limit, "--limit") }),
   });
-  const health = new Map(answer.health.map((each) => [each.regionId, each]));
-  const found = answer.routes.flatMap(({ region, leader }) => (region === null ? [] : [{ region, leader }]));
+  const health = new Map(response.health.map((each) => [each.regionId, each]));
+  const found = response.routes.flatMap(({ region, leader }) => (region === null ? [] : [{ region, leader }]));
   if (options.stats === true) {
     const both = found.map((route) => [route, health.get(route.region.regionId)] as const);
     const json = both.map(([route, state]) => ({ ...regionJson(route, state), ...regionStatsJson(state) }));

@@ -75,7 +75,7 @@ export async function interruptible<T>(cli: CliEnvironment, work: (stop: AbortCo
 }
 
 /** Whether an error comes from a fault that may pass, so that long work goes on after it. */
-export function mayPass({ code, retryable }: RheaError): boolean {
+export function isTransient({ code, retryable }: RheaError): boolean {
   return retryable || code === "DEADLINE_EXCEEDED" || code === "SESSION_EXPIRED";
 }
 

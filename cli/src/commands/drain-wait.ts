@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { storeStateName, type StoreInfo } from "@rhea/client";
 import { startProgress } from "../notes.js";
-import { mayPass, type CommandContext } from "./context.js";
+import { isTransient, type CommandContext } from "./context.js";
 
 const POLL_MS = 500;
 
@@ -10,18 +10,18 @@ const POLL_MS = 500;
 export async function waitUntilDrained(context: CommandContext, storeId: number): Promise<StoreInfo> {
   const admin = await context.admin();
   const progress = startProgress(context);
-  let obstacle = "";
+  let blocker = "";
   // Said once, and also without progress: a wait that cannot end must not be silent.
-  const meet = (next: string): void => {
-    if (next !== "" && next !== obstacle) progress.warn(`store ${storeId}: still waiting: ${next}`);
-    obstacle = next;
+  const reportBlocker = (next: string): void => {
+    if (next !== "" && next !== blocker) progress.warn(`store ${storeId}: still waiting: ${next}`);
+    blocker = next;
   };
   try {
     for (;;) {
       await context.cli.sleep(POLL_MS);
       const stores = await admin.stores({ includeTombstones: true }).catch((thrown: unknown) => {
-        if (!mayPass(RheaError.from(thrown))) throw thrown;
-        meet("PD does not answer");
+        if (!isTransient(RheaError.from(thrown))) throw thrown;
+        reportBlocker("PD does not answer");
         return null;
       });
       if (stores === null) continue;
@@ -36,7 +36,7 @@ export async function waitUntilDrained(context: CommandContext, storeId: number)
           `store ${storeId}: the drain was cancelled, ${regionCount} regions stay`,
         );
       }
-      meet(drainBlocked);
+      reportBlocker(drainBlocked);
       progress.show(`store ${storeId}: ${regionCount} of ${Math.max(drainTotal, regionCount)} regions left`);
     }
   } finally {

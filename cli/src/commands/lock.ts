@@ -17,7 +17,7 @@ interface LockFlags {
 }
 
 /** The command has a session of its own, so the terminal's signals reach it only through us. */
-const PASSED_ON = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
 
 /** Ends with the command's exit code. Throws LOCK_HELD, LOCK_LOST. */
 export async function lock(context: CommandContext, name: string, command: string[], flags: LockFlags): Promise<void> {
@@ -57,10 +57,10 @@ async function runUnder(
   // No time to clean up: that would happen without the lock.
   const kill = (): void => send("SIGKILL");
   // Stopped by Ctrl-Z, we could neither renew the lease nor end the command.
-  const goOn = (): void => undefined;
+  const ignoreSuspend = (): void => undefined;
   signal.addEventListener("abort", kill);
-  for (const name of PASSED_ON) process.on(name, send);
-  process.on("SIGTSTP", goOn);
+  for (const name of FORWARDED_SIGNALS) process.on(name, send);
+  process.on("SIGTSTP", ignoreSuspend);
   const guard = startGuard();
   try {
     const variables = { ...env, RHEA_FENCING_TOKEN: String(held.fencingToken) };
@@ -78,8 +78,8 @@ async function runUnder(
   } finally {
     guard.end(group === undefined ? "" : "done\n");
     signal.removeEventListener("abort", kill);
-    for (const name of PASSED_ON) process.off(name, send);
-    process.off("SIGTSTP", goOn);
+    for (const name of FORWARDED_SIGNALS) process.off(name, send);
+    process.off("SIGTSTP", ignoreSuspend);
   }
 }
 

@@ -6,7 +6,7 @@ import { ask, print, type CommandContext } from "./context.js";
 
 /** Stores connect again within about this long after a start of PD: an incomplete picture is looked at again until then. */
 const SETTLE_MS = 10_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const OLDER_DISKS = [
   "By continuing without the silent stores, you confirm that no store has a disk from a backup or an older snapshot.",
   "Stop any that has, and replace it afterwards: otherwise acknowledged writes can be lost.",
@@ -51,7 +51,7 @@ async function settledSurvey(context: CommandContext): Promise<PdSurvey> {
     const { survey } = await calls.rebuildRecords({ preview: true });
     if (survey === null) throw new RheaError("INTERNAL", "PD's answer has no survey");
     if (missingParts(survey).length === 0 || cli.now() >= untilMs) return survey;
-    await cli.sleep(LOOK_MS);
+    await cli.sleep(POLL_MS);
   }
 }
 

@@ -5,7 +5,7 @@ import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type Reco
 import { startProgress } from "../notes.js";
 import { jsonBytes, keyText, renderTable, write } from "../output.js";
 import { givenFlags, shellLine } from "./given-flags.js";
-import { ask, mayPass, printText, wholeNumber, type CommandContext } from "./context.js";
+import { ask, isTransient, printText, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
 const POLL_MS = 250;
@@ -167,7 +167,7 @@ async function untilReplicated(context: CommandContext, waitMs: number): Promise
     for (const untilMs = cli.now() + waitMs; ;) {
       const { isFinal, text } = await healthOf(await context.admin()).catch((thrown: unknown) => {
         const error = RheaError.from(thrown);
-        if (!mayPass(error)) throw error;
+        if (!isTransient(error)) throw error;
         return { isFinal: false, text: error.message };
       });
       if (isFinal) return (await cli.untilReady?.(untilMs - cli.now())) ?? text;
@@ -203,11 +203,11 @@ async function healthOf(admin: Admin): Promise<{ isFinal: boolean; text: string 
     ({ store }) => store !== null && storeStateName(store.state) !== "draining",
   );
   const missing = (config?.replicas ?? 0) - usable.length;
-  const obstacle = [
+  const blocker = [
     missing > 0 && `add ${missing} empty ${missing === 1 ? "store" : "stores"} (the operator does that itself)`,
     config?.schedulingPaused === true && "resume scheduling",
     ...regions.map(({ isolationProblem }) => isolationProblem),
   ].find(Boolean);
-  if (typeof obstacle === "string") return { isFinal: true, text: `all regions serve, but lack replicas: ${obstacle}` };
+  if (typeof blocker === "string") return { isFinal: true, text: `all regions serve, but lack replicas: ${blocker}` };
   return { isFinal: false, text: `${healthy} of ${regions.length} regions are fully replicated` };
 }

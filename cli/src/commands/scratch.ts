@@ -41,9 +41,9 @@ export async function withScratch<Result>(
   if (!(await isEmpty())) throw new RheaError("ALREADY_EXISTS", `${name}: there are keys under ${prefix}: try again`);
   const progress = startProgress(context);
   const advice = `rheactl del --prefix '${prefix.replaceAll("'", "'\\''")}'`;
-  let doubtfulWrites = 0;
+  let ambiguousWrites = 0;
   const writeFailed = ({ details }: RheaError): void => {
-    if (details.maybeApplied !== false) doubtfulWrites++;
+    if (details.maybeApplied !== false) ambiguousWrites++;
   };
   const remove = async (): Promise<RheaError | undefined> => {
     progress.clear();
@@ -56,8 +56,8 @@ export async function withScratch<Result>(
       progress.warn(`the keys of this run are still there; to remove them: ${advice}`, { prefix });
       return new RheaError(code, `${name}: its keys could not be removed: ${message}`, { cause: thrown });
     }
-    if (doubtfulWrites > 0) {
-      progress.warn(`${doubtfulWrites} writes got no answer and may still arrive; to remove them: ${advice}`, {
+    if (ambiguousWrites > 0) {
+      progress.warn(`${ambiguousWrites} writes got no answer and may still arrive; to remove them: ${advice}`, {
         prefix,
       });
     }

@@ -24,7 +24,7 @@ export async function verify(context: CommandContext, regions: readonly string[]
   const admin = await context.admin();
   const findings = await (named.length > 0
     ? compareAll(context, admin, [...new Set(named)])
-    : compareKeyspace(context, admin));
+    : compareAllRegions(context, admin));
   const headers = ["REGION", "RESULT", "INDEX", "ROWS", "SIZE", "STORES", "MESSAGE"];
   await print(context, findings, headers, findings.map(toRow));
   const differing = findings.filter(({ result }) => result === "replaced" || result === "disputed");
@@ -38,7 +38,7 @@ export async function verify(context: CommandContext, regions: readonly string[]
 }
 
 /** Compares all regions. The keys of one that is merged away before its turn are compared in the region that has them then. */
-async function compareKeyspace(context: CommandContext, admin: Admin): Promise<Finding[]> {
+async function compareAllRegions(context: CommandContext, admin: Admin): Promise<Finding[]> {
   let findings: Finding[] = [];
   let wanted = await listRegions(admin);
   for (let round = 1; wanted.length > 0; round++) {
@@ -46,12 +46,12 @@ async function compareKeyspace(context: CommandContext, admin: Admin): Promise<F
     const failed = new Set(found.filter(({ result }) => result === "failed").map(({ regionId }) => regionId));
     const now = failed.size > 0 && round < ROUNDS ? await listRegions(admin).catch(() => []) : [];
     const present = new Set(now.map(({ regionId }) => regionId));
-    const heirsOf = (gone: Listed) => now.filter((other) => overlap(gone, other));
+    const mergeTargetsOf = (gone: Listed) => now.filter((other) => overlap(gone, other));
     const gone = wanted.filter(
-      (one) => failed.has(one.regionId) && !present.has(one.regionId) && heirsOf(one).length > 0,
+      (one) => failed.has(one.regionId) && !present.has(one.regionId) && mergeTargetsOf(one).length > 0,
     );
     const goneIds = new Set(gone.map(({ regionId }) => regionId));
-    wanted = gone.flatMap(heirsOf);
+    wanted = gone.flatMap(mergeTargetsOf);
     const again = new Set(wanted.map(({ regionId }) => regionId));
     // That replicas differed stays true, whatever a later comparison finds.
     const stands = ({ regionId, result }: Finding) =>

@@ -51,26 +51,26 @@ export async function connectCluster(
     timeoutMs: context.timeoutMs,
   };
   // A client's timeout is fixed, so a command with its own --timeout needs its own connections.
-  const byTimeout = new Map<number, ReturnType<typeof keepConnections>>();
-  const keptFor = (wanted: Target) => {
-    const kept = byTimeout.get(wanted.timeoutMs) ?? keepConnections(cli, wanted);
-    byTimeout.set(wanted.timeoutMs, kept);
-    return kept;
+  const byTimeout = new Map<number, ReturnType<typeof sharedConnections>>();
+  const sharedFor = (wanted: Target) => {
+    const shared = byTimeout.get(wanted.timeoutMs) ?? sharedConnections(cli, wanted);
+    byTimeout.set(wanted.timeoutMs, shared);
+    return shared;
   };
   const flags = ["--timeout", String(context.timeoutMs), "-o", context.output];
   const tunnelled: CliEnvironment = {
     ...cli,
     target,
     dial: target.dial,
-    connect: (wanted) => keptFor(wanted).client(),
+    connect: (wanted) => sharedFor(wanted).client(),
     connectAnother: (wanted) => cli.connect(wanted),
     connectAdmin: (wanted) =>
-      pd.length > 0 ? keptFor(wanted).admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
+      pd.length > 0 ? sharedFor(wanted).admin() : Promise.reject(new RheaError("UNAVAILABLE", noPd)),
   };
   return {
     run: (args) => runCli([...flags, ...args], tunnelled),
     async close() {
-      for (const kept of byTimeout.values()) await kept.close();
+      for (const shared of byTimeout.values()) await shared.close();
       tunnel.close();
       tls?.remove();
     },
@@ -78,21 +78,21 @@ export async function connectCluster(
 }
 
 /** One client and one admin for all commands: closing them is the connection's, not a command's. */
-function keepConnections(cli: CliEnvironment, target: Target) {
+function sharedConnections(cli: CliEnvironment, target: Target) {
   let client: Promise<RheaClient> | undefined;
   let admin: Promise<Admin> | undefined;
-  const lent = <T extends object>(owned: T, close: () => unknown): T =>
+  const withClose = <T extends object>(owned: T, close: () => unknown): T =>
     new Proxy(owned, { get: (of, key) => (key === "close" ? close : bound(of, key)) });
   return {
     async client(): Promise<RheaClient> {
       client ??= cli.connect(target);
       client.catch(() => (client = undefined)); // the next command tries anew
-      return lent(await client, () => Promise.resolve());
+      return withClose(await client, () => Promise.resolve());
     },
     async admin(): Promise<Admin> {
       admin ??= cli.connectAdmin(target);
       admin.catch(() => (admin = undefined));
-      return lent(await admin, () => undefined);
+      return withClose(await admin, () => undefined);
     },
     async close(): Promise<void> {
       await (await client?.catch(() => undefined))?.close();

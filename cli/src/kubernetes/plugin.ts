@@ -13,7 +13,7 @@ import { runShell } from "./shell.js";
 import { explain, showPlan, showStatus } from "./show.js";
 
 /** Commands of `rheactl` that take a cluster's name first here; the others go through `ctl`. */
-const PASSED_ON: Readonly<Record<string, string>> = {
+const FORWARDED_COMMANDS: Readonly<Record<string, string>> = {
   put: "write a value: put NAME KEY [VALUE]",
   get: "print a value: get NAME KEY",
   del: "delete keys: del NAME KEY...",
@@ -98,12 +98,14 @@ export function buildPlugin(environment: PluginEnvironment, onCode: (code: numbe
     .option("--directory <path>", "output directory; default: ./rhea-report-NAME-TIME")
     .action(run(writeReport));
   command("shell <name>", "open an interactive rheactl prompt").action(run(runShell));
-  for (const [word, description] of Object.entries(PASSED_ON)) {
+  for (const [word, description] of Object.entries(FORWARDED_COMMANDS)) {
     command(`${word} <name> [arguments...]`, description)
       .allowUnknownOption()
       .passThroughOptions()
       .action(
-        run((context, name: string, rest: string[]) => passOn(context, name, word === "ctl" ? rest : [word, ...rest])),
+        run((context, name: string, rest: string[]) =>
+          forwardCommand(context, name, word === "ctl" ? rest : [word, ...rest]),
+        ),
       );
   }
   return program;
@@ -119,7 +121,7 @@ function addRecoverFlags(command: Command, { cli }: PluginEnvironment): Command 
   );
 }
 
-async function passOn(context: PluginContext, name: string, args: readonly string[]): Promise<number> {
+async function forwardCommand(context: PluginContext, name: string, args: readonly string[]): Promise<number> {
   const connection = await connectCluster(context, name);
   try {
     return await connection.run(args);

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
 import { givenFlags } from "../commands/given-flags.js";
-import { mayPass } from "../commands/context.js";
+import { isTransient } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { parseOptions, type RecoverOptions } from "../commands/recover.js";
 import { startProgress } from "../notes.js";
@@ -70,7 +70,7 @@ async function waitForOperator(context: PluginContext, name: string, timeoutMs: 
   try {
     for (const untilMs = cli.now() + timeoutMs; ;) {
       const cluster = await findRheaCluster(kube, name).catch((error: unknown) => {
-        if (!mayPass(RheaError.from(error))) throw error;
+        if (!isTransient(RheaError.from(error))) throw error;
         return undefined;
       });
       const ready = cluster?.status.conditions?.find(({ type }) => type === "Ready");

@@ -7,7 +7,7 @@ export interface Operation {
   /** `startMs`: when the call was due, by `performance.now()`. */
   call(startMs: number): Promise<unknown>;
   /** Throws if the answer is wrong. Apart from `call`, to save a promise per operation. */
-  check?(answer: unknown): void;
+  check?(response: unknown): void;
 }
 
 /** `outstanding` calls at a time, or `perSecond` calls however many wait. Ends after `seconds`, or earlier on `signal`. */
@@ -29,7 +29,7 @@ export interface LoadResult {
 /** One call at a time; used again, so that the loop allocates nothing of its own. */
 interface Slot {
   startMs: number;
-  readonly onAnswer: (answer: unknown) => void;
+  readonly onResponse: (response: unknown) => void;
 }
 
 /** As {@link keepCalling}, with latencies. In an open loop they count from the planned start, so they include up to 1 ms of waiting for the timer. */
@@ -49,45 +49,45 @@ export async function keepCalling(
   const beginMs = performance.now();
   const isClosed = "outstanding" in load;
   let endMs = load.signal?.aborted === true ? 0 : beginMs + load.seconds * 1000;
-  let [lastAnswerMs, longestPauseMs, sent, answered] = [beginMs, 0, 0, 0];
+  let [lastResponseMs, longestPauseMs, sent, completed] = [beginMs, 0, 0, 0];
   let timer: NodeJS.Timeout | undefined;
   load.signal?.addEventListener("abort", () => (endMs = 0));
   await new Promise<void>((resolve, reject) => {
     const fail = (cause: unknown): void => {
       endMs = 0;
       const { code, message } = RheaError.from(cause);
-      reject(new RheaError(code, `an operation failed after ${answered} had succeeded: ${message}`, { cause }));
+      reject(new RheaError(code, `an operation failed after ${completed} had succeeded: ${message}`, { cause }));
     };
     const send = (slot: Slot, startMs: number): void => {
       slot.startMs = startMs;
       sent++;
-      operation.call(startMs).then(slot.onAnswer, fail);
+      operation.call(startMs).then(slot.onResponse, fail);
     };
     const newSlot = (): Slot => {
-      const onAnswer = (answer: unknown): void => {
+      const onResponse = (response: unknown): void => {
         try {
-          operation.check?.(answer);
+          operation.check?.(response);
         } catch (error) {
           fail(error);
           return;
         }
         const nowMs = performance.now();
-        answered++;
+        completed++;
         latencies?.add(nowMs - slot.startMs);
-        longestPauseMs = Math.max(longestPauseMs, nowMs - lastAnswerMs);
-        lastAnswerMs = nowMs;
+        longestPauseMs = Math.max(longestPauseMs, nowMs - lastResponseMs);
+        lastResponseMs = nowMs;
         if (!isClosed) idle.push(slot);
         else if (nowMs < endMs) send(slot, nowMs);
-        else if (answered === sent) resolve();
+        else if (completed === sent) resolve();
       };
-      const slot: Slot = { startMs: 0, onAnswer };
+      const slot: Slot = { startMs: 0, onResponse };
       return slot;
     };
     const sendDue = (perSecond: number): void => {
       const nowMs = performance.now();
       for (let dueMs; (dueMs = beginMs + (sent * 1000) / perSecond) < Math.min(nowMs, endMs);)
         send(idle.pop() ?? newSlot(), dueMs);
-      if (nowMs >= endMs && answered === sent) resolve();
+      if (nowMs >= endMs && completed === sent) resolve();
     };
     if (isClosed) while (sent < load.outstanding) send(newSlot(), beginMs);
     else timer = setInterval(sendDue, 1, load.perSecond);

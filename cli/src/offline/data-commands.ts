@@ -61,8 +61,8 @@ export async function dataExport(
       const advice = "rows may be missing or old; prefer the copy of another store";
       warn(context, `${kind} ${id}: the key-value engine has lost writes: ${advice}`);
     }
-    const lack = replica.kind === "region" ? await whatLacks(directory, replica) : undefined;
-    if (lack !== undefined) warn(context, `region ${id}: ${lack}`);
+    const unapplied = replica.kind === "region" ? await describeUnapplied(directory, replica) : undefined;
+    if (unapplied !== undefined) warn(context, `region ${id}: ${unapplied}`);
     if (snapshot !== undefined) {
       await saveKeyspace(context, replica, snapshot);
       return;
@@ -91,7 +91,7 @@ async function saveKeyspace(
 }
 
 /** What a store that was killed had not taken out of its log yet, for people. Undefined: nothing, or the log is elsewhere. */
-async function whatLacks(directory: string, { id, appliedIndex }: StoppedReplica): Promise<string | undefined> {
+async function describeUnapplied(directory: string, { id, appliedIndex }: StoppedReplica): Promise<string | undefined> {
   const logDirectory = `${directory}/log`;
   if ((await nodeDisk.stat(logDirectory)) === undefined) return undefined;
   const log = (await inspectLog(nodeDisk, logDirectory)).groups.find(({ groupId }) => groupId === id);

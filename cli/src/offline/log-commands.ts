@@ -46,7 +46,7 @@ export async function logVerify(context: Reporting, directory: string, options: 
         refusal: refusal === undefined ? null : { code: refusal.code, message: refusal.message, ...refusal.details },
       };
       await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
-    } else await write(context.cli.stdout, verdictText(log, segments, inspection));
+    } else await write(context.cli.stdout, summaryText(log, segments, inspection));
     if (refusal !== undefined) throw refusal;
     if (condemned.length > 0) {
       const list = condemned.map(({ groupId, reason }) => `group ${groupId}: ${reason}`).join("\n");
@@ -85,7 +85,7 @@ async function countSegments(directory: string): Promise<SegmentCount[]> {
   return segments;
 }
 
-function verdictText(log: StoppedLog, segments: readonly SegmentCount[], inspection: LogInspection): string {
+function summaryText(log: StoppedLog, segments: readonly SegmentCount[], inspection: LogInspection): string {
   const rows = segments.map((segment) => [
     segment.path,
     bytesText(segment.bytes),

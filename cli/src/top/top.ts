@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import type { Admin } from "@rhea/client";
 import { operationJson } from "../commands/cluster.js";
-import { interruptible, mayPass, printText, wholeNumber, type CommandContext } from "../commands/context.js";
+import { interruptible, isTransient, printText, wholeNumber, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import type { CliEnvironment, Screen } from "../environment.js";
 import { durationText } from "../output.js";
@@ -74,7 +74,7 @@ async function watch(
   /** When to ask next; never while a question is open. */
   let dueMs = cli.now();
   while (!signal.aborted) {
-    if (last.error !== undefined && !mayPass(last.error) && last.error.code !== "PD_RECORDS_LOST") throw last.error;
+    if (last.error !== undefined && !isTransient(last.error) && last.error.code !== "PD_RECORDS_LOST") throw last.error;
     if (cli.now() >= dueMs) {
       dueMs = Infinity;
       void ask()

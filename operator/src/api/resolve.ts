@@ -19,7 +19,7 @@ import type {
 import { quantityBytes } from "./quantity.js";
 
 /** A volume of every process of one kind. */
-export interface StorageDemand {
+export interface DesiredStorage {
   /** As the user wrote it, a Kubernetes quantity. */
   readonly size: string;
   /** Absent: the platform's default. */
@@ -29,7 +29,7 @@ export interface StorageDemand {
 }
 
 /** Where processes of one kind may run, and with what. */
-export interface PodDemand {
+export interface DesiredPod {
   readonly resources: {
     readonly requests: Readonly<Record<string, string>>;
     readonly limits: Readonly<Record<string, string>>;
@@ -45,7 +45,7 @@ export interface PodDemand {
 }
 
 /** Scaling by regions per store, queueing delay and memory. */
-export interface AutoscaleDemand {
+export interface DesiredAutoscale {
   readonly minReplicas: number;
   readonly maxReplicas: number;
   readonly targetRegionsPerStore: number;
@@ -66,7 +66,7 @@ export interface AutoscaleDemand {
 }
 
 /** How keyspaces are served. */
-export interface EtcdDemand {
+export interface DesiredEtcd {
   /** For the stores' certificates, beside those of the Service. */
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
@@ -85,20 +85,20 @@ export interface DesiredCluster {
   readonly imagePullPolicy: "Always" | "IfNotPresent" | "Never";
   readonly imagePullSecrets: readonly string[];
   readonly pdReplicas: 1 | 3 | 5;
-  readonly pdStorage: StorageDemand;
-  readonly pdPod: PodDemand;
+  readonly pdStorage: DesiredStorage;
+  readonly pdPod: DesiredPod;
   /** `stores.replicas`; with autoscale only the number to begin with. */
   readonly storeReplicas: number;
   readonly engine: "leveldb" | "memory";
   /** Bytes a store may fill, if the user said so. */
   readonly storageBytes: number | undefined;
-  readonly storeStorage: StorageDemand;
+  readonly storeStorage: DesiredStorage;
   /** A volume of its own for the log. */
-  readonly logStorage?: StorageDemand;
-  readonly storePod: PodDemand;
+  readonly logStorage?: DesiredStorage;
+  readonly storePod: DesiredPod;
   /** Stores that may join at the same time. */
   readonly maxParallelScaleOut: number;
-  readonly autoscale?: AutoscaleDemand;
+  readonly autoscale?: DesiredAutoscale;
   readonly regionReplicas: number;
   readonly regionLearners: number;
   readonly regionMaxBytes: number;
@@ -123,7 +123,7 @@ export interface DesiredCluster {
   readonly tls: { readonly isEnabled: boolean; readonly issuerSecret?: string; readonly leafValidMs: number };
   readonly users: readonly UserSpec[];
   /** Absent: no keyspace is served. */
-  readonly etcd?: EtcdDemand;
+  readonly etcd?: DesiredEtcd;
   readonly procedures: ProceduresSpec;
   readonly plugins: PluginsSpec;
   readonly networkPolicy: {
@@ -220,13 +220,13 @@ function imageOf(version: string | undefined, defaultImage: string | undefined):
   return `${withoutDigest.replace(/:[^:/]*$/, "")}:${version}`; // the colon of a registry's port has a slash after it
 }
 
-function storageOf(spec: StorageSpec | undefined, defaultSize: string): StorageDemand {
+function storageOf(spec: StorageSpec | undefined, defaultSize: string): DesiredStorage {
   const size = spec?.size ?? defaultSize;
   return { size, ...defined({ className: spec?.className, metadata: spec?.metadata }) };
 }
 
 /** Fills in the defaults of one kind of pod. */
-export function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): PodDemand {
+export function podOf(spec: PdSpec | StoresSpec, defaultRequests: Readonly<Record<string, string>>): DesiredPod {
   const limits = texts(spec.resources?.limits);
   const defaults = Object.entries(defaultRequests).filter(([key]) => limits[key] === undefined);
   return {
@@ -242,7 +242,7 @@ function texts(quantities: ResourceLimits = {}): Readonly<Record<string, string>
   return Object.fromEntries(Object.entries(quantities).map(([key, value]) => [key, String(value)]));
 }
 
-function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand {
+function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): DesiredAutoscale {
   const { targetQueueDelayMilliseconds: targetQueueDelayMs, targetMemoryPercent } = spec;
   return {
     minReplicas: spec.minReplicas ?? regionPeers,
@@ -257,7 +257,7 @@ function autoscaleOf(spec: AutoscaleSpec, regionPeers: number): AutoscaleDemand 
   };
 }
 
-function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): EtcdDemand {
+function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): DesiredEtcd {
   const selector = etcd?.clientNamespaceSelector ?? networkPolicy?.clientNamespaceSelector;
   return {
     dnsNames: etcd?.dnsNames ?? [],

@@ -47,11 +47,11 @@ export function backupHealth(facts: BackupFacts): { status: ClusterBackupStatus;
     .join(" on ");
   const { error: _error, ...times } = facts.report ?? {};
   const status = { ...(facts.before?.destination === destination ? facts.before : {}), destination, ...times };
-  const [holds, reason, message] = judge(facts, status);
+  const [holds, reason, message] = classifyHealth(facts, status);
   return { status, condition: { type: "BackupHealthy", status: holds, reason, message } };
 }
 
-function judge(
+function classifyHealth(
   { gate, isSuspended, agent, report, wallMs }: BackupFacts,
   { latestRestorableTime: latest, lastVerifiedTime: verified }: ClusterBackupStatus,
 ): [status: BackupCondition["status"], reason: string, message: string] {

@@ -12,7 +12,7 @@ import {
   type CallScope,
   type HttpRequest,
 } from "./http.js";
-import { errorOfAnswer, excerpt } from "./kube-error.js";
+import { errorOfResponse, excerpt } from "./kube-error.js";
 
 /** Told after each attempt, for metrics. */
 export interface RequestReport {
@@ -121,7 +121,7 @@ async function withAttempts<R>(
       const status = response.statusCode ?? 0;
       if (status >= 200 && status < 300) return await accept(response, request);
       const body = await readBody(response, request, context.maxResponseBytes, scope.signal);
-      error = errorOfAnswer(describeRequest(request), status, body, response.headers["retry-after"]);
+      error = errorOfResponse(describeRequest(request), status, body, response.headers["retry-after"]);
     } catch (thrown) {
       error = RheaError.from(thrown);
     }

@@ -149,19 +149,19 @@ function writes(
 ): Pick<KubeClient, "create" | "apply" | "applyStatus" | "replace" | "mergePatch" | "delete"> {
   const { fieldManager } = context;
   const query = { fieldManager };
-  const byForce = { query: { fieldManager, force: "true" }, contentType: "application/apply-patch+yaml" };
+  const forceApply = { query: { fieldManager, force: "true" }, contentType: "application/apply-patch+yaml" };
   const write = async <T extends KubeObject>(
     verb: Verb,
     resource: Resource<T>,
     object: KubeObject,
     given: CallOptions | undefined,
-    how: Partial<Call>,
+    overrides: Partial<Call>,
     subresource?: string,
   ): Promise<T> => {
     const key = keyOf(object);
     const path = verb === "create" ? collectionPath(resource, key.namespace) : objectPath(resource, key, subresource);
     const body = { ...object, apiVersion: apiVersionOf(resource), kind: resource.kind };
-    return objectCall(context, { ...callOf(verb, path, given), body, ...how });
+    return objectCall(context, { ...callOf(verb, path, given), body, ...overrides });
   };
   return {
     create(resource, object, given) {
@@ -172,8 +172,8 @@ function writes(
         retry: "unapplied",
       });
     },
-    apply: (resource, object, given) => write("apply", resource, object, given, byForce),
-    applyStatus: (resource, object, given) => write("apply", resource, object, given, byForce, "status"),
+    apply: (resource, object, given) => write("apply", resource, object, given, forceApply),
+    applyStatus: (resource, object, given) => write("apply", resource, object, given, forceApply, "status"),
     replace: (resource, object, given) => write("update", resource, object, given, { query }),
     async mergePatch(resource, key, body, given) {
       const call = callOf("patch", objectPath(resource, key), given);

@@ -49,26 +49,26 @@ export function openScope(
 /** Waits `delayMs` or rejects with the signal's reason. */
 export function delay(scheduler: Scheduler, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
-    const give = (): void => {
+    const onAbort = (): void => {
       timer.cancel();
       reject(reasonOf(signal));
     };
     const timer = scheduler.setTimer(delayMs, () => {
-      signal.removeEventListener("abort", give);
+      signal.removeEventListener("abort", onAbort);
       resolve();
     });
-    if (signal.aborted) give();
-    else signal.addEventListener("abort", give, { once: true });
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort, { once: true });
   });
 }
 
 /** Waits for `work` or rejects with the signal's reason, whichever is first. */
 export function orAborted<R>(work: Promise<R>, signal: AbortSignal): Promise<R> {
   return new Promise((resolve, reject) => {
-    const give = (): void => reject(reasonOf(signal));
-    if (signal.aborted) give();
-    else signal.addEventListener("abort", give, { once: true });
-    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", give));
+    const onAbort = (): void => reject(reasonOf(signal));
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort, { once: true });
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", onAbort));
   });
 }
 
@@ -115,10 +115,10 @@ export function exchange(
         ...(body === undefined ? {} : { "content-length": String(body.length) }),
       },
     });
-    let answer: http.IncomingMessage | undefined;
+    let incoming: http.IncomingMessage | undefined;
     const abort = (): void => {
       const reason = reasonOf(signal);
-      answer?.destroy(reason);
+      incoming?.destroy(reason);
       outgoing.destroy(reason);
       reject(reason);
     };
@@ -129,7 +129,7 @@ export function exchange(
       else reject(connectionError(request, cause));
     });
     outgoing.once("response", (response: http.IncomingMessage) => {
-      answer = response;
+      incoming = response;
       // Without a listener, an error between here and the reader's first read would end the process.
       response.on("error", () => undefined);
       response.once("close", () => signal.removeEventListener("abort", abort));

@@ -80,7 +80,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   #running: Promise<void> | undefined;
   #hasSynced = false;
   #resourceVersion = "";
-  #failuresInRow = 0;
+  #consecutiveFailures = 0;
   /** Cuts the watch or the wait under way, so that the loop looks again. */
   #interrupt = new AbortController();
   #wantsRelist = true;
@@ -137,7 +137,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     return listed;
   }
 
-  #tell(change: Change<T>): void {
+  #notify(change: Change<T>): void {
     try {
       this.#options.onChange?.(change);
     } catch (thrown) {
@@ -160,7 +160,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     }
     if (previous?.metadata?.resourceVersion === object.metadata?.resourceVersion && previous !== undefined) return;
     this.#store.set(key, object);
-    this.#tell(previous === undefined ? { kind: "added", key, object } : { kind: "updated", key, object, previous });
+    this.#notify(previous === undefined ? { kind: "added", key, object } : { kind: "updated", key, object, previous });
   }
 
   #remove(object: T): void {
@@ -168,7 +168,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     const previous = this.#store.get(key);
     if (previous === undefined) return;
     this.#store.delete(key);
-    this.#tell({ kind: "deleted", key, object, previous });
+    this.#notify({ kind: "deleted", key, object, previous });
   }
 
   #replaceAll(page: KubePage<T>): void {
@@ -198,7 +198,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     this.#syncWaiters = [];
   }
 
-  #take(event: WatchEvent<T>): void {
+  #applyEvent(event: WatchEvent<T>): void {
     this.#counters.events += 1;
     this.#resourceVersion = event.object.metadata?.resourceVersion ?? this.#resourceVersion;
     if (event.type === "DELETED") this.#remove(event.object);
@@ -219,34 +219,35 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       signal: this.#interrupt.signal,
     });
     for await (const event of stream) {
-      this.#take(event);
+      this.#applyEvent(event);
       events += 1;
-      this.#failuresInRow = 0;
+      this.#consecutiveFailures = 0;
     }
     if (clock.monotonicMs() - startedAt >= SHORT_WATCH_MS) return;
     if (events === 0) throw new RheaError("KUBE_API", `watch of ${resource.plural}: closed at once, without an event`);
     await this.#wait(FIRST_BACKOFF_MS);
   }
 
-  async #turn(): Promise<void> {
+  async #listAndWatch(): Promise<void> {
     try {
       if (this.#wantsRelist) await this.#list();
       // Counted from the watch alone: a list that goes well does not show that watches do.
       await this.#watch();
-      this.#failuresInRow = 0;
+      this.#consecutiveFailures = 0;
     } catch (thrown) {
       if (this.#closing.signal.aborted || this.#interrupt.signal.aborted) return;
       const error = RheaError.from(thrown);
       this.#counters.failures += 1;
-      this.#failuresInRow += 1;
+      this.#consecutiveFailures += 1;
       // A watch would replay what minutes of silence hid, and listeners would act on each state that is long past.
       const wasSilent = error.code === "DEADLINE_EXCEEDED";
-      if (isGone(error) || wasSilent || this.#failuresInRow % FAILURES_BEFORE_RELIST === 0) this.#wantsRelist = true;
+      if (isGone(error) || wasSilent || this.#consecutiveFailures % FAILURES_BEFORE_RELIST === 0)
+        this.#wantsRelist = true;
       this.#options.logger.log("warn", "informer: list or watch failed", {
         kind: this.resource.kind,
         code: error.code,
         error: error.message,
-        inRow: this.#failuresInRow,
+        inRow: this.#consecutiveFailures,
       });
       await this.#backOff(error);
     }
@@ -254,8 +255,8 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
 
   async #backOff(error: RheaError): Promise<void> {
     // An expired version is no sign of trouble the first time.
-    if (isGone(error) && this.#failuresInRow === 1) return;
-    const ceiling = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.min(this.#failuresInRow - 1, 10));
+    if (isGone(error) && this.#consecutiveFailures === 1) return;
+    const ceiling = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** Math.min(this.#consecutiveFailures - 1, 10));
     const waitMs = Math.max(error.details.retryAfterMs ?? 0, ceiling / 2 + this.#options.rng.int(ceiling / 2 + 1));
     await this.#wait(waitMs);
   }
@@ -271,7 +272,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   async #run(): Promise<void> {
     while (!this.#closing.signal.aborted) {
       if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
-      await this.#turn();
+      await this.#listAndWatch();
     }
   }
 

@@ -10,7 +10,7 @@ interface StatusBody {
 }
 
 /** Builds the error of an answer that is not 2xx. `body` is its text, a Status object or anything else; `what` names the request. */
-export function errorOfAnswer(
+export function errorOfResponse(
   what: string,
   httpStatus: number,
   body: string,

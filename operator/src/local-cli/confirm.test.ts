@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { agrees } from "./confirm.js";
+import { confirm } from "./confirm.js";
 
 describe("question", () => {
   const answers: readonly (readonly [name: string, typed: string, agreed: boolean])[] = [
@@ -14,7 +14,7 @@ describe("question", () => {
   for (const [name, typed, agreed] of answers) {
     it(`takes ${name} for a ${agreed ? "yes" : "no"}`, async () => {
       const input = new PassThrough();
-      const answer = agrees("Sure? ", input, new PassThrough());
+      const answer = confirm("Sure? ", input, new PassThrough());
       input.write(typed);
       assert.equal(await answer, agreed);
     });

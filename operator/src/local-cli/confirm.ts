@@ -2,7 +2,7 @@ import { createInterface } from "node:readline/promises";
 import type { Readable, Writable } from "node:stream";
 
 /** Asks a question on a terminal. Only a written yes is one: Ctrl-C and Ctrl-D are a no. */
-export async function agrees(question: string, input: Readable, output: Writable): Promise<boolean> {
+export async function confirm(question: string, input: Readable, output: Writable): Promise<boolean> {
   const terminal = createInterface({ input, output, terminal: true });
   try {
     const ended = new Promise<string>((resolve) => terminal.once("close", () => resolve(""))); // Ctrl-D

@@ -2,7 +2,7 @@ import { RheaError } from "@rhea/common";
 import type { MainContext } from "@rhea/common/env-node";
 import { inspectLocalCluster, renderStatus, resetLocalCluster, stopLocalCluster } from "../platforms/process/index.js";
 import { parseOptions, type Installation, type Options } from "./command.js";
-import { agrees } from "./confirm.js";
+import { confirm } from "./confirm.js";
 import { runCluster } from "./run.js";
 
 /** The main function of `rhea` and `npm start`. */
@@ -34,7 +34,7 @@ async function stop({ dataDir }: Options, { commands }: Installation): Promise<v
 }
 
 async function reset({ dataDir, yes }: Options, { commands }: Installation): Promise<void> {
-  if (yes !== true && !(await agreesToDelete(dataDir))) {
+  if (yes !== true && !(await confirmDeletion(dataDir))) {
     process.stdout.write("nothing was deleted\n");
     return;
   }
@@ -42,8 +42,8 @@ async function reset({ dataDir, yes }: Options, { commands }: Installation): Pro
   process.stdout.write(existed ? `deleted ${dataDir}\n` : `there is no ${dataDir}\n`);
 }
 
-function agreesToDelete(dataDir: string): Promise<boolean> {
+function confirmDeletion(dataDir: string): Promise<boolean> {
   if (!process.stdin.isTTY)
     throw new RheaError("INVALID_ARGUMENT", "--reset asks for confirmation; without a terminal, pass --yes");
-  return agrees(`Stop the cluster and delete all data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
+  return confirm(`Stop the cluster and delete all data in ${dataDir}? [y/N] `, process.stdin, process.stdout);
 }

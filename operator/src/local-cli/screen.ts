@@ -26,14 +26,14 @@ export function createScreen(output: WriteStream): Screen {
   const columnsNow = () => output.columns || FALLBACK_COLUMNS;
   const rowsNow = () => output.rows || FALLBACK_ROWS;
   const events: string[] = [];
-  let picture: readonly string[] = [];
+  let frame: readonly string[] = [];
   let drawnRows = 0;
   let isClosed = false;
 
   const redraw = () => {
-    if (isClosed || picture.length === 0) return;
+    if (isClosed || frame.length === 0) return;
     const [columns, rows] = [columnsNow(), rowsNow()];
-    const lines = [...picture, "", ...events].flatMap((line) => line.split("\n")).slice(0, rows - 1);
+    const lines = [...frame, "", ...events].flatMap((line) => line.split("\n")).slice(0, rows - 1);
     const up = drawnRows > 0 ? `\x1b[${drawnRows}F` : "";
     output.write(`${up}\x1b[0J${lines.map((line) => fit(line, columns)).join("\n")}\n`);
     drawnRows = lines.length;
@@ -42,14 +42,14 @@ export function createScreen(output: WriteStream): Screen {
     isLive,
     columns: () => (isLive ? columnsNow() : Infinity),
     event(line) {
-      const stamped = `${new Date().toTimeString().slice(0, 8)} ${line}`;
-      events.push(stamped);
+      const timestamped = `${new Date().toTimeString().slice(0, 8)} ${line}`;
+      events.push(timestamped);
       if (events.length > SHOWN_EVENTS) events.shift();
-      if (!isLive || picture.length === 0) output.write(`${stamped}\n`);
+      if (!isLive || frame.length === 0) output.write(`${timestamped}\n`);
       else redraw();
     },
     draw(lines) {
-      picture = lines;
+      frame = lines;
       if (isLive) redraw();
     },
     print: (lines) => void output.write(`${lines.join("\n")}\n`),

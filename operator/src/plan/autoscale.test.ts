@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
-import type { AutoscaleMemory, Observed, PdPressure } from "./observed.js";
+import type { DesiredAutoscale, DesiredCluster } from "../api/resolve.js";
+import type { AutoscaleState, Observed, PdPressure } from "./observed.js";
 import { KILLED, NOW, actionsOf, observed, pdStore, record, region, view, wanted } from "./testing/plan-fixture.js";
 import { plan, type Plan } from "./plan.js";
 
-const AUTOSCALE: AutoscaleDemand = {
+const AUTOSCALE: DesiredAutoscale = {
   minReplicas: 3,
   maxReplicas: 6,
   targetRegionsPerStore: 10,
@@ -15,12 +15,12 @@ const AUTOSCALE: AutoscaleDemand = {
   mode: "Auto",
 };
 
-function scaled(change: Partial<AutoscaleDemand> = {}, more: Partial<DesiredCluster> = {}): DesiredCluster {
+function scaled(change: Partial<DesiredAutoscale> = {}, more: Partial<DesiredCluster> = {}): DesiredCluster {
   return wanted({ autoscale: { ...AUTOSCALE, ...change }, ...more });
 }
 
 /** Stores that serve, and regions of three peers each. */
-function cluster(stores: number, regions: number, autoscale?: AutoscaleMemory): Observed {
+function cluster(stores: number, regions: number, autoscale?: AutoscaleState): Observed {
   const ordinals = Array.from({ length: stores }, (_, i) => i);
   return observed({
     stores: ordinals.map((i) => record(i)),
@@ -125,7 +125,7 @@ describe("autoscaling by queueing delay and memory", () => {
   const LONG_AGO = { highSinceMs: NOW - 60_000, lowSinceMs: NOW - 60_000 };
   const times = (length: number, report: Partial<PdPressure>) => Array.from({ length }, () => report);
 
-  function decide(reports: readonly Partial<PdPressure>[], memory: AutoscaleMemory = LONG_AGO, desired = TARGETS) {
+  function decide(reports: readonly Partial<PdPressure>[], memory: AutoscaleState = LONG_AGO, desired = TARGETS) {
     const seen = cluster(reports.length, 1, memory);
     const stores = reports.map((report, i) => ({ ...pdStore(i), pressure: { ...IDLE, ...report } }));
     return plan({ ...seen, view: { ...seen.view!, stores } }, desired, NOW);

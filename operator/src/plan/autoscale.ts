@@ -1,15 +1,15 @@
-import type { AutoscaleDemand, DesiredCluster } from "../api/resolve.js";
+import type { DesiredAutoscale, DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { isMember, type Context } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
-import type { AutoscaleMemory, MemberRecord, Observed } from "./observed.js";
-import { LOW_RATIO, judgePressure } from "./pressure.js";
+import type { AutoscaleState, MemberRecord, Observed } from "./observed.js";
+import { LOW_RATIO, evaluatePressure } from "./pressure.js";
 
 /** How many stores are wanted now, and why. */
 export interface Scaling {
   readonly wanted: number;
   /** With autoscaling: to be handed back at the next look. */
-  readonly memory?: AutoscaleMemory & { readonly wanted: number };
+  readonly state?: AutoscaleState & { readonly wanted: number };
   readonly regionsPerStore?: number;
   readonly message?: string;
   /** The signal, if queueing delay or memory has just raised the number. */
@@ -28,53 +28,53 @@ export function decideScaling(context: Context): Scaling {
   if (autoscale === undefined) return { wanted: desired.storeReplicas };
   const before = wantedBefore(context, autoscale);
   const { lowSinceMs: lowBefore, highSinceMs: highBefore, lastScaleMs } = observed.autoscale ?? {};
-  const memoryOf = (lowSinceMs: number | undefined, highSinceMs: number | undefined) => ({
+  const stateOf = (lowSinceMs: number | undefined, highSinceMs: number | undefined) => ({
     wanted: before,
     ...defined({ lowSinceMs, highSinceMs, lastScaleMs }),
   });
   if (view === undefined || view.isPartial === true) {
     return {
       wanted: before,
-      memory: memoryOf(lowBefore, highBefore),
+      state: stateOf(lowBefore, highBefore),
       message: "on hold: PD is not responding, or does not know all regions",
     };
   }
   const peers = view.regions.reduce((sum, region) => sum + region.peers.length, 0);
   const regionsPerStore = Math.round((peers / Math.max(1, before)) * 10) / 10;
   const reports = context.stores.filter(isMember).map(({ pd }) => pd?.pressure);
-  const pressure = judgePressure(reports, autoscale);
+  const pressure = evaluatePressure(reports, autoscale);
   const fewer = Math.max(fewerStores(peers, before, autoscale, desired), pressure.enough);
   const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
-  const memory = memoryOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
+  const state = stateOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
   const signal = pressure.message === undefined ? "" : `; ${pressure.message}`;
   const load = `${peers} peers on ${before} stores, target ${autoscale.targetRegionsPerStore} per store${signal}`;
-  const stay = (message: string): Scaling => ({ wanted: before, memory, regionsPerStore, message });
+  const stay = (message: string): Scaling => ({ wanted: before, state, regionsPerStore, message });
   const change = (wanted: number, why: string): Scaling => {
     const message = `${load}: ${wanted} stores desired; ${why}`;
     if (autoscale.mode === "Plan") return stay(`${message}; autoscale.mode is Plan: no action taken`);
     if (desired.mode !== "Reconcile") return { ...stay(message), wanted };
-    return { wanted, memory: { wanted, lastScaleMs: now }, regionsPerStore, message };
+    return { wanted, state: { wanted, lastScaleMs: now }, regionsPerStore, message };
   };
-  const obstacle = obstacleOf(context, before);
-  if (obstacle !== undefined) return stay(`${load}; on hold: ${obstacle}`);
+  const blocker = blockerOf(context, before);
+  if (blocker !== undefined) return stay(`${load}; on hold: ${blocker}`);
   const isCoolingDown = lastScaleMs !== undefined && now - lastScaleMs < autoscale.cooldownMs;
   const needed = Math.min(autoscale.maxReplicas, Math.ceil(peers / autoscale.targetRegionsPerStore));
   if (needed > before) {
     if (isCoolingDown) return stay(`${load}: ${needed} are needed; waiting for the cooldown`);
     return change(Math.min(needed, before + autoscale.maxStep), "the target is exceeded");
   }
-  if (memory.highSinceMs !== undefined) {
-    if (now - memory.highSinceMs < autoscale.scaleOutDelayMs) return stay(`${load}; waiting for scaleOutDelaySeconds`);
+  if (state.highSinceMs !== undefined) {
+    if (now - state.highSinceMs < autoscale.scaleOutDelayMs) return stay(`${load}; waiting for scaleOutDelaySeconds`);
     if (isCoolingDown) return stay(`${load}; waiting for the cooldown`);
     if (view.operations.some(({ kind, isRunning }) => isRunning && kind === "balance-keyspace"))
       return stay(`${load}; waiting for PD to finish moving keyspaces`);
     return { ...change(before + 1, "it has lasted for scaleOutDelaySeconds"), ...defined({ cause: pressure.message }) };
   }
-  if (memory.lowSinceMs === undefined) {
+  if (state.lowSinceMs === undefined) {
     const isAtLimit = pressure.isHigh || peers > before * autoscale.targetRegionsPerStore;
     return stay(isAtLimit ? `${load}: more than the target, but maxReplicas is reached` : load);
   }
-  if (now - memory.lowSinceMs < autoscale.scaleInDelayMs) {
+  if (now - state.lowSinceMs < autoscale.scaleInDelayMs) {
     return stay(`${load}: ${fewer} would do; waiting for scaleInDelaySeconds`);
   }
   if (isCoolingDown) return stay(`${load}: ${fewer} would do; waiting for the cooldown`);
@@ -82,8 +82,8 @@ export function decideScaling(context: Context): Scaling {
 }
 
 /** The number that holds until it is changed here: that of the last look, else the stores that are there, else `stores.replicas`; within the limits. */
-function wantedBefore({ observed, stores, desired }: Context, { minReplicas, maxReplicas }: AutoscaleDemand): number {
-  const present = stores.filter((store) => isMember(store) || store.verdict.kind === "dead").length;
+function wantedBefore({ observed, stores, desired }: Context, { minReplicas, maxReplicas }: DesiredAutoscale): number {
+  const present = stores.filter((store) => isMember(store) || store.health.kind === "dead").length;
   const wanted = observed.autoscale?.wanted ?? (isNew(observed) || present === 0 ? desired.storeReplicas : present);
   return Math.min(maxReplicas, Math.max(minReplicas, wanted));
 }
@@ -97,7 +97,7 @@ function isNew({ pds, stores, host }: Observed): boolean {
 function fewerStores(
   peers: number,
   before: number,
-  { minReplicas, maxStep, targetRegionsPerStore }: AutoscaleDemand,
+  { minReplicas, maxStep, targetRegionsPerStore }: DesiredAutoscale,
   { regionReplicas }: DesiredCluster,
 ): number {
   const enough = Math.ceil(peers / (LOW_RATIO * targetRegionsPerStore));
@@ -105,14 +105,15 @@ function fewerStores(
 }
 
 /** Why the load cannot be judged now, or must not be answered. */
-function obstacleOf({ stores, view }: Context, wanted: number): string | undefined {
-  const short = (view?.regions ?? []).filter(({ isFullyReplicated }) => !isFullyReplicated).length;
-  const unwell = stores.filter(({ verdict }) => verdict.kind !== "live").map(({ record }) => record.name);
+function blockerOf({ stores, view }: Context, wanted: number): string | undefined {
+  const degraded = (view?.regions ?? []).filter(({ isFullyReplicated }) => !isFullyReplicated).length;
+  const unhealthy = stores.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);
   const members = stores.filter(isMember).length;
   const outdated = stores.filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   if (view?.isBootstrapped !== true) return "the cluster is not bootstrapped";
-  if (unwell.length > 0) return `${unwell.join(", ")} ${unwell.length === 1 ? "is" : "are"} leaving or not serving`;
-  if (short > 0) return `${short} of ${view.regions.length} regions are degraded`;
+  if (unhealthy.length > 0)
+    return `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} leaving or not serving`;
+  if (degraded > 0) return `${degraded} of ${view.regions.length} regions are degraded`;
   if (members !== wanted) return `${members} of ${wanted} stores exist`;
   return outdated > 0 ? `${outdated} stores need a restart for changed settings` : undefined;
 }

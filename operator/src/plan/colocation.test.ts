@@ -12,7 +12,7 @@ function planOn(nodes: readonly string[], change: Partial<Observed> = {}) {
     labels: { "topology.kubernetes.io/zone": name.charAt(0) },
   });
   const stores = nodes.map((name, ordinal) => record(ordinal, { host: host(name) }));
-  const { status, colocation } = plan(observed({ stores, openHosts: [], ...change }), wanted(), NOW);
+  const { status, colocation } = plan(observed({ stores, schedulableHosts: [], ...change }), wanted(), NOW);
   const find = (name: string) => status.conditions.find(({ type }) => type === name)!;
   return { colocation, ready: find("Ready"), spread: find("ReplicasSpread") };
 }

@@ -9,12 +9,12 @@ const ZONE = "topology.kubernetes.io/zone";
 export type Colocation = Readonly<Record<"node" | "zone", readonly string[]>>;
 
 /** Undefined without PD's full view, and on a single machine. Zones are ignored if all eligible nodes are in the same one. */
-export function findColocation({ observed: { openHosts }, view, stores }: Context): Colocation | undefined {
-  if (openHosts === undefined || view?.isBootstrapped !== true || view.isPartial === true) return undefined;
+export function findColocation({ observed: { schedulableHosts }, view, stores }: Context): Colocation | undefined {
+  if (schedulableHosts === undefined || view?.isBootstrapped !== true || view.isPartial === true) return undefined;
   const hosts = new Map(stores.map(({ pd, record }) => [pd?.storeId, record.host]));
   const zoneOf = (host: Host | undefined) => host?.labels[ZONE];
   const zones = new Set(
-    [...hosts.values(), ...openHosts.map(({ host }) => host)].flatMap((host) => zoneOf(host) ?? []),
+    [...hosts.values(), ...schedulableHosts.map(({ host }) => host)].flatMap((host) => zoneOf(host) ?? []),
   );
   return {
     node: majorityHolders(view, (storeId) => hosts.get(storeId)?.name),

@@ -10,7 +10,7 @@ import { isRegistered } from "./victim.js";
  */
 export function planCordons({ view, stores }: Context): PlanPart {
   if (view === undefined) return NOTHING;
-  const live = stores.filter(isRegistered).filter(({ verdict }) => verdict.kind === "live");
+  const live = stores.filter(isRegistered).filter(({ health }) => health.kind === "live");
   const cordoned = live.filter(({ record }) => record.host?.isCordoned === true);
   const canLead = live.filter((store) => store.pd.evictLeadersMsLeft === 0 && !cordoned.includes(store));
   if (canLead.length === 0) return NOTHING;

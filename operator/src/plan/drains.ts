@@ -1,13 +1,13 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { crowdingByReplacement } from "./spread.js";
+import { spreadLossByReplacement } from "./spread.js";
 import {
-  isInTransit,
+  isTransient,
   isMember,
   isServing,
   mustLeave,
   neverRegistered,
   type Context,
-  type JudgedStore,
+  type ClassifiedStore,
 } from "./store-health.js";
 import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
@@ -28,7 +28,7 @@ export interface Drains {
  * @param missing members that are wanted and not there; negative if there are too many
  */
 export function planDrains(context: Context, view: PdView, missing: number): Drains {
-  const draining = context.stores.filter(isRegistered).filter(({ verdict }) => verdict.kind === "draining");
+  const draining = context.stores.filter(isRegistered).filter(({ health }) => health.kind === "draining");
   const ofScaleIn = draining
     .filter(({ record, isLeaving }) => record.drainedByOperator && !isLeaving && !mustLeave(record))
     .sort((a, b) => b.pd.regionCount - a.pd.regionCount || a.record.ordinal - b.record.ordinal);
@@ -42,19 +42,19 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
         "lower the number of stores again: the drain resumes",
       ),
     ),
-    ...(missing <= 0 ? ofScaleIn.map((store) => exchange(store, context)) : []),
-    ...ended.map((store) => finish(store, view)),
-    begin(context, missing, draining),
+    ...(missing <= 0 ? ofScaleIn.map((store) => switchVictim(store, context)) : []),
+    ...ended.map((store) => removeDrained(store, view)),
+    startNextDrain(context, missing, draining),
   );
   return { part: part.actions.length + part.blocked.length === 0 ? NOTHING : part, returning: wantedBack.length };
 }
 
 /** Takes a drain back where another store would go with much less to move. It halves what is to move, so it cannot go back and forth. */
-function exchange(store: RegisteredStore, context: Context): PlanPart {
-  const { verdict, pd } = store;
-  if (verdict.kind !== "draining" || !verdict.isRunning || pd.regionCount === 0) return NOTHING;
-  if (context.stores.some((other) => other.verdict.kind === "dead" || isInTransit(other))) return NOTHING;
-  const back: RegisteredStore = { ...store, verdict: { kind: "live" } };
+function switchVictim(store: RegisteredStore, context: Context): PlanPart {
+  const { health, pd } = store;
+  if (health.kind !== "draining" || !health.isRunning || pd.regionCount === 0) return NOTHING;
+  if (context.stores.some((other) => other.health.kind === "dead" || isTransient(other))) return NOTHING;
+  const back: RegisteredStore = { ...store, health: { kind: "live" } };
   const victim = chooseVictim([...context.stores.filter(isMember).filter(isRegistered), back], context);
   if (victim === undefined || victim === back || victim.pd.regionCount * 2 > pd.regionCount) return NOTHING;
   const reason = `${describeVictim(victim)}: it is removed instead`;
@@ -67,7 +67,7 @@ function cancel({ record: { name }, pd }: RegisteredStore, reason: string, undo:
 }
 
 /** Removes from PD what has drained, unless PD has a doubt that nothing is left there. */
-function finish({ record, pd }: RegisteredStore, view: PdView): PlanPart {
+function removeDrained({ record, pd }: RegisteredStore, view: PdView): PlanPart {
   if (pd.regionCount > 0 || pd.drainBlocked !== "") return NOTHING;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
   if (left > 0) return NOTHING;
@@ -83,11 +83,11 @@ function finish({ record, pd }: RegisteredStore, view: PdView): PlanPart {
 }
 
 /** Begins the drain of one store that must leave, once there are enough members without it. */
-function begin(context: Context, missing: number, draining: readonly JudgedStore[]): PlanPart {
+function startNextDrain(context: Context, missing: number, draining: readonly ClassifiedStore[]): PlanPart {
   const { desired, stores } = context;
-  const next = stores.find(({ isLeaving, verdict }) => isLeaving && verdict.kind !== "draining");
+  const next = stores.find(({ isLeaving, health }) => isLeaving && health.kind !== "draining");
   if (next === undefined) return NOTHING;
-  const { record, pd, verdict } = next;
+  const { record, pd, health } = next;
   const { why, undo } = causeOfLeaving(record);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });
   if (pd === undefined) {
@@ -101,17 +101,17 @@ function begin(context: Context, missing: number, draining: readonly JudgedStore
   const awaited = mustLeave(record) ? undefined : stores.find((store) => isMember(store) && !isServing(store));
   if (awaited !== undefined)
     return wait(`it is drained once ${awaited.record.name} is serving; to cancel, revert className`);
-  const crowding = mustLeave(record) ? undefined : crowdingByReplacement(next, context);
-  if (crowding !== undefined) return blocked(record.name, `${why}: ${crowding}; to cancel, revert className`);
+  const spreadLoss = mustLeave(record) ? undefined : spreadLossByReplacement(next, context);
+  if (spreadLoss !== undefined) return blocked(record.name, `${why}: ${spreadLoss}; to cancel, revert className`);
   if (live < desired.regionReplicas) {
-    const isWaiting = stores.some(isInTransit);
+    const isWaiting = stores.some(isTransient);
     return blocked(record.name, `${why}: it is not drained: ${proof}`, isWaiting ? { isWaiting } : {});
   }
   return act({
     kind: "drainStore",
     name: record.name,
     storeId: pd.storeId,
-    reason: `${why}${verdict.kind === "live" ? "" : "; it is not serving"}`,
+    reason: `${why}${health.kind === "live" ? "" : "; it is not serving"}`,
     proof,
     undo,
   });

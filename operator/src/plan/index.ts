@@ -9,11 +9,11 @@ export type { Plan } from "./plan.js";
 export { describeStep } from "./action.js";
 export type { Action, Blocked, StorePlacement } from "./action.js";
 export type {
-  AutoscaleMemory,
+  AutoscaleState,
   Host,
   MemberRecord,
   Observed,
-  OpenHost,
+  SchedulableHost,
   PdOperation,
   PdRecord,
   PdRegion,
@@ -26,4 +26,4 @@ export type {
 export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
 export { hasLeft } from "./store-health.js";
-export { JUST_ASKED_MS } from "./member-state.js";
+export { JUST_POLLED_MS } from "./member-state.js";

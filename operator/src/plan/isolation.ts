@@ -34,7 +34,7 @@ export function soleInDomain(stores: readonly PdStore[], config: PdConfig): read
 }
 
 /** Reports the first region for which PD cannot meet the isolation level: the others have the same cause, as a rule. */
-export function watchIsolation({ view }: Context): PlanPart {
+export function checkIsolation({ view }: Context): PlanPart {
   const region = view?.regions.find(({ isolationProblem = "" }) => isolationProblem !== "");
   return region === undefined ? NOTHING : blocked(`region ${region.regionId}`, region.isolationProblem ?? "");
 }

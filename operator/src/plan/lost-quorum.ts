@@ -1,5 +1,5 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { isInTransit, type Context, type JudgedStore } from "./store-health.js";
+import { isTransient, type Context, type ClassifiedStore } from "./store-health.js";
 import { hostLossOf } from "./member-state.js";
 import type { PdRegion, PdView } from "./observed.js";
 
@@ -9,10 +9,10 @@ export function recoverCommand({ desired }: Context): string {
 }
 
 /** Reports regions that would have no quorum even with the stores that are starting. */
-export function watchQuorum(context: Context): PlanPart {
+export function checkQuorum(context: Context): PlanPart {
   const { view, stores } = context;
-  if (view === undefined) return watchPdHosts(context);
-  const missing = stores.filter((store) => store.pd?.isConnected === false && !isInTransit(store));
+  if (view === undefined) return checkPdHosts(context);
+  const missing = stores.filter((store) => store.pd?.isConnected === false && !isTransient(store));
   const missingIds = new Set(missing.map(({ pd }) => pd?.storeId));
   const isLost = ({ hasQuorum, peers }: PdRegion) => {
     const voters = peers.filter(({ isVoter }) => isVoter);
@@ -26,7 +26,7 @@ export function watchQuorum(context: Context): PlanPart {
   );
 }
 
-function watchPdHosts({ pds, desired }: Context): PlanPart {
+function checkPdHosts({ pds, desired }: Context): PlanPart {
   const lost = pds.filter(({ record }) => hostLossOf(record) !== undefined).map(({ record }) => record.name);
   if (lost.length * 2 <= pds.length) return NOTHING;
   return blocked(
@@ -36,7 +36,7 @@ function watchPdHosts({ pds, desired }: Context): PlanPart {
 }
 
 /** Keeps the volume of a store that a recovery has banned, since it may be a region's only other copy. Undefined if it may be deleted. */
-export function retainVolume({ record, pd }: JudgedStore, { regions }: PdView): PlanPart | undefined {
+export function retainVolume({ record, pd }: ClassifiedStore, { regions }: PdView): PlanPart | undefined {
   const { name, directory, process } = record;
   if (pd?.drainOrigin !== "recovery" || directory === "missing" || directory === "terminating") return undefined;
   if (regions.length > 0 && regions.every(({ isFullyReplicated }) => isFullyReplicated)) return undefined;

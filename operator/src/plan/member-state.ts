@@ -3,7 +3,7 @@ import type { MemberRecord, PdView, ProcessState } from "./observed.js";
 /** A process may take this long to be heard by PD before it counts as silent. */
 export const START_GRACE_MS = 20_000;
 /** An answer of PD younger than this was asked for at this look, or at the one before. */
-export const JUST_ASKED_MS = 1_000;
+export const JUST_POLLED_MS = 1_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 
@@ -13,7 +13,7 @@ export function outdatedOf(process: ProcessState): string | undefined {
 }
 
 /** Whether it passes its own readiness check; false where there is none. */
-export function looksReady({ record: { process } }: { readonly record: MemberRecord }): boolean {
+export function passesReadiness({ record: { process } }: { readonly record: MemberRecord }): boolean {
   return process.kind === "running" && process.isReady === true;
 }
 
@@ -58,7 +58,7 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
     case "pending":
       return process.sinceMs <= now - ageMs;
     case "stopped":
-      return ageMs < JUST_ASKED_MS; // it was seen to be stopped at this look, and PD was asked at this look
+      return ageMs < JUST_POLLED_MS; // it was seen to be stopped at this look, and PD was asked at this look
     case "running":
     case "stopping":
       return false;
@@ -66,7 +66,7 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
 }
 
 /** Says in words why a process does not run. */
-export function describeEnd({ process }: Pick<MemberRecord, "process">): string {
+export function describeProcessState({ process }: Pick<MemberRecord, "process">): string {
   switch (process.kind) {
     case "pending":
       return process.why;

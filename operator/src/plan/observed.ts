@@ -60,7 +60,7 @@ export interface Host {
 }
 
 /** A host that may be given a new store. */
-export interface OpenHost {
+export interface SchedulableHost {
   readonly host: Host;
   readonly readySinceMs: number;
 }
@@ -239,7 +239,7 @@ export interface PdView {
 }
 
 /** What is kept of autoscaling between two looks. Times are on the clock of `now`. */
-export interface AutoscaleMemory {
+export interface AutoscaleState {
   /** Since when queueing delay or memory has called for another store, without a break. */
   readonly highSinceMs?: number;
   /** Since when fewer stores would do, without a break. */
@@ -264,7 +264,7 @@ export interface Observed {
   readonly pds: readonly PdRecord[];
   readonly stores: readonly StoreRecord[];
   /** Absent where there is only one machine. */
-  readonly openHosts?: readonly OpenHost[];
+  readonly schedulableHosts?: readonly SchedulableHost[];
   /** Lower bound of the ordinal of the next store. Ordinals are never used again. */
   readonly nextOrdinal: number;
   /** The same for PD members. */
@@ -278,7 +278,7 @@ export interface Observed {
   /** The clusters that need this one's PD now; absent: none. A host that is deleted is planned as a suspended one. */
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
   /** What {@link Plan.autoscale} said at the last look. */
-  readonly autoscale?: AutoscaleMemory;
+  readonly autoscale?: AutoscaleState;
   /** The previous plan's `spread`. */
   readonly spread?: SpreadAttempt;
   /** Unix time of this look in ms, for times that users wrote; everything else is on the clock of `now`. */

@@ -1,9 +1,9 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
+import { START_GRACE_MS, describeProcessState, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
 
 /** What a PD member is, all facts taken together. `why` never has a running time in it. */
-export type PdVerdict =
+export type PdHealth =
   /** A healthy voter. */
   | { readonly kind: "live" }
   /** Runs, and is no healthy voter yet: it starts, or it joins as a learner. Also: nobody can tell, because PD does not answer. */
@@ -18,44 +18,45 @@ export type PdVerdict =
   | { readonly kind: "removed" };
 
 /** A PD member with everything known of it. */
-export interface JudgedPd {
+export interface ClassifiedPd {
   readonly record: PdRecord;
   /** PD's entry of it; absent if it has not joined, was removed, or PD's view is missing or stale. */
   readonly member: PdMember | undefined;
-  readonly verdict: PdVerdict;
+  readonly health: PdHealth;
 }
 
 /** PD's leader calls a member healthy for 3 s after its last word, and Kubernetes tells start times in whole seconds. */
 const EARLIER_RUN_MS = 4_000;
 
 /** Whether what PD says of a member may still be about its run before a restart. */
-export function isUnproven({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {
+export function isHealthStale({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {
   if (process.kind !== "running") return false;
   // Its own readiness check is the better proof: the age of a run that was not watched rests on two wall clocks.
   return process.isReady === undefined ? now - ageMs - process.sinceMs < EARLIER_RUN_MS : !process.isReady;
 }
 
 /** Takes PD's word back for followers that are known not to serve: they have ended, or are not ready. */
-export function distrustUnready(view: PdView, records: readonly PdRecord[]): PdView {
-  const isAway = (record: PdRecord): boolean => record.process.kind !== "running" || record.process.isReady === false;
-  const away = records.filter(isAway).map(({ name }) => name);
+export function markUnreadyFollowers(view: PdView, records: readonly PdRecord[]): PdView {
+  const isUnready = (record: PdRecord): boolean =>
+    record.process.kind !== "running" || record.process.isReady === false;
+  const unready = records.filter(isUnready).map(({ name }) => name);
   const members = view.members.map((member) =>
-    !member.isLeader && away.includes(member.name) ? { ...member, isHealthy: false } : member,
+    !member.isLeader && unready.includes(member.name) ? { ...member, isHealthy: false } : member,
   );
   return { ...view, members };
 }
 
-export function judgePds(
+export function classifyPds(
   records: readonly PdRecord[],
   view: PdView | undefined,
   desired: DesiredCluster,
   now: number,
-): readonly JudgedPd[] {
+): readonly ClassifiedPd[] {
   const hasLeader = view?.members.some(({ isLeader }) => isLeader) ?? false;
   const isRollingOut = records.some(({ process }) => process.kind === "running" && outdatedOf(process) !== undefined);
   return records.map((record) => {
     const member = view?.members.find(({ name }) => name === record.name);
-    return { record, member, verdict: judgePd(record, { member, hasLeader, isRollingOut }, desired, now) };
+    return { record, member, health: classifyPd(record, { member, hasLeader, isRollingOut }, desired, now) };
   });
 }
 
@@ -65,12 +66,12 @@ interface Facts {
   readonly isRollingOut: boolean;
 }
 
-function judgePd(
+function classifyPd(
   record: PdRecord,
   { member, hasLeader, isRollingOut }: Facts,
   { deadAfterMs }: DesiredCluster,
   now: number,
-): PdVerdict {
+): PdHealth {
   const { process, initialised, host } = record;
   if (hasLeader && initialised && member === undefined) return { kind: "removed" };
   const lost = diskLossOf(record);
@@ -88,7 +89,7 @@ function judgePd(
     if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };
   }
   if (process.kind === "pending") return { kind: "pending", why: process.why };
-  if (process.kind !== "running") return { kind: "down", why: describeEnd(record) };
+  if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (member?.isVoter === true && member.isHealthy) return { kind: "live" };
   if (!hasLeader || member?.isVoter !== true || now - process.sinceMs < START_GRACE_MS) return { kind: "starting" };
   const why = hostLossOf(record);
@@ -99,7 +100,7 @@ function judgePd(
 }
 
 /** Whether nothing of a member is left: it has lost its data, does not run, and its directory or volume does not exist any more. */
-export function isGone({ record }: Pick<JudgedPd, "record">): boolean {
+export function isGone({ record }: Pick<ClassifiedPd, "record">): boolean {
   const { directory, process } = record;
   const hasEnded = process.kind !== "running" && process.kind !== "stopping";
   return hasEnded && directory === "missing" && diskLossOf(record) !== undefined;

@@ -111,13 +111,13 @@ describe("PD members", () => {
   });
 
   it("serve until another has joined when their volume is being deleted, and then go, led by another", () => {
-    const going = { directory: "terminating" } as const;
-    assert.deepEqual(actionsOf(pds([going, leads])), ["add demo-pd-1"]);
-    assert.deepEqual(actionsOf(pds([going, leads], [{ initialised: false }, { isVoter: false }])), []);
-    assert.deepEqual(actionsOf(pds([going, leads], [{}, {}])), ["make demo-pd-1 the leader of pd"]);
-    assert.deepEqual(actionsOf(pds([going, {}], [{}, leads])), ["take demo-pd-0 out of pd"]);
-    assert.deepEqual(actionsOf(pds([going], [{}, leads])), ["stop demo-pd-0"]);
-    assert.deepEqual(actionsOf(pds([going, {}], [{}, leads], [{}, {}]), three), ["add demo-pd-3"]);
+    const terminating = { directory: "terminating" } as const;
+    assert.deepEqual(actionsOf(pds([terminating, leads])), ["add demo-pd-1"]);
+    assert.deepEqual(actionsOf(pds([terminating, leads], [{ initialised: false }, { isVoter: false }])), []);
+    assert.deepEqual(actionsOf(pds([terminating, leads], [{}, {}])), ["make demo-pd-1 the leader of pd"]);
+    assert.deepEqual(actionsOf(pds([terminating, {}], [{}, leads])), ["take demo-pd-0 out of pd"]);
+    assert.deepEqual(actionsOf(pds([terminating], [{}, leads])), ["stop demo-pd-0"]);
+    assert.deepEqual(actionsOf(pds([terminating, {}], [{}, leads], [{}, {}]), three), ["add demo-pd-3"]);
   });
 
   it("are not restarted with changed settings while their volume is being deleted", () => {

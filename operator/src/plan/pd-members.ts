@@ -1,10 +1,10 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
-import { isGone, pdQuorum, type JudgedPd } from "./pd-health.js";
+import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
-import { JUST_ASKED_MS, describeEnd, hadEnded, hostLossOf } from "./member-state.js";
+import { JUST_POLLED_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
 import type { PdRecord, PdView } from "./observed.js";
-import { isVolumeGoing } from "./volumes.js";
+import { isVolumeTerminating } from "./volumes.js";
 
 /**
  * Keeps PD at `pd.replicas` members, one change at a time. A member whose disk is lost, or that is lost with its host, is taken out while a quorum
@@ -19,28 +19,28 @@ export function planPdMembers(context: Context): PlanPart {
     const proof = "nothing is left to restore, and the stores keep serving their data";
     const reason = "the placement driver's data is gone on all members";
     if (pds.every(isGone)) return addMember(context, true, reason, proof);
-    const hasBegunAnew =
+    const isReinitialized =
       context.observed.view?.recordsLost !== undefined ||
-      pds.some(({ record, verdict }) => !record.initialised && !joins(record) && verdict.kind !== "dead");
-    if (hasBegunAnew) return NOTHING;
+      pds.some(({ record, health }) => !record.initialised && !joins(record) && health.kind !== "dead");
+    if (isReinitialized) return NOTHING;
     const joiner = pds.find(({ record }) => joins(record));
     if (joiner === undefined || pds.some((pd) => pd !== joiner && !isGone(pd)))
-      return joinParts(...pds.map((pd) => lostForGood(pd, context)));
+      return joinParts(...pds.map((pd) => reportDataLoss(pd, context)));
     // It would wait for ever for those that it was to join. Once it has stopped, it is started as the one that begins.
     const { name, process } = joiner.record;
     return process.kind === "stopping"
       ? NOTHING
       : act({ kind: "stopProcess", name, reason: `${reason}, and it was to join them`, proof, undo: "none needed" });
   }
-  const buried = joinParts(...pds.map((pd) => bury(pd, context, view)));
-  if (buried.actions.length > 0 || pds.some(({ verdict }) => verdict.kind === "removed")) return buried;
+  const deletions = joinParts(...pds.map((pd) => deleteRemovedMember(pd, context, view)));
+  if (deletions.actions.length > 0 || pds.some(({ health }) => health.kind === "removed")) return deletions;
   const orphans = removeOrphans(context, view);
   if (orphans !== NOTHING) return orphans;
-  const dead = pds.find(({ verdict }) => verdict.kind === "dead");
+  const dead = pds.find(({ health }) => health.kind === "dead");
   if (dead !== undefined) return replaceMember(dead, context, view);
-  const members = pds.filter(({ verdict }) => verdict.kind !== "removed");
-  const going = members.find(({ record, member }) => member !== undefined && isVolumeGoing(record));
-  if (going !== undefined) return relieve(going, context, view, members);
+  const members = pds.filter(({ health }) => health.kind !== "removed");
+  const terminating = members.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
+  if (terminating !== undefined) return replaceTerminating(terminating, context, view, members);
   if (members.length < desired.pdReplicas) return grow(context, view, members);
   return members.length > desired.pdReplicas ? shrink(context, view, members) : NOTHING;
 }
@@ -51,24 +51,24 @@ function joins({ initialised, process, joins: isJoiner }: PdRecord): boolean {
 }
 
 /** What is left of PD may still be restored: then nothing needs to be learned anew, so a person decides. */
-function lostForGood({ record, verdict }: JudgedPd, context: Context): PlanPart {
+function reportDataLoss({ record, health }: ClassifiedPd, context: Context): PlanPart {
   const { pds } = context;
-  if (verdict.kind !== "dead" || !verdict.isDiskLost) return NOTHING;
-  const isLost = (pd: JudgedPd) => pd.verdict.kind === "dead" && pd.verdict.isDiskLost;
+  if (health.kind !== "dead" || !health.isDiskLost) return NOTHING;
+  const isLost = (pd: ClassifiedPd) => pd.health.kind === "dead" && pd.health.isDiskLost;
   if (pds.filter(isLost).length * 2 < pds.length) return NOTHING; // the others only have to answer again
   const others = pds.length - 1;
   const second = others === 0 ? "it has no second member" : `its ${others} other members have no quorum`;
   return blocked(
     record.name,
-    `the placement driver's data is lost (${verdict.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
+    `the placement driver's data is lost (${health.why}) and ${second}: restore its directory, or delete what is left of all members' directories ` +
       "or volumes: a new one is then rebuilt from the stores; they keep serving meanwhile; " +
       `if stores are lost too, or run on volume copies, run ${recoverCommand(context)}`,
   );
 }
 
 /** Deletes what is left of a member that is out of the group. */
-function bury({ record, verdict, member }: JudgedPd, { pds, now }: Context, view: PdView): PlanPart {
-  if (verdict.kind !== "removed" || member !== undefined || view.ageMs >= JUST_ASKED_MS) return NOTHING; // it may have joined since
+function deleteRemovedMember({ record, health, member }: ClassifiedPd, { pds, now }: Context, view: PdView): PlanPart {
+  if (health.kind !== "removed" || member !== undefined || view.ageMs >= JUST_POLLED_MS) return NOTHING; // it may have joined since
   const { name, process } = record;
   const proof = `PD's ${pds.length - 1} other members no longer list it`;
   if (process.kind === "running") {
@@ -79,10 +79,10 @@ function bury({ record, verdict, member }: JudgedPd, { pds, now }: Context, view
   return act({ kind: "deletePd", name, reason: "it has left PD's group", proof, undo: "none: a new one joins" });
 }
 
-function replaceMember({ record, verdict, member }: JudgedPd, context: Context, view: PdView): PlanPart {
+function replaceMember({ record, health, member }: ClassifiedPd, context: Context, view: PdView): PlanPart {
   const { name } = record;
-  const why = verdict.kind === "dead" ? verdict.why : "";
-  if (context.pds.length === 1) return joinParts(...context.pds.map((pd) => lostForGood(pd, context)));
+  const why = health.kind === "dead" ? health.why : "";
+  if (context.pds.length === 1) return joinParts(...context.pds.map((pd) => reportDataLoss(pd, context)));
   if (member === undefined) {
     // It has never been a voter, so nothing is lost with it.
     if (!hadEnded(record.process, view, context.now)) return NOTHING;
@@ -103,24 +103,29 @@ function replaceMember({ record, verdict, member }: JudgedPd, context: Context, 
 }
 
 /** One whose volume is being deleted serves until it stops: another joins first, and then it goes. */
-function relieve(going: JudgedPd, context: Context, view: PdView, members: readonly JudgedPd[]): PlanPart {
-  const { name } = going.record;
-  const others = members.filter((other) => other !== going);
+function replaceTerminating(
+  terminating: ClassifiedPd,
+  context: Context,
+  view: PdView,
+  members: readonly ClassifiedPd[],
+): PlanPart {
+  const { name } = terminating.record;
+  const others = members.filter((other) => other !== terminating);
   if (others.length < context.desired.pdReplicas)
     return grow(context, view, members, `the volume of ${name} is being deleted`);
   const reason = "its volume is being deleted";
-  const heir = others.find(({ verdict }) => verdict.kind === "live");
-  const unwell = others.filter(({ verdict }) => verdict.kind !== "live").map(({ record }) => record.name);
-  if (heir === undefined || unwell.length > 0) {
-    return blocked(name, `${reason}: it is removed when ${unwell.join(", ")} is a healthy voter`, {
+  const transferee = others.find(({ health }) => health.kind === "live");
+  const unhealthy = others.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);
+  if (transferee === undefined || unhealthy.length > 0) {
+    return blocked(name, `${reason}: it is removed when ${unhealthy.join(", ")} is a healthy voter`, {
       isWaiting: true,
     });
   }
   const proof = `without it ${pdQuorum(view, [name]).text}`;
-  return going.member?.isLeader === true
+  return terminating.member?.isLeader === true
     ? act({
         kind: "transferPdLeader",
-        toName: heir.record.name,
+        toName: transferee.record.name,
         reason: `${name} is removed: ${reason}`,
         proof,
         undo: "none needed",
@@ -128,24 +133,24 @@ function relieve(going: JudgedPd, context: Context, view: PdView, members: reado
     : act({ kind: "removePdMember", name, reason, proof, undo: "none: another one has taken its place" });
 }
 
-function grow(context: Context, view: PdView, members: readonly JudgedPd[], why = ""): PlanPart {
+function grow(context: Context, view: PdView, members: readonly ClassifiedPd[], why = ""): PlanPart {
   const goal = `pd.replicas is ${context.desired.pdReplicas} and ${members.length} exist${why === "" ? "" : `; ${why}`}`;
-  const unwell = members.filter(({ verdict }) => verdict.kind !== "live");
-  if (unwell.length === 0) return addMember(context, false, goal, pdQuorum(view).text);
-  const names = unwell.map(({ record, verdict }) =>
-    "why" in verdict ? `${record.name}: ${verdict.why}` : record.name,
+  const unhealthy = members.filter(({ health }) => health.kind !== "live");
+  if (unhealthy.length === 0) return addMember(context, false, goal, pdQuorum(view).text);
+  const names = unhealthy.map(({ record, health }) =>
+    "why" in health ? `${record.name}: ${health.why}` : record.name,
   );
-  const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting");
+  const isWaiting = unhealthy.every(({ health }) => health.kind === "starting");
   return blocked("pd", `${goal}: the next member joins when all are healthy voters; waiting for ${names.join("; ")}`, {
     isWaiting,
   });
 }
 
-function shrink({ desired, now }: Context, view: PdView, members: readonly JudgedPd[]): PlanPart {
+function shrink({ desired, now }: Context, view: PdView, members: readonly ClassifiedPd[]): PlanPart {
   const goal = `pd.replicas is ${desired.pdReplicas} and ${members.length} exist`;
   const victim = [...members].sort((a, b) => rank(a) - rank(b) || b.record.ordinal - a.record.ordinal)[0];
   if (victim === undefined) return NOTHING;
-  const { record, member, verdict } = victim;
+  const { record, member, health } = victim;
   const { name, process } = record;
   if (member === undefined) {
     // It has not joined. Once it has stopped it cannot join any more, and when PD was asked after that, it is deleted.
@@ -153,7 +158,7 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Judge
     const undo = "raise pd.replicas: another one joins";
     if (process.kind === "running") return act({ kind: "stopProcess", name, reason: goal, proof, undo });
     if (!hadEnded(process, view, now)) return NOTHING;
-    return act({ kind: "deletePd", name, reason: `${goal}; ${describeEnd(record)}`, proof, undo });
+    return act({ kind: "deletePd", name, reason: `${goal}; ${describeProcessState(record)}`, proof, undo });
   }
   const before = pdQuorum(view);
   const after = pdQuorum(view, [name]);
@@ -162,7 +167,7 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Judge
   return act({
     kind: "removePdMember",
     name,
-    reason: `${goal}; ${verdict.kind === "live" ? "it does not lead" : "it does not serve"}`,
+    reason: `${goal}; ${health.kind === "live" ? "it does not lead" : "it does not serve"}`,
     proof: `without it ${after.text}`,
     undo: "raise pd.replicas: a new one joins",
   });
@@ -198,8 +203,8 @@ function addMember({ desired, observed, view }: Context, isFirst: boolean, reaso
 }
 
 /** What has not joined or does not serve goes first; the leader stays. */
-function rank({ member, verdict }: JudgedPd): number {
+function rank({ member, health }: ClassifiedPd): number {
   if (member === undefined) return 0;
-  if (verdict.kind !== "live") return 1;
+  if (health.kind !== "live") return 1;
   return member.isLeader ? 3 : 2;
 }

@@ -1,6 +1,6 @@
 import { NOTHING, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
-import { isUnproven, pdQuorum, type JudgedPd } from "./pd-health.js";
+import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { isPodUnready, outdatedOf } from "./member-state.js";
 
 /**
@@ -8,34 +8,34 @@ import { isPodUnready, outdatedOf } from "./member-state.js";
  * the others are healthy voters. Regions and stores do not matter here: they serve without PD.
  */
 export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
-  const kept = pds.filter(({ verdict }) => verdict.kind !== "dead" && verdict.kind !== "removed");
+  const kept = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");
   const outdated = kept.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
   if (outdated.length === 0) return NOTHING;
   // Membership first: two of three members could not miss one.
-  if (view === undefined || kept.length !== desired.pdReplicas) return notYet(outdated);
+  if (view === undefined || kept.length !== desired.pdReplicas) return waitForPd(outdated);
   const running = outdated.filter(({ record }) => record.process.kind === "running");
   const next = running.sort((a, b) => rank(a) - rank(b) || a.record.ordinal - b.record.ordinal)[0];
-  if (next === undefined) return notYet(outdated);
+  if (next === undefined) return waitForPd(outdated);
   const { name, process } = next.record;
   const changed = outdatedOf(process) ?? "";
-  const others = pds.filter(({ record, verdict }) => record.name !== name && verdict.kind !== "removed");
-  const unwell = others.filter((other) => other.verdict.kind !== "live" || isUnproven(other.record, view, now));
-  if (unwell.length > 0) {
-    const names = unwell.map(({ record, verdict }) =>
-      "why" in verdict ? `${record.name}: ${verdict.why}` : record.name,
+  const others = pds.filter(({ record, health }) => record.name !== name && health.kind !== "removed");
+  const unhealthy = others.filter((other) => other.health.kind !== "live" || isHealthStale(other.record, view, now));
+  if (unhealthy.length > 0) {
+    const names = unhealthy.map(({ record, health }) =>
+      "why" in health ? `${record.name}: ${health.why}` : record.name,
     );
-    const isWaiting = unwell.every(({ verdict }) => verdict.kind === "starting" || verdict.kind === "live");
+    const isWaiting = unhealthy.every(({ health }) => health.kind === "starting" || health.kind === "live");
     return blocked(name, `the change of ${changed} waits for ${names.join("; ")}`, { isWaiting });
   }
   const unready = others.find(({ record }) => isPodUnready(record.process) && outdatedOf(record.process) === undefined);
   if (unready !== undefined && !isPodUnready(process))
     return blocked(name, `the rollout waits: the pod of ${unready.record.name} is not ready`, { isWaiting: true });
   const quorum = pdQuorum(view).text;
-  const heir = others.find(({ record }) => outdatedOf(record.process) === undefined) ?? others[0];
-  if (next.member?.isLeader === true && heir !== undefined) {
+  const transferee = others.find(({ record }) => outdatedOf(record.process) === undefined) ?? others[0];
+  if (next.member?.isLeader === true && transferee !== undefined) {
     return act({
       kind: "transferPdLeader",
-      toName: heir.record.name,
+      toName: transferee.record.name,
       reason: `${name} is restarted next: ${changed}`,
       proof: quorum,
       undo: "none needed: any member can lead",
@@ -51,13 +51,13 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
 }
 
 /** Stores wait until PD is through. */
-function notYet(outdated: readonly JudgedPd[]): PlanPart {
+function waitForPd(outdated: readonly ClassifiedPd[]): PlanPart {
   const names = outdated.map(({ record }) => record.name).join(", ");
   return blocked("cluster", `changed settings reach the stores after ${names}`, { isWaiting: true });
 }
 
 /** What serves least goes first, the leader last. */
-function rank({ member, verdict }: JudgedPd): number {
-  if (verdict.kind !== "live") return 0;
+function rank({ member, health }: ClassifiedPd): number {
+  if (health.kind !== "live") return 0;
   return member?.isLeader === true ? 2 : 1;
 }

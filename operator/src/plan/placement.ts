@@ -1,10 +1,10 @@
 import type { Action, PlanPart } from "./action.js";
-import type { Crowding } from "./spread.js";
+import type { SpreadDecision } from "./spread.js";
 import { isMember, type Context } from "./store-health.js";
 
 /** Gives each store that is started its placement. Dead and leaving stores are left out, so that a replacement can take over their host. */
-export function placeStores({ observed, stores }: Context, { extra }: Crowding, part: PlanPart): PlanPart {
-  if (observed.openHosts === undefined) return part;
+export function placeStores({ observed, stores }: Context, { extra }: SpreadDecision, part: PlanPart): PlanPart {
+  if (observed.schedulableHosts === undefined) return part;
   const staying = [
     ...stores.filter(isMember).map(({ record }) => record),
     ...part.actions.filter((action) => action.kind === "addStore"),

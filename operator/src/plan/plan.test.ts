@@ -188,8 +188,11 @@ describe("plan of processes", () => {
   });
 
   it("does not stop, suspended or not, what has a volume that goes as soon as it stops", () => {
-    const going = { directory: "terminating" } as const;
-    const seen = observed({ pds: [pdRecord(0, going)], stores: [0, 1, 2].map((ordinal) => record(ordinal, going)) });
+    const terminating = { directory: "terminating" } as const;
+    const seen = observed({
+      pds: [pdRecord(0, terminating)],
+      stores: [0, 1, 2].map((ordinal) => record(ordinal, terminating)),
+    });
     assert.deepEqual(actionsOf(seen, wanted({ suspend: true })), []);
     assert.match(
       blockedOf(seen, wanted({ suspend: true })),
@@ -231,10 +234,13 @@ describe("plan of processes", () => {
         view: view({ stores: [pdStore(0), unheard(1), unheard(2)], regions }),
       });
     const host = { name: "n", state: "notReady", isCordoned: false, labels: {} } as const;
-    const away = { process: ready, host };
-    assert.deepEqual(actionsOf(seen(true, away)), []);
-    assert.match(blockedOf(seen(true, away)), /demo-store-1: .*not restarted: without it region 5 may have no quorum/);
-    assert.deepEqual(actionsOf(seen(false, away)), ["restart demo-store-1"], "it hangs");
+    const unready = { process: ready, host };
+    assert.deepEqual(actionsOf(seen(true, unready)), []);
+    assert.match(
+      blockedOf(seen(true, unready)),
+      /demo-store-1: .*not restarted: without it region 5 may have no quorum/,
+    );
+    assert.deepEqual(actionsOf(seen(false, unready)), ["restart demo-store-1"], "it hangs");
     assert.deepEqual(actionsOf(seen(true, { process: ready })), ["restart demo-store-1"], "the other two go on");
   });
 

@@ -5,12 +5,12 @@ import { decideScaling, type Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { findColocation, type Colocation } from "./colocation.js";
 import { planCordons } from "./cordon.js";
-import { decideCrowding, type Crowding } from "./spread.js";
+import { decideSpread, type SpreadDecision } from "./spread.js";
 import { computeDisruptions, type Disruptions } from "./disruptions.js";
-import { watchIsolation } from "./isolation.js";
+import { checkIsolation } from "./isolation.js";
 import { makeContext, type Context } from "./store-health.js";
-import { recoverCommand, watchQuorum } from "./lost-quorum.js";
-import type { AutoscaleMemory, Observed, SpreadAttempt } from "./observed.js";
+import { recoverCommand, checkQuorum } from "./lost-quorum.js";
+import type { AutoscaleState, Observed, SpreadAttempt } from "./observed.js";
 import { planPdMembers } from "./pd-members.js";
 import { placeStores } from "./placement.js";
 import { planProcesses, planSuspend } from "./processes.js";
@@ -32,7 +32,7 @@ export interface Plan {
   /** What a PodDisruptionBudget may be set to without a loss of quorum. */
   readonly disruptions: Disruptions;
   /** Present with autoscaling: to be handed back in {@link Observed.autoscale} at the next look. */
-  readonly autoscale?: AutoscaleMemory & { readonly wanted: number };
+  readonly autoscale?: AutoscaleState & { readonly wanted: number };
   /** To be handed back in {@link Observed.spread}. */
   readonly spread?: SpreadAttempt;
   readonly colocation?: Colocation;
@@ -49,20 +49,20 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const mode = modeNow(desired, observed.wallMs);
   const context = makeContext(observed, { ...desired, mode }, now);
   const scaling = decideScaling(context);
-  const crowding = decideCrowding(context, scaling.wanted);
+  const spread = decideSpread(context, scaling.wanted);
   const colocation = findColocation(context);
-  const part = keepVolumes(context, placeStores(context, crowding, decide(context, scaling, crowding)));
+  const part = keepVolumes(context, placeStores(context, spread, decide(context, scaling, spread)));
   return {
     mode,
     actions: part.actions,
     blocked: part.blocked,
     status: makeStatus(context, scaling, part, colocation),
     disruptions: computeDisruptions(context),
-    ...defined({ autoscale: scaling.memory, spread: crowding.attempt, colocation }),
+    ...defined({ autoscale: scaling.state, spread: spread.attempt, colocation }),
   };
 }
 
-function decide(context: Context, scaling: Scaling, crowding: Crowding): PlanPart {
+function decide(context: Context, scaling: Scaling, spread: SpreadDecision): PlanPart {
   const { desired, now, observed } = context;
   if (desired.mode === "Paused") {
     const { untilMs, reason } = desired.pause ?? { reason: "" };
@@ -73,18 +73,18 @@ function decide(context: Context, scaling: Scaling, crowding: Crowding): PlanPar
   if (desired.suspend)
     return observed.guests === undefined
       ? planSuspend(context)
-      : reconcileParts(planForGuests(context, observed.guests));
-  return reconcileParts(
+      : dropRedundantActions(planForGuests(context, observed.guests));
+  return dropRedundantActions(
     joinParts(
-      watchQuorum(context),
+      checkQuorum(context),
       observed.host === undefined ? planPdMembers(context) : NOTHING,
       planProcesses(context),
       planClusterConfig(context),
-      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, crowding),
-      watchSpace(context),
-      watchDisputes(context),
-      watchIsolation(context),
-      stalePd(context),
+      context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
+      checkSpace(context),
+      checkDivergence(context),
+      checkIsolation(context),
+      checkPdView(context),
     ),
   );
 }
@@ -98,19 +98,19 @@ function waitForRegions(context: Context): PlanPart {
   );
 }
 
-function changeStores(context: Context, { wanted, cause }: Scaling, crowding: Crowding): PlanPart {
+function changeStores(context: Context, { wanted, cause }: Scaling, spread: SpreadDecision): PlanPart {
   return joinParts(
     planReplacement(context),
-    planScale(context, wanted, crowding, cause),
+    planScale(context, wanted, spread, cause),
     planRollout(context),
     planCordons(context),
   );
 }
 
 /** Leaves out what another part makes pointless: what is deleted is not started, and every process is touched once. */
-function reconcileParts({ actions, blocked: held }: PlanPart): PlanPart {
+function dropRedundantActions({ actions, blocked: held }: PlanPart): PlanPart {
   const touched = new Set<string>();
-  const doomed = new Set(
+  const deleted = new Set(
     actions.flatMap((action) => (action.kind === "deleteStore" || action.kind === "deletePd" ? [action.name] : [])),
   );
   const kept = actions.filter((action) => {
@@ -119,7 +119,7 @@ function reconcileParts({ actions, blocked: held }: PlanPart): PlanPart {
       case "startPd":
       case "restartProcess":
       case "stopProcess":
-        if (doomed.has(action.name) || touched.has(action.name)) return false;
+        if (deleted.has(action.name) || touched.has(action.name)) return false;
         touched.add(action.name);
         return true;
       default:
@@ -134,7 +134,7 @@ function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluste
   return mode === "Paused" && pause?.untilMs !== undefined && wallMs >= pause.untilMs ? "Reconcile" : mode;
 }
 
-function stalePd(context: Context): PlanPart {
+function checkPdView(context: Context): PlanPart {
   const { view, pds, desired, observed } = context;
   const { pdError, host } = observed;
   if (host?.obstacle !== undefined) return waitForHost(host, pdError);
@@ -157,7 +157,7 @@ function stalePd(context: Context): PlanPart {
 }
 
 /** Reports regions whose replicas differ where nobody can say which are right. */
-function watchDisputes({ view }: Context): PlanPart {
+function checkDivergence({ view }: Context): PlanPart {
   const advice =
     "no quorum agrees, so none is replaced: see rheactl verify, then remove the wrong one with rheactl remove-peer";
   return joinParts(
@@ -168,7 +168,7 @@ function watchDisputes({ view }: Context): PlanPart {
 }
 
 /** Reports stores that have filled nine tenths of `stores.storage.size`. */
-function watchSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
+function checkSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
   if (storageBytes === undefined) return NOTHING;
   const tenthOf = (bytes: number) => Math.floor((bytes / storageBytes) * 10);
   return joinParts(

@@ -1,5 +1,5 @@
 /** What queueing delay and memory say about the number of stores. Messages hold no measurements, because each change is a status write. */
-import type { AutoscaleDemand } from "../api/resolve.js";
+import type { DesiredAutoscale } from "../api/resolve.js";
 import type { PdPressure } from "./observed.js";
 
 /** A store is taken away only if those that stay then have at most this share of each target. */
@@ -28,12 +28,12 @@ const MEMORY_BUDGETS = [
 ] as const;
 
 /** `reports` has an entry for each member store. */
-export function judgePressure(reports: readonly (PdPressure | undefined)[], autoscale: AutoscaleDemand): Pressure {
+export function evaluatePressure(reports: readonly (PdPressure | undefined)[], autoscale: DesiredAutoscale): Pressure {
   const { targetQueueDelayMs, targetMemoryPercent } = autoscale;
   const stores = reports.filter((report) => report !== undefined);
   const signals = [
-    ...(targetQueueDelayMs === undefined ? [] : [judgeQueueing(stores, targetQueueDelayMs)]),
-    ...(targetMemoryPercent === undefined ? [] : judgeMemory(stores, targetMemoryPercent)),
+    ...(targetQueueDelayMs === undefined ? [] : [evaluateQueueing(stores, targetQueueDelayMs)]),
+    ...(targetMemoryPercent === undefined ? [] : evaluateMemory(stores, targetMemoryPercent)),
   ];
   if (signals.length > 0 && stores.length < reports.length) {
     const message = "not every store reports queueing delay and memory (if this lasts, upgrade the stores and PD)";
@@ -44,7 +44,7 @@ export function judgePressure(reports: readonly (PdPressure | undefined)[], auto
 }
 
 /** While half of the stores keep up, PD has somewhere to move load. */
-function judgeQueueing(stores: readonly PdPressure[], targetMs: number): Pressure {
+function evaluateQueueing(stores: readonly PdPressure[], targetMs: number): Pressure {
   const slow = stores.filter(({ queueDelayMs }) => queueDelayMs > targetMs);
   const busy = stores.reduce((sum, { busyPercent }) => sum + busyPercent, 0);
   if (slow.length === 0) return { isHigh: false, enough: Math.ceil(busy / MAX_BUSY_PERCENT) };
@@ -52,7 +52,7 @@ function judgeQueueing(stores: readonly PdPressure[], targetMs: number): Pressur
   return exceeded(`queueing delay is above ${targetMs} ms`, divisible > 0, divisible > stores.length / 2);
 }
 
-function judgeMemory(stores: readonly PdPressure[], targetPercent: number): Pressure[] {
+function evaluateMemory(stores: readonly PdPressure[], targetPercent: number): Pressure[] {
   return MEMORY_BUDGETS.map(({ name, field, isDivisible }) => {
     const full = stores.filter((store) => store[field] > targetPercent);
     const needed = stores.reduce((sum, store) => sum + store[field], 0) / targetPercent;

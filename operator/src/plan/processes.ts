@@ -1,7 +1,14 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import type { Context, JudgedStore } from "./store-health.js";
-import { isGone, type JudgedPd } from "./pd-health.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, earlierOomKill, hostLossOf, outdatedOf } from "./member-state.js";
+import type { Context, ClassifiedStore } from "./store-health.js";
+import { isGone, type ClassifiedPd } from "./pd-health.js";
+import {
+  START_GRACE_MS,
+  describeProcessState,
+  diskLossOf,
+  earlierOomKill,
+  hostLossOf,
+  outdatedOf,
+} from "./member-state.js";
 import type { MemberRecord, ProcessState } from "./observed.js";
 import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 
@@ -21,16 +28,16 @@ export function planProcesses(context: Context): PlanPart {
 /** Stores go first, so that they can hand their regions over while PD listens; then PD, its leader last. */
 export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   const active = (record: MemberRecord) => record.process.kind !== "stopped" && record.process.kind !== "stopping";
-  const isLeader = ({ record }: JudgedPd) =>
+  const isLeader = ({ record }: ClassifiedPd) =>
     observed.view?.members.some(({ name, isLeader: leads }) => leads && name === record.name) === true;
-  const waves = [
+  const stages = [
     stores.map(({ record }) => record),
     pds.filter((pd) => !isLeader(pd)).map(({ record }) => record),
     pds.filter(isLeader).map(({ record }) => record),
   ];
-  const wave = waves.find((records) => records.some(({ process }) => process.kind !== "stopped")) ?? [];
+  const stage = stages.find((records) => records.some(({ process }) => process.kind !== "stopped")) ?? [];
   return joinParts(
-    ...wave.filter(active).map(({ name }) =>
+    ...stage.filter(active).map(({ name }) =>
       act({
         kind: "stopProcess",
         name,
@@ -43,47 +50,47 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   );
 }
 
-function keepPdRunning({ record, verdict }: JudgedPd, { now }: Context, isFirst: boolean): PlanPart {
-  if (verdict.kind === "removed" || (verdict.kind === "dead" && verdict.isDiskLost)) return NOTHING; // the membership's business
+function keepPdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
+  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return NOTHING; // the membership's business
   return start(record, now, {
     kind: "startPd",
     name: record.name,
     isFirst,
-    reason: record.initialised ? describeEnd(record) : "the cluster needs a placement driver",
+    reason: record.initialised ? describeProcessState(record) : "the cluster needs a placement driver",
     proof: record.initialised ? "its directory exists" : "it has never served",
     undo: "it is stopped with the cluster",
   });
 }
 
-function keepStoreRunning(store: JudgedStore, context: Context): PlanPart {
-  const { record, verdict } = store;
+function keepStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
+  const { record, health } = store;
   const { name, process } = record;
-  if (verdict.kind === "removed") {
+  if (health.kind === "removed") {
     if (process.kind !== "running") return NOTHING;
     const proof = "it holds no vote that counts";
     return act({ kind: "stopProcess", name, reason: "it is a tombstone", proof, undo: "none needed" });
   }
-  if (verdict.kind === "dead" && verdict.isDiskLost && process.kind === "running") {
-    return endLost(store, verdict.why, context);
+  if (health.kind === "dead" && health.isDiskLost && process.kind === "running") {
+    return stopLostStore(store, health.why, context);
   }
   if (diskLossOf(record) !== undefined) return NOTHING;
   // What PD alone has as lost is started: if its disk is the right one after all, its identity proves it, and PD takes the loss back.
   return start(record, context.now, {
     kind: "startStore",
     name,
-    reason: describeEnd(record),
+    reason: describeProcessState(record),
     proof: record.initialised ? "its directory exists" : "it has never served",
     undo: "it is stopped with the cluster",
   });
 }
 
 /** Ends the run of a store whose disk is said to be lost, once it is proven that no region needs what it still has. */
-function endLost(store: JudgedStore, why: string, context: Context): PlanPart {
+function stopLostStore(store: ClassifiedStore, why: string, context: Context): PlanPart {
   const { record, pd } = store;
   const { name } = record;
   const isThere = diskLossOf(record) === undefined;
   // PD takes a loss back when it hears a new run: this one is on its way, or began before PD was told.
-  if (isThere && !isRunHeard(store, context)) return NOTHING;
+  if (isThere && !hasHeartbeatSinceStart(store, context)) return NOTHING;
   const { view } = context;
   const unsure = (view?.regions ?? []).filter(
     (region) =>
@@ -102,7 +109,7 @@ function endLost(store: JudgedStore, why: string, context: Context): PlanPart {
   return act({ kind: isThere ? "restartProcess" : "stopProcess", name, reason: why, proof, undo });
 }
 
-function isRunHeard({ record: { process }, pd }: JudgedStore, { view, now }: Context): boolean {
+function hasHeartbeatSinceStart({ record: { process }, pd }: ClassifiedStore, { view, now }: Context): boolean {
   if (process.kind !== "running" || pd === undefined || view === undefined) return false;
   return now - pd.heartbeatMsAgo - view.ageMs >= process.sinceMs;
 }
@@ -115,21 +122,22 @@ function start(record: MemberRecord, now: number, action: PlanPart["actions"][nu
   if (process.kind === "pending") {
     return process.cause === "starting" ? blocked(name, process.why, { isWaiting: true }) : blocked(name, process.why);
   }
-  const isGoing = initialised && directory === "terminating";
+  const isTerminating = initialised && directory === "terminating";
   if (process.kind === "exited" && process.restartsByItself === true) {
-    if (process.failures <= 1) return process.oomKill === undefined ? NOTHING : blocked(name, describeEnd(record));
+    if (process.failures <= 1)
+      return process.oomKill === undefined ? NOTHING : blocked(name, describeProcessState(record));
     const command = `kubectl logs ${name} -c ${action.kind === "startPd" ? "pd" : "store"} --previous`;
     const hint = process.oomKill === undefined ? `: see its log (${command})` : "";
-    const advice = isGoing
+    const advice = isTerminating
       ? "; its volume is being deleted and goes with its pod: delete the pod if the data is not needed"
       : "";
-    return blocked(name, `${describeEnd(record)}, ${process.failures} times in a row${hint}${advice}`);
+    return blocked(name, `${describeProcessState(record)}, ${process.failures} times in a row${hint}${advice}`);
   }
-  if (isGoing) {
+  if (isTerminating) {
     return blocked(name, "its volume is being deleted: it is replaced when the volume is gone", { isWaiting: true });
   }
   const nextTryMs = nextTryOf(process);
-  return nextTryMs > now ? blocked(name, describeEnd(record), { nextTryMs }) : act(action);
+  return nextTryMs > now ? blocked(name, describeProcessState(record), { nextTryMs }) : act(action);
 }
 
 /** Reports a recent OOM kill or an unready sidecar. Neither is a reason to restart or replace a process that runs. */
@@ -152,23 +160,23 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
 function restartSilent(context: Context): PlanPart {
   const { stores, now, desired, view } = context;
   if (view?.isPartial === true) return NOTHING; // a region that is not known may need it
-  const isOneOnItsWay = stores.some(({ record: { process }, verdict }) => {
-    if (process.kind === "running") return verdict.kind === "starting" && now - process.sinceMs < START_GRACE_MS;
-    return process.kind === "stopping" || (process.kind === "stopped" && verdict.kind === "down");
+  const isRestartInProgress = stores.some(({ record: { process }, health }) => {
+    if (process.kind === "running") return health.kind === "starting" && now - process.sinceMs < START_GRACE_MS;
+    return process.kind === "stopping" || (process.kind === "stopped" && health.kind === "down");
   });
-  if (isOneOnItsWay) return NOTHING;
+  if (isRestartInProgress) return NOTHING;
   const hung = stores.flatMap((store) => {
-    const { record, verdict, pd } = store;
+    const { record, health, pd } = store;
     const { process } = record;
-    if (process.kind !== "running" || verdict.kind !== "silent" || hostLossOf(record) !== undefined) return [];
+    if (process.kind !== "running" || health.kind !== "silent" || hostLossOf(record) !== undefined) return [];
     if (record.directory === "terminating") return []; // its volume would go with it
     if (pd?.isConnected === true) return []; // it is back: its report is on its way
     const silentMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
-    const unheardMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), silentMs);
+    const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), silentMs);
     const limitMs = outdatedOf(process) === undefined ? desired.deadAfterMs : START_GRACE_MS;
-    return unheardMs < limitMs ? [] : [{ store, unheardMs, why: verdict.why }];
+    return noHeartbeatMs < limitMs ? [] : [{ store, noHeartbeatMs, why: health.why }];
   });
-  const next = hung.sort((a, b) => b.unheardMs - a.unheardMs)[0];
+  const next = hung.sort((a, b) => b.noHeartbeatMs - a.noHeartbeatMs)[0];
   if (next === undefined) return NOTHING;
   const { name, process } = next.store.record;
   const outdated = outdatedOf(process);

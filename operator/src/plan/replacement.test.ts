@@ -170,12 +170,12 @@ describe("plan of replacement", () => {
     const gone = [...lostStores.slice(0, 2), pdStore(2, { diskLost: true, state: "down", regionCount: 0 }), pdStore(3)];
     const seen = observed({ ...spare, view: view({ stores: gone, regions: [region(5, [0, 1, 3])] }) });
     assert.deepEqual(actionsOf(seen), ["remove demo-store-2 from the cluster"]);
-    const buried = [
+    const deletions = [
       ...gone.slice(0, 2),
       pdStore(2, { diskLost: true, state: "tombstone", regionCount: 0 }),
       pdStore(3),
     ];
-    const later = observed({ ...spare, view: view({ stores: buried, regions: [region(5, [0, 1, 3])] }) });
+    const later = observed({ ...spare, view: view({ stores: deletions, regions: [region(5, [0, 1, 3])] }) });
     assert.deepEqual(actionsOf(later), ["delete the data of demo-store-2"]);
   });
 

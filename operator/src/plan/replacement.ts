@@ -1,11 +1,11 @@
 import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
-import { isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./store-health.js";
+import { isMember, isServing, neverRegistered, type Context, type ClassifiedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
 import { hadEnded, hostLossOf, seconds } from "./member-state.js";
 import type { MemberRecord, PdOperation, PdRegion, PdView } from "./observed.js";
 import { REPORT_FRESH_MS, isFresh, quorumOf } from "./region-quorum.js";
-import { compareOrders, isRegistered, type RegisteredStore } from "./victim.js";
+import { compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js";
 
 /** After a failed operation a region is left alone for this long. */
 const RETRY_AFTER_MS = 5_000;
@@ -24,12 +24,10 @@ export function planReplacement(context: Context): PlanPart {
     // Also of those that wait for their turn: a restarted store waits for their word until PD has them as lost.
     ...[...taken, ...(context.desired.maxReplacements === 0 ? [] : left)].map((store) => reportLoss(store)),
     replacePeers(context, view, taken),
-    ...taken.map((store) => retire(store, context, view)),
-    ...left.map(({ record, verdict }) =>
-      blocked(record.name, `dead (${"why" in verdict ? verdict.why : ""}), ${limit}`),
-    ),
+    ...taken.map((store) => removeDeadStore(store, context, view)),
+    ...left.map(({ record, health }) => blocked(record.name, `dead (${"why" in health ? health.why : ""}), ${limit}`)),
     ...context.stores
-      .filter(({ verdict }) => verdict.kind === "removed")
+      .filter(({ health }) => health.kind === "removed")
       .map((store) => retainVolume(store, view) ?? deleteRemoved(store, view, context.now)),
   );
 }
@@ -39,20 +37,20 @@ export function planReplacement(context: Context): PlanPart {
  * Empty ones do not count.
  */
 export function deadStores({ stores, desired, view }: Context): {
-  readonly taken: readonly JudgedStore[];
-  readonly left: readonly JudgedStore[];
+  readonly taken: readonly ClassifiedStore[];
+  readonly left: readonly ClassifiedStore[];
 } {
   const begun = new Set(
     view?.operations.filter((operation) => operation.isRunning && isReplacement(operation)).map((o) => o.fromStoreId),
   );
-  const orderOf = ({ verdict, pd, record }: JudgedStore) => [
+  const sortKeyOf = ({ health, pd, record }: ClassifiedStore) => [
     begun.has(pd?.storeId ?? 0) ? 0 : 1,
-    verdict.kind === "dead" && verdict.isDiskLost ? 0 : 1,
+    health.kind === "dead" && health.isDiskLost ? 0 : 1,
     record.ordinal,
   ];
   const dead = stores
-    .filter(({ verdict }) => verdict.kind === "dead")
-    .sort((a, b) => compareOrders(orderOf(a), orderOf(b)));
+    .filter(({ health }) => health.kind === "dead")
+    .sort((a, b) => compareSortKeys(sortKeyOf(a), sortKeyOf(b)));
   if (desired.maxReplacements === 0) return { taken: [], left: dead };
   // One that holds nothing needs no repair, and must not stand in the way of one: most likely it was to be a replacement itself.
   const empty = dead.filter(holdsNothing);
@@ -67,23 +65,23 @@ function isReplacement({ kind, origin }: PdOperation): boolean {
   return kind === "replace-peer" && origin === "operator";
 }
 
-function holdsNothing({ pd }: JudgedStore): boolean {
+function holdsNothing({ pd }: ClassifiedStore): boolean {
   return pd === undefined || pd.regionCount === 0;
 }
 
-function reportLoss({ record, pd, verdict }: JudgedStore): PlanPart {
-  if (verdict.kind !== "dead" || !verdict.isDiskLost || pd === undefined || pd.diskLost) return NOTHING;
+function reportLoss({ record, pd, health }: ClassifiedStore): PlanPart {
+  if (health.kind !== "dead" || !health.isDiskLost || pd === undefined || pd.diskLost) return NOTHING;
   return act({
     kind: "reportDiskLost",
     name: record.name,
     storeId: pd.storeId,
-    reason: verdict.why,
+    reason: health.why,
     proof: "a store without its identity has lost its votes and must never serve under this id again",
     undo: "none: the id is never reused",
   });
 }
 
-function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore[]): PlanPart {
+function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedStore[]): PlanPart {
   const actions: Action[] = [];
   const held: Blocked[] = [];
   const fromIds = new Map(dead.flatMap(({ pd, record }) => (pd === undefined ? [] : [[pd.storeId, record.name]])));
@@ -98,7 +96,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
     if (recentlyFailed(view, region)) continue;
     const object = `region ${region.regionId}`;
     const fromName = fromIds.get(lost.storeId) ?? "";
-    const unsafe = refuse(context, view, region);
+    const unsafe = unsafeReason(context, view, region);
     if (unsafe !== undefined) {
       held.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
       continue;
@@ -106,7 +104,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly JudgedStore
     // A learner waits for no store: PD removes it, and adds another where and when it can.
     const target = lost.isVoter ? targetFor(context, view, region, lost.peerId, planned) : undefined;
     if (target === undefined && lost.isVoter) {
-      const live = context.stores.filter(({ verdict }) => verdict.kind === "live").length;
+      const live = context.stores.filter(({ health }) => health.kind === "live").length;
       const level = view.config.isolationLevel ?? "";
       const barred = level === "" ? "" : `, or is ruled out by regions.isolationLevel: add a store in another ${level}`;
       held.push({
@@ -145,7 +143,7 @@ function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
 }
 
 /** Why a region's membership must not be touched now. */
-function refuse(context: Context, view: PdView, region: PdRegion): { readonly reason: string } | undefined {
+function unsafeReason(context: Context, view: PdView, region: PdRegion): { readonly reason: string } | undefined {
   if (!isFresh(region, view)) {
     const advice = "if it has no leader, the logs of its stores say what they are waiting for";
     return { reason: `its last report is older than ${seconds(REPORT_FRESH_MS)}; ${advice}` };
@@ -176,7 +174,7 @@ function targetFor(
     .filter(({ pd }) => isIsolated(pd, others, view.config));
   const rankOf = (learner: PdRegion["peers"][number] | undefined) =>
     learner === undefined ? 1 : region.pinnedPeerIds.includes(learner.peerId) ? 2 : 0;
-  const orderOf = (store: RegisteredStore) => [
+  const sortKeyOf = (store: RegisteredStore) => [
     rankOf(region.peers.find(({ storeId }) => storeId === store.pd.storeId)),
     store.record.host?.isCordoned === true ? 1 : 0,
     ...desired.storePod.topologyKeys.map(
@@ -185,7 +183,7 @@ function targetFor(
     load(store),
     -store.record.ordinal,
   ];
-  return candidates.sort((a, b) => compareOrders(orderOf(a), orderOf(b)))[0];
+  return candidates.sort((a, b) => compareSortKeys(sortKeyOf(a), sortKeyOf(b)))[0];
 }
 
 function isSameDomain({ host: a }: MemberRecord, { host: b }: MemberRecord, topologyKey: string): boolean {
@@ -194,15 +192,15 @@ function isSameDomain({ host: a }: MemberRecord, { host: b }: MemberRecord, topo
 }
 
 /** Turns a dead store that nothing is left on into a tombstone; one that PD never knew is simply deleted. */
-function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
-  const { record, pd, verdict } = store;
-  if (verdict.kind !== "dead") return NOTHING;
+function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView): PlanPart {
+  const { record, pd, health } = store;
+  if (health.kind !== "dead") return NOTHING;
   if (pd === undefined) {
     if (!neverRegistered(store, context)) return keepUnknown(store);
-    return deleteUnregistered(store, `dead: ${verdict.why}`);
+    return deleteUnregistered(store, `dead: ${health.why}`);
   }
   // Until PD knows of the loss it may put peers there, which a view from before that does not show.
-  if (verdict.isDiskLost && !pd.diskLost) return NOTHING;
+  if (health.isDiskLost && !pd.diskLost) return NOTHING;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
   if (left > 0 || pd.regionCount > 0) return NOTHING;
   return act({
@@ -210,14 +208,14 @@ function retire(store: JudgedStore, context: Context, view: PdView): PlanPart {
     name: record.name,
     storeId: pd.storeId,
     force: true,
-    reason: `dead: ${verdict.why}`,
+    reason: `dead: ${health.why}`,
     proof: `0 of ${view.regions.length} regions have a peer on it`,
     undo: "none: it has been replaced",
   });
 }
 
 /** Says what to do with a store that PD does not know, and whose disk may hold data all the same: it was restored, perhaps. */
-export function keepUnknown({ record, pd }: JudgedStore): PlanPart {
+export function keepUnknown({ record, pd }: ClassifiedStore): PlanPart {
   const { name, initialised, isMadeEmpty, directory } = record;
   if (pd !== undefined || initialised || isMadeEmpty === true || directory === "missing") return NOTHING;
   const reason =
@@ -226,7 +224,7 @@ export function keepUnknown({ record, pd }: JudgedStore): PlanPart {
 }
 
 /** On a wiped volume a tombstone's process registers as a new store, so only an answer of PD from after its end counts. */
-function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): PlanPart {
+function deleteRemoved({ record, pd }: ClassifiedStore, view: PdView, now: number): PlanPart {
   const { process } = record;
   const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // on a lost host it would stop for ever
   if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
@@ -234,7 +232,7 @@ function deleteRemoved({ record, pd }: JudgedStore, view: PdView, now: number): 
 }
 
 /** The deletion of a store that {@link neverRegistered}. */
-export function deleteUnregistered({ record }: JudgedStore, reason: string): PlanPart {
+export function deleteUnregistered({ record }: ClassifiedStore, reason: string): PlanPart {
   const proof = "it has not run since PD was asked, and PD has never known it, so no region has a peer on it";
   return deletion(record.name, reason, proof);
 }

@@ -153,8 +153,8 @@ describe("rollout over the stores", () => {
   });
 
   it("never restarts a store whose volume would go with it", () => {
-    const going = { process: OLD, directory: "terminating" } as const;
-    const seen = observed(stores([going], [going], [{}]));
+    const terminating = { process: OLD, directory: "terminating" } as const;
+    const seen = observed(stores([terminating], [terminating], [{}]));
     assert.ok(actionsOf(seen, wanted({ maxReplacements: 1 })).every((action) => !action.startsWith("restart")));
   });
 });

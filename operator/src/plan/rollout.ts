@@ -1,5 +1,5 @@
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
-import { answers, isMember, isServing, type Context } from "./store-health.js";
+import { isResponsive, isMember, isServing, type Context } from "./store-health.js";
 import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
 import type { PdView } from "./observed.js";
 import { spareLearners } from "./region-quorum.js";
@@ -11,7 +11,7 @@ export const LEASE_MS = 60_000;
 /** A lease with less left than this is renewed. */
 export const RENEW_BELOW_MS = 20_000;
 /** A store is restarted with leaders still on it when they have not left for this long. */
-const PATIENCE_MS = 30_000;
+const LEADER_EVICTION_TIMEOUT_MS = 30_000;
 /** A lease on a store whose run is younger than this is the rollout's own. */
 const RECENT_RUN_MS = 600_000;
 
@@ -30,8 +30,8 @@ export function planRollout(context: Context): PlanPart {
 /** Restarts, with the settings of now, what has others and does not run with them: nobody's quorum counts it. */
 function restartBroken({ stores, pds }: Context): PlanPart {
   const kept = [
-    ...pds.filter(({ verdict }) => verdict.kind === "pending" || verdict.kind === "down" || verdict.kind === "dead"),
-    ...stores.filter(({ verdict }) => verdict.kind !== "removed"),
+    ...pds.filter(({ health }) => health.kind === "pending" || health.kind === "down" || health.kind === "dead"),
+    ...stores.filter(({ health }) => health.kind !== "removed"),
   ];
   return joinParts(
     ...kept.map(({ record: { name, process } }) => {
@@ -65,15 +65,15 @@ function rollStores(context: Context): PlanPart {
   const underWay = members.filter(isUnderWay);
   const outdated = members.filter(isOutdated);
   // All others would wait for it, and it may wait for the new settings: more memory, say.
-  const next = outdated.find((store) => store.verdict.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
+  const next = outdated.find((store) => store.health.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
   const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;
   if (current === undefined) return NOTHING;
-  const rest = outdated.filter((store) => store !== current).length;
-  const obstacle = obstacleOf(context, view, current);
-  const unready = isOutdated(current) && obstacle === undefined ? unreadyPod(members, current, now) : undefined;
+  const remaining = outdated.filter((store) => store !== current).length;
+  const blocker = blockerOf(context, view, current);
+  const unready = isOutdated(current) && blocker === undefined ? unreadyPod(members, current, now) : undefined;
   if (unready !== undefined) return unready;
-  if (isOutdated(current)) return takeDown(context, view, current, obstacle, rest);
-  if (obstacle === undefined && current.verdict.kind === "live" && !isShort(view, current)) {
+  if (isOutdated(current)) return evictAndRestart(context, view, current, blocker, remaining);
+  if (blocker === undefined && current.health.kind === "live" && !hasDegradedRegion(view, current)) {
     return act({
       kind: "releaseLeaders",
       name: current.record.name,
@@ -83,7 +83,7 @@ function rollStores(context: Context): PlanPart {
       undo: "none needed: the lease would expire anyway",
     });
   }
-  return joinParts(renew(current), haltedBy(current, rest));
+  return joinParts(renew(current), reportStall(current, remaining));
 }
 
 /** A store can serve in a pod whose sidecar fails. If that reached every pod, Services would have no endpoints. */
@@ -98,43 +98,45 @@ function unreadyPod(members: readonly RegisteredStore[], next: RegisteredStore, 
 }
 
 /** Moves the leaders off a store and then restarts it. */
-function takeDown(
+function evictAndRestart(
   context: Context,
   view: PdView,
   { record, pd }: RegisteredStore,
-  obstacle: string | undefined,
-  rest: number,
+  blocker: string | undefined,
+  remaining: number,
 ): PlanPart {
   const { name, process } = record;
   const changed = outdatedOf(process) ?? "";
   const lease = pd.evictLeadersMsLeft;
-  if (obstacle !== undefined) {
-    return blocked(name, `the change of ${changed} waits: ${obstacle}`, { isWaiting: context.stores.some(isMending) });
+  if (blocker !== undefined) {
+    return blocked(name, `the change of ${changed} waits: ${blocker}`, {
+      isWaiting: context.stores.some(isProgressing),
+    });
   }
-  const health = `all other stores are serving and all ${view.regions.length} regions are fully replicated`;
-  const isLed = context.stores.some(
+  const safety = `all other stores are serving and all ${view.regions.length} regions are fully replicated`;
+  const hasOtherCandidate = context.stores.some(
     (other) => other.record.name !== name && isServing(other) && other.pd?.evictLeadersMsLeft === 0,
   );
-  const canBeLed =
-    isLed &&
+  const canTransferLeaders =
+    hasOtherCandidate &&
     view.regions.some(
       ({ peers }) =>
         peers.some(({ storeId }) => storeId === pd.storeId) &&
         peers.some(({ storeId, isVoter }) => isVoter && storeId !== pd.storeId),
     );
-  if (lease === 0 && canBeLed) {
+  if (lease === 0 && canTransferLeaders) {
     return act({
       kind: "evictLeaders",
       name,
       storeId: pd.storeId,
       ttlMs: LEASE_MS,
-      reason: `settings changed: ${changed}; it is restarted once it has no leaders, ${rest} more after it`,
-      proof: health,
+      reason: `settings changed: ${changed}; it is restarted once it has no leaders, ${remaining} more after it`,
+      proof: safety,
       undo: "revert the settings: the lease expires",
     });
   }
-  const hasWaited = lease <= LEASE_MS - PATIENCE_MS;
-  if (canBeLed && pd.leaderCount > 0 && !hasWaited) {
+  const hasWaited = lease <= LEASE_MS - LEADER_EVICTION_TIMEOUT_MS;
+  if (canTransferLeaders && pd.leaderCount > 0 && !hasWaited) {
     return blocked(name, `it is restarted once its leaders have moved: ${pd.leaderCount} left`, {
       isWaiting: true,
     });
@@ -143,7 +145,7 @@ function takeDown(
     kind: "restartProcess",
     name,
     reason: `settings changed: ${changed}`,
-    proof: `${health}; it leads ${pd.leaderCount} regions`,
+    proof: `${safety}; it leads ${pd.leaderCount} regions`,
     undo: "revert the settings: it is restarted again",
   });
 }
@@ -162,13 +164,13 @@ function renew({ record, pd }: RegisteredStore): PlanPart {
 }
 
 /** Says what stops the rollout at a store that was restarted. */
-function haltedBy({ record: { name }, verdict }: RegisteredStore, rest: number): PlanPart {
-  const more = rest === 0 ? "" : `; ${rest} more stores are waiting for it`;
-  switch (verdict.kind) {
+function reportStall({ record: { name }, health }: RegisteredStore, remaining: number): PlanPart {
+  const more = remaining === 0 ? "" : `; ${remaining} more stores are waiting for it`;
+  switch (health.kind) {
     case "pending":
     case "down":
     case "silent":
-      return blocked(name, `rollout stalled: ${verdict.why}${more}; revert or fix the settings`);
+      return blocked(name, `rollout stalled: ${health.why}${more}; revert or fix the settings`);
     case "live":
       return blocked(name, `its peers are catching up${more}`, { isWaiting: true });
     default:
@@ -177,13 +179,13 @@ function haltedBy({ record: { name }, verdict }: RegisteredStore, rest: number):
 }
 
 /** Why a store must not be restarted now: something is below full health because of others. */
-function obstacleOf({ stores }: Context, view: PdView, current: RegisteredStore): string | undefined {
+function blockerOf({ stores }: Context, view: PdView, current: RegisteredStore): string | undefined {
   const others = stores.filter(
-    ({ record, verdict }) => record.name !== current.record.name && verdict.kind !== "removed",
+    ({ record, health }) => record.name !== current.record.name && health.kind !== "removed",
   );
-  const unwell = others.filter((store) => !answers(store));
+  const unhealthy = others.filter((store) => !isResponsive(store));
   const isLagging = others.some(({ pd }) => pd !== undefined && pd.pendingPeerCount > 0);
-  const short = view.regions.filter((region) => {
+  const degraded = view.regions.filter((region) => {
     if (region.isFullyReplicated) return false;
     const isOwn = region.peers.some(({ storeId }) => storeId === current.pd.storeId);
     const voters = region.peers.filter(({ isVoter }) => isVoter).length;
@@ -192,13 +194,13 @@ function obstacleOf({ stores }: Context, view: PdView, current: RegisteredStore)
       (peerId) => region.peers.find((peer) => peer.peerId === peerId)?.storeId !== current.pd.storeId,
     );
     const hasOwnCause =
-      current.verdict.kind !== "live" || current.pd.pendingPeerCount > 0 || region.downPeerIds.length > 0;
+      current.health.kind !== "live" || current.pd.pendingPeerCount > 0 || region.downPeerIds.length > 0;
     return !isOwn || !isWhole || downElsewhere || isLagging || !hasOwnCause;
   });
-  if (unwell.length + short.length === 0) return undefined;
-  const names = unwell.map(({ record }) => record.name).join(", ");
-  const notServing = unwell.length === 0 ? "" : ` (${names})`;
-  return `${unwell.length} other stores are not serving${notServing}, ${short.length} of ${view.regions.length} regions are degraded because of other stores`;
+  if (unhealthy.length + degraded.length === 0) return undefined;
+  const names = unhealthy.map(({ record }) => record.name).join(", ");
+  const notServing = unhealthy.length === 0 ? "" : ` (${names})`;
+  return `${unhealthy.length} other stores are not serving${notServing}, ${degraded.length} of ${view.regions.length} regions are degraded because of other stores`;
 }
 
 function hasDownPeer({ regions }: PdView, { pd }: RegisteredStore): boolean {
@@ -207,13 +209,13 @@ function hasDownPeer({ regions }: PdView, { pd }: RegisteredStore): boolean {
   );
 }
 
-function isShort({ regions }: PdView, { pd }: RegisteredStore): boolean {
+function hasDegradedRegion({ regions }: PdView, { pd }: RegisteredStore): boolean {
   return regions.some(
     ({ isFullyReplicated, peers }) => !isFullyReplicated && peers.some(({ storeId }) => storeId === pd.storeId),
   );
 }
 
 /** Whether somebody is at work on what stands in the way. */
-function isMending({ verdict }: Context["stores"][number]): boolean {
-  return verdict.kind === "starting" || verdict.kind === "draining" || verdict.kind === "live";
+function isProgressing({ health }: Context["stores"][number]): boolean {
+  return health.kind === "starting" || health.kind === "draining" || health.kind === "live";
 }

@@ -1,6 +1,13 @@
 import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
-import { isInTransit, isMember, isServing, neverRegistered, type Context, type JudgedStore } from "./store-health.js";
-import type { Crowding } from "./spread.js";
+import {
+  isTransient,
+  isMember,
+  isServing,
+  neverRegistered,
+  type Context,
+  type ClassifiedStore,
+} from "./store-health.js";
+import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
 import { START_GRACE_MS, hadEnded } from "./member-state.js";
 import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
@@ -14,7 +21,12 @@ import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
  * @param wanted `stores.replicas`, or what the autoscaler decided
  * @param cause the autoscaler's signal, for the event
  */
-export function planScale(context: Context, wanted: number, { extra, abandoned }: Crowding, cause?: string): PlanPart {
+export function planScale(
+  context: Context,
+  wanted: number,
+  { extra, abandoned }: SpreadDecision,
+  cause?: string,
+): PlanPart {
   const { view, observed } = context;
   if (abandoned !== undefined && isEmpty(abandoned, context))
     return deleteUnregistered(abandoned, "it was added to spread the stores, and could not start");
@@ -29,9 +41,11 @@ export function planScale(context: Context, wanted: number, { extra, abandoned }
     return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : NOTHING;
   }
   // A store of which only the record is left goes before all else: it would be started on a new volume while anything is waited for.
-  const bare = members.filter((store) => store.record.process.kind === "stopped" && neverRegistered(store, context));
-  if (missing < 0 && bare.length > 0)
-    return joinParts(...bare.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
+  const recordOnly = members.filter(
+    (store) => store.record.process.kind === "stopped" && neverRegistered(store, context),
+  );
+  if (missing < 0 && recordOnly.length > 0)
+    return joinParts(...recordOnly.slice(0, -missing).map((one) => deleteUnregistered(one, goal)));
   // A leaving store waits for its replacement, and scale-in waits for the leaving store.
   const spare = members.find((store) => isEmpty(store, context));
   if (missing < 0 && spare !== undefined && context.stores.some(({ isLeaving }) => isLeaving))
@@ -43,22 +57,23 @@ export function planScale(context: Context, wanted: number, { extra, abandoned }
 }
 
 /** Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod. */
-function isEmpty({ record, pd }: JudgedStore, { view, now }: Context): boolean {
+function isEmpty({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
   const isUnused = pd === undefined && !record.initialised && record.isMadeEmpty === true;
   return isUnused && view?.isBootstrapped === true && hadEnded(record.process, view, now);
 }
 
-function scaleOut(context: Context, members: readonly JudgedStore[], missing: number, goal: string): PlanPart {
+function scaleOut(context: Context, members: readonly ClassifiedStore[], missing: number, goal: string): PlanPart {
   const { view, desired } = context;
   const { taken, left } = deadStores(context);
   // The dead that are left alone say so themselves, and keep their places; but what is replaced now needs somewhere to go.
-  const homeless = taken.length > 0 ? Math.min(desired.regionReplicas, members.length + missing) - members.length : 0;
-  const allowed = Math.max(missing - left.length, homeless);
+  const neededForRepair =
+    taken.length > 0 ? Math.min(desired.regionReplicas, members.length + missing) - members.length : 0;
+  const allowed = Math.max(missing - left.length, neededForRepair);
   if (allowed <= 0) return NOTHING;
   if (view?.isBootstrapped !== true) return addStores(context, allowed, goal);
   const joining = members.filter(({ pd }) => pd === undefined);
-  const room = desired.maxParallelScaleOut - joining.length;
-  if (room > 0) return addStores(context, Math.min(allowed, room), goal);
+  const capacity = desired.maxParallelScaleOut - joining.length;
+  if (capacity > 0) return addStores(context, Math.min(allowed, capacity), goal);
   const names = joining.map(({ record }) => record.name).join(", ");
   return blocked("cluster", `${goal}: the next store is added when ${names} has registered`, { isWaiting: true });
 }
@@ -68,7 +83,7 @@ function addStores({ observed, desired, view, stores }: Context, count: number, 
   const prefix = `${desired.name}-store-`;
   const ordinals = known.filter((name) => name.startsWith(prefix)).map((name) => Number(name.slice(prefix.length)));
   const first = Math.max(observed.nextOrdinal, ...ordinals.filter(Number.isSafeInteger).map((ordinal) => ordinal + 1));
-  const dead = stores.filter(({ verdict }) => verdict.kind === "dead").map(({ record }) => `${record.name} is dead`);
+  const dead = stores.filter(({ health }) => health.kind === "dead").map(({ record }) => `${record.name} is dead`);
   const leaving = stores.filter(({ isLeaving }) => isLeaving).map(({ record }) => `${record.name} is being replaced`);
   const actions = Array.from({ length: count }, (_, index): Action => ({
     kind: "addStore",
@@ -81,23 +96,23 @@ function addStores({ observed, desired, view, stores }: Context, count: number, 
   return { actions, blocked: [] };
 }
 
-function scaleIn(context: Context, members: readonly JudgedStore[], surplus: number, goal: string): PlanPart {
+function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus: number, goal: string): PlanPart {
   const { desired } = context;
   const wait = (reason: string) => blocked("cluster", `${goal}: ${reason}`, { isWaiting: true });
   const draining = context.stores.filter(
-    ({ verdict, record }) => verdict.kind === "draining" && record.drainedByOperator,
+    ({ health, record }) => health.kind === "draining" && record.drainedByOperator,
   );
   if (draining.length > 0) {
     return wait(`the next store drains when ${draining.map(({ record }) => record.name).join(", ")} is gone`);
   }
-  const dead = context.stores.filter(({ verdict }) => verdict.kind === "dead");
+  const dead = context.stores.filter(({ health }) => health.kind === "dead");
   if (dead.length > 0) return wait(`no store drains while ${dead.map(({ record }) => record.name).join(", ")} is dead`);
-  const stillborn = members.find((store) => neverRegistered(store, context));
-  if (stillborn !== undefined) return deleteUnregistered(stillborn, goal);
+  const unregistered = members.find((store) => neverRegistered(store, context));
+  if (unregistered !== undefined) return deleteUnregistered(unregistered, goal);
   const unknown = members.filter(({ record }) => record.process.kind !== "running").map(keepUnknown);
   if (unknown.some((part) => part !== NOTHING)) return joinParts(...unknown);
   const unsettled = members.filter(
-    (store) => store.pd === undefined || isInTransit(store) || isConnecting(store, context),
+    (store) => store.pd === undefined || isTransient(store) || isConnecting(store, context),
   );
   if (unsettled.length > 0) {
     return wait(`a store drains when ${unsettled.map(({ record }) => record.name).join(", ")} is up`);
@@ -126,7 +141,7 @@ function scaleIn(context: Context, members: readonly JudgedStore[], surplus: num
 }
 
 /** A store registers before it opens its stream to PD. In between, it must not be taken for one that does not serve. */
-function isConnecting({ verdict, pd, record: { process } }: JudgedStore, { now }: Context): boolean {
+function isConnecting({ health, pd, record: { process } }: ClassifiedStore, { now }: Context): boolean {
   const isNew = process.kind === "running" && now - process.sinceMs < START_GRACE_MS;
-  return isNew && verdict.kind === "live" && pd?.isConnected === false;
+  return isNew && health.kind === "live" && pd?.isConnected === false;
 }

@@ -22,7 +22,7 @@ function crowded(change: Partial<Observed> = {}, ...added: StoreRecord[]): Obser
   return observed({
     stores: [on(0, "a"), on(1, "b"), on(3, "a"), ...added],
     nextOrdinal: 4 + added.length,
-    openHosts: [open("a"), open("b"), open("c", 700_000)],
+    schedulableHosts: [open("a"), open("b"), open("c", 700_000)],
     view: view({ stores: [pdStore(0), pdStore(1), pdStore(3), ...known], regions: [region(5, [0, 1, 3])] }),
     ...change,
   });
@@ -48,20 +48,21 @@ describe("two stores on one host", () => {
   });
 
   it("are tried once for each host that came back", () => {
-    const again = { openHosts: [open("a"), open("b"), open("c", 700_000), open("d", 310_000)], nextOrdinal: 5 };
+    const again = { schedulableHosts: [open("a"), open("b"), open("c", 700_000), open("d", 310_000)], nextOrdinal: 5 };
     assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(400_000) })), ["add demo-store-5"]);
     assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(200_000) })), []);
   });
 
   it("stay while the empty host is new, and are separated even if it was there when they were placed", () => {
-    const withHost = (readyForMs: number) => crowded({ openHosts: [open("a"), open("b"), open("c", readyForMs)] });
+    const withHost = (readyForMs: number) =>
+      crowded({ schedulableHosts: [open("a"), open("b"), open("c", readyForMs)] });
     assert.deepEqual(actionsOf(withHost(200_000)), []);
     assert.deepEqual(actionsOf(withHost(950_000)), ["add demo-store-4"]);
   });
 
   it("are retried with backoff, which ends with a success", () => {
     const after = (agoMs: number, count: number) =>
-      plan(crowded({ openHosts: [open("c", 1e9)], nextOrdinal: 5, spread: tried(agoMs, count) }), wanted(), NOW);
+      plan(crowded({ schedulableHosts: [open("c", 1e9)], nextOrdinal: 5, spread: tried(agoMs, count) }), wanted(), NOW);
     for (const [count, minutes] of [
       [1, 15],
       [2, 60],
@@ -122,7 +123,7 @@ describe("two stores on one host", () => {
 describe("store placement", () => {
   it("does not count a leaving or dead store against its replacement", () => {
     for (const change of [{ wantsDrain: true }, { process: DISK_LOST }]) {
-      const seen = observed({ stores: [on(0, "a"), on(1, "b", change), on(2, "c")], openHosts: [] });
+      const seen = observed({ stores: [on(0, "a"), on(1, "b", change), on(2, "c")], schedulableHosts: [] });
       const added = plan(seen, wanted(), NOW).actions.find((action) => action.kind === "addStore");
       assert.deepEqual(added?.placement, { among: ["demo-store-0", "demo-store-2", "demo-store-3"] });
     }
@@ -131,12 +132,12 @@ describe("store placement", () => {
   /** Follows the plan until it is empty. `choice` stands for the scheduler. */
   function converge(hosts: readonly Host[], places: readonly number[], voters: number, count: number, choice: number) {
     const desired = wanted({ storeReplicas: count, regionReplicas: voters });
-    const openHosts = hosts.map((each) => ({ host: each, readySinceMs: 0 }));
+    const schedulableHosts = hosts.map((each) => ({ host: each, readySinceMs: 0 }));
     const config = { ...view().config, replicas: voters };
     let stores = places.map((place, ordinal) => record(ordinal, { host: hosts[place % hosts.length]! }));
     for (let nextOrdinal = 10; nextOrdinal < 40; nextOrdinal++) {
       const known = view({ config, stores: stores.map(({ ordinal }) => pdStore(ordinal)) });
-      const [action] = plan(observed({ stores, openHosts, nextOrdinal, view: known }), desired, NOW).actions;
+      const [action] = plan(observed({ stores, schedulableHosts, nextOrdinal, view: known }), desired, NOW).actions;
       if (action === undefined) return stores;
       if (action.kind === "drainStore") stores = stores.filter(({ name }) => name !== action.name);
       if (action.kind !== "addStore") continue;

@@ -4,10 +4,10 @@
  *
  * Every move lowers {@link costOf}, so the moves end. An extra store that cannot start is deleted without moving any data, and retried with backoff.
  */
-import { isMember, isServing, type Context, type JudgedStore } from "./store-health.js";
+import { isMember, isServing, type Context, type ClassifiedStore } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
-import type { Host, OpenHost, SpreadAttempt } from "./observed.js";
-import { chooseVictim, compareOrders, isRegistered, type RegisteredStore } from "./victim.js";
+import type { Host, SchedulableHost, SpreadAttempt } from "./observed.js";
+import { chooseVictim, compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js";
 
 /** A host is a target once it has been ready for this long. */
 const STABLE_MS = 300_000;
@@ -20,17 +20,17 @@ const RETRY_MAX_MS = 24 * 3_600_000;
 /** Bounds the size of the pod's node affinity. */
 const MAX_TARGETS = 100;
 
-export interface Crowding {
+export interface SpreadDecision {
   /** Present while an extra store is wanted. */
   readonly extra?: { readonly ordinal: number; readonly reason: string; readonly hosts: readonly Host[] };
   /** An extra store that timed out. Its restriction may keep it pending forever, so it cannot stand in for any other store. */
-  readonly abandoned?: JudgedStore;
+  readonly abandoned?: ClassifiedStore;
   /** To be handed back in `Observed.spread`. */
   readonly attempt: SpreadAttempt | undefined;
 }
 
 /** Decides whether one store more than `wanted` is needed for now. */
-export function decideCrowding(context: Context, wanted: number): Crowding {
+export function decideSpread(context: Context, wanted: number): SpreadDecision {
   const { observed, desired, view, now } = context;
   if (view === undefined || view.isPartial === true || desired.suspend) return { attempt: observed.spread };
   const members = context.stores.filter(isMember);
@@ -46,7 +46,7 @@ export function decideCrowding(context: Context, wanted: number): Crowding {
   const [coming] = joining;
   const isWanted =
     coming === undefined
-      ? isDue(attempt, newest, context) && (isCalm(context) || lacksDomain(context))
+      ? isDue(attempt, newest, context) && (isSteady(context) || lacksDomain(context))
       : !hasTimedOut(coming, now);
   if (!isWanted) return { attempt };
   const ordinal = coming?.record.ordinal ?? observed.nextOrdinal;
@@ -57,15 +57,15 @@ export function decideCrowding(context: Context, wanted: number): Crowding {
 }
 
 /** Says why `leaving` must stay, if the newest store in its place would force a majority of voters into one domain. */
-export function crowdingByReplacement(leaving: JudgedStore, { stores, desired }: Context): string | undefined {
+export function spreadLossByReplacement(leaving: ClassifiedStore, { stores, desired }: Context): string | undefined {
   const members = stores.filter(isMember).sort((a, b) => b.record.ordinal - a.record.ordinal);
   const [newest, ...others] = members;
   const voters = desired.regionReplicas;
-  const canSpread = (among: readonly JudgedStore[], key: string): boolean => {
+  const canSpread = (among: readonly ClassifiedStore[], key: string): boolean => {
     const domains = among.map(({ record }) => record.host?.labels[key]);
-    const room = (domain: string | undefined) =>
+    const capacity = (domain: string | undefined) =>
       Math.min(domains.filter((each) => each === domain).length, Math.floor(voters / 2));
-    return [...new Set(domains)].reduce((sum, domain) => sum + room(domain), 0) >= voters;
+    return [...new Set(domains)].reduce((sum, domain) => sum + capacity(domain), 0) >= voters;
   };
   const lost = desired.storePod.topologyKeys.find(
     (key) => canSpread([leaving, ...others], key) && !canSpread(members, key),
@@ -81,14 +81,14 @@ export function crowdingByReplacement(leaving: JudgedStore, { stores, desired }:
 /** An attempt is forgotten once its store, or a later one, has joined and was not chosen for scale-in. */
 function openAttempt(
   attempt: SpreadAttempt | undefined,
-  settled: readonly JudgedStore[],
+  settled: readonly ClassifiedStore[],
   wanted: number,
 ): SpreadAttempt | undefined {
   const hasJoined = attempt !== undefined && settled.some(({ record }) => record.ordinal >= attempt.ordinal);
   return hasJoined && settled.length <= wanted ? undefined : attempt;
 }
 
-function isDue(attempt: SpreadAttempt | undefined, newest: OpenHost, { observed, now }: Context): boolean {
+function isDue(attempt: SpreadAttempt | undefined, newest: SchedulableHost, { observed, now }: Context): boolean {
   if (attempt === undefined) return true;
   const ageMs = now - attempt.startedMs;
   if (attempt.ordinal >= observed.nextOrdinal && ageMs < SCHEDULE_TIMEOUT_MS) return true; // not created yet
@@ -96,13 +96,13 @@ function isDue(attempt: SpreadAttempt | undefined, newest: OpenHost, { observed,
   return hasNewTarget || ageMs >= Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 4 ** (attempt.count - 1));
 }
 
-function hasTimedOut({ record: { process, createdMs = -Infinity } }: JudgedStore, now: number): boolean {
+function hasTimedOut({ record: { process, createdMs = -Infinity } }: ClassifiedStore, now: number): boolean {
   const isStarting = process.kind === "running" || (process.kind === "pending" && process.cause === "starting");
   return now - createdMs >= (isStarting ? REGISTER_TIMEOUT_MS : SCHEDULE_TIMEOUT_MS);
 }
 
 /** The hosts where a new store, followed by a scale-in, would lower the cost. The most recently ready comes first. */
-function targetsOf(stores: readonly RegisteredStore[], context: Context): readonly OpenHost[] {
+function targetsOf(stores: readonly RegisteredStore[], context: Context): readonly SchedulableHost[] {
   const { observed, desired, now } = context;
   const [like] = stores;
   const hosts = hostsOf(stores);
@@ -114,9 +114,9 @@ function targetsOf(stores: readonly RegisteredStore[], context: Context): readon
     const added = { ...like, record: { ...like.record, host, removeFirst: false }, pd: { ...like.pd, regionCount: 0 } };
     const victim = chooseVictim([added, ...stores], context);
     const remaining = hostsOf([added, ...stores].filter((store) => store !== victim));
-    return compareOrders(costOf(remaining, keys, desired.regionReplicas), before) < 0;
+    return compareSortKeys(costOf(remaining, keys, desired.regionReplicas), before) < 0;
   };
-  return (observed.openHosts ?? [])
+  return (observed.schedulableHosts ?? [])
     .filter(({ host, readySinceMs }) => now - readySinceMs >= STABLE_MS && helps(host))
     .sort((a, b) => b.readySinceMs - a.readySinceMs)
     .slice(0, MAX_TARGETS);
@@ -143,11 +143,11 @@ function fewestPairs(domains: readonly (string | undefined)[], count: number): n
     .reduce((sum, rank) => sum + rank, 0);
 }
 
-function hostsOf(stores: readonly JudgedStore[]): readonly Host[] {
+function hostsOf(stores: readonly ClassifiedStore[]): readonly Host[] {
   return stores.flatMap(({ record }) => record.host ?? []);
 }
 
-function describe(stores: readonly JudgedStore[], target: Host): string {
+function describe(stores: readonly ClassifiedStore[], target: Host): string {
   const namesOn = ({ name }: Host) => stores.flatMap(({ record }) => (record.host?.name === name ? record.name : []));
   const shared = hostsOf(stores).find((host) => namesOn(host).length > 1);
   return shared === undefined || namesOn(target).length > 0
@@ -156,8 +156,8 @@ function describe(stores: readonly JudgedStore[], target: Host): string {
 }
 
 /** Nothing else is wrong or under way. */
-function isCalm({ stores, view }: Context): boolean {
-  const isFine = (store: JudgedStore) =>
+function isSteady({ stores, view }: Context): boolean {
+  const isFine = (store: ClassifiedStore) =>
     isServing(store) && !store.isLeaving && outdatedOf(store.record.process) === undefined;
   return stores.every(isFine) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
 }
@@ -165,5 +165,5 @@ function isCalm({ stores, view }: Context): boolean {
 /** The isolation level keeps a voter missing, since the replacement stands beside another store: there is no calm until a store stands elsewhere. */
 function lacksDomain({ stores, view }: Context): boolean {
   const isStuck = view?.regions.some(({ isolationProblem = "" }) => isolationProblem !== "") === true;
-  return isStuck && stores.every((store) => isServing(store) || store.verdict.kind === "dead");
+  return isStuck && stores.every((store) => isServing(store) || store.health.kind === "dead");
 }

@@ -4,8 +4,8 @@ import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { spreadCondition, type Colocation } from "./colocation.js";
 import { makeConditions, type Facts, type TimelessCondition } from "./conditions.js";
-import { isMember, type Context, type JudgedStore } from "./store-health.js";
-import { pdQuorum, type JudgedPd } from "./pd-health.js";
+import { isMember, type Context, type ClassifiedStore } from "./store-health.js";
+import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { earlierOomKill, outdatedOf } from "./member-state.js";
 import { spareLearners } from "./region-quorum.js";
 
@@ -53,9 +53,9 @@ export function makeStatus(
     observedGeneration: desired.generation,
     conditions: [
       ...makeConditions(factsOf(context, scaling, part, regions)),
-      ...(context.observed.openHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
+      ...(context.observed.schedulableHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
     ],
-    replicas: stores.filter((store) => isMember(store) && store.verdict.kind === "live").length,
+    replicas: stores.filter((store) => isMember(store) && store.health.kind === "live").length,
     pd: {
       ready: view !== undefined,
       members: pds.filter(({ record }) => record.process.kind === "running").length,
@@ -72,7 +72,7 @@ export function makeStatus(
       undo: action.undo,
     })),
     ...(image === undefined || images.size > 1 ? {} : { image }),
-    ...(scaling.memory === undefined
+    ...(scaling.state === undefined
       ? {}
       : {
           autoscale: {
@@ -87,8 +87,8 @@ export function makeStatus(
 function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions: PlannedStatus["regions"]): Facts {
   const { desired, stores, pds, view } = context;
   const members = stores.filter(isMember);
-  const live = members.filter(({ verdict }) => verdict.kind === "live").length;
-  const livePds = pds.filter(({ verdict }) => verdict.kind === "live").length;
+  const live = members.filter(({ health }) => health.kind === "live").length;
+  const livePds = pds.filter(({ health }) => health.kind === "live").length;
   const outdated = [...stores, ...pds].filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   // Keeping leaders off a store moves no data and stops nothing.
   const acting = part.actions.filter(({ kind }) => kind !== "evictLeaders" && kind !== "releaseLeaders");
@@ -142,30 +142,30 @@ function pdMessage({ observed, pds }: Context): string {
   return observed.view === undefined ? "it has not responded yet" : "it has stopped responding";
 }
 
-function pdStatus({ record, member, verdict }: JudgedPd): PdMemberStatus {
+function pdStatus({ record, member, health }: ClassifiedPd): PdMemberStatus {
   const learner =
-    verdict.kind === "starting" && member?.isVoter === false ? "it is catching up as a learner" : undefined;
-  const message = "why" in verdict ? verdict.why : (learner ?? earlierOomKill(record));
+    health.kind === "starting" && member?.isVoter === false ? "it is catching up as a learner" : undefined;
+  const message = "why" in health ? health.why : (learner ?? earlierOomKill(record));
   return {
     name: record.name,
     ...(member === undefined ? {} : { id: member.memberId }),
-    state: stateOf(verdict.kind),
-    ready: verdict.kind === "live",
+    state: stateOf(health.kind),
+    ready: health.kind === "live",
     ...(message === undefined ? {} : { message }),
   };
 }
 
-function storeStatus({ record, pd, verdict }: JudgedStore): StoreStatus {
+function storeStatus({ record, pd, health }: ClassifiedStore): StoreStatus {
   const message =
-    "why" in verdict
-      ? verdict.why
-      : verdict.kind === "draining"
+    "why" in health
+      ? health.why
+      : health.kind === "draining"
         ? (pd?.drainBlocked ?? "")
         : (earlierOomKill(record) ?? "");
   return {
     name: record.name,
-    state: stateOf(verdict.kind),
-    ready: verdict.kind === "live",
+    state: stateOf(health.kind),
+    ready: health.kind === "live",
     ...(pd === undefined
       ? {}
       : {
@@ -174,14 +174,14 @@ function storeStatus({ record, pd, verdict }: JudgedStore): StoreStatus {
           regions: pd.regionCount,
           pendingPeers: pd.pendingPeerCount,
         }),
-    ...(verdict.kind === "draining" && pd !== undefined ? { drainedRatio: pd.drainedRatio } : {}),
+    ...(health.kind === "draining" && pd !== undefined ? { drainedRatio: pd.drainedRatio } : {}),
     ...(record.host === undefined ? {} : { node: record.host.name }),
     ...(record.version === undefined ? {} : { version: record.version }),
     ...(message === "" ? {} : { message }),
   };
 }
 
-function stateOf<K extends JudgedStore["verdict"]["kind"]>(kind: K): (typeof STATES)[K] {
+function stateOf<K extends ClassifiedStore["health"]["kind"]>(kind: K): (typeof STATES)[K] {
   return STATES[kind];
 }
 

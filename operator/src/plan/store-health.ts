@@ -1,13 +1,21 @@
 import type { DesiredCluster } from "../api/resolve.js";
-import { distrustUnready, judgePds, type JudgedPd } from "./pd-health.js";
-import { START_GRACE_MS, describeEnd, diskLossOf, failureOf, hostLossOf, outdatedOf, seconds } from "./member-state.js";
+import { markUnreadyFollowers, classifyPds, type ClassifiedPd } from "./pd-health.js";
+import {
+  START_GRACE_MS,
+  describeProcessState,
+  diskLossOf,
+  failureOf,
+  hostLossOf,
+  outdatedOf,
+  seconds,
+} from "./member-state.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
 /** An answer of PD older than this is not acted upon. */
 const VIEW_FRESH_MS = 5_000;
 
 /** What a store is, all facts taken together. `why` never has a running time in it. */
-export type Verdict =
+export type StoreHealth =
   /** Serves: its process runs and PD has heard this run of it. */
   | { readonly kind: "live" }
   /** Runs; PD has not heard this run yet. */
@@ -26,11 +34,11 @@ export type Verdict =
   | { readonly kind: "removed" };
 
 /** A store with everything known of it. */
-export interface JudgedStore {
+export interface ClassifiedStore {
   readonly record: StoreRecord;
   /** Absent if it has not registered, or if PD's view is missing or stale. */
   readonly pd: PdStore | undefined;
-  readonly verdict: Verdict;
+  readonly health: StoreHealth;
   /** Whether it is this store's turn to be drained and replaced, because the user marked it, its volume is being deleted, or its storage class changed. */
   readonly isLeaving: boolean;
 }
@@ -42,33 +50,33 @@ export interface Context {
   readonly now: number;
   /** PD's view if it is fresh enough to act upon. */
   readonly view: PdView | undefined;
-  readonly stores: readonly JudgedStore[];
-  readonly pds: readonly JudgedPd[];
+  readonly stores: readonly ClassifiedStore[];
+  readonly pds: readonly ClassifiedPd[];
 }
 
 /** Judges every store and every PD member. */
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
   const view =
     observed.view !== undefined && isCurrent(observed.view, observed)
-      ? distrustUnready(observed.view, observed.pds)
+      ? markUnreadyFollowers(observed.view, observed.pds)
       : undefined;
   const isRollingOut = observed.stores.some(
     ({ process }) => process.kind === "running" && outdatedOf(process) !== undefined,
   );
-  const judged = observed.stores.map((record) => {
+  const classified = observed.stores.map((record) => {
     const pd = view === undefined ? undefined : pdStoreOf(view, record.name);
-    return { record, pd, verdict: judge(record, { pd, view, isRollingOut }, desired, now) };
+    return { record, pd, health: classifyStore(record, { pd, view, isRollingOut }, desired, now) };
   });
-  const leaving = leavingNames(judged, desired);
-  const stores = judged.map((store) => ({ ...store, isLeaving: leaving.has(store.record.name) }));
-  return { observed, desired, now, view, stores, pds: judgePds(observed.pds, view, desired, now) };
+  const leaving = leavingNames(classified, desired);
+  const stores = classified.map((store) => ({ ...store, isLeaving: leaving.has(store.record.name) }));
+  return { observed, desired, now, view, stores, pds: classifyPds(observed.pds, view, desired, now) };
 }
 
 /** Whether an answer of PD is young, from a PD that has its records, and was not given by a PD that has no quorum of running members any more. */
 function isCurrent(view: PdView, observed: Observed): boolean {
   const { ageMs, members, recordsLost } = view;
   const { pds } = observed;
-  if (recordsLost !== undefined || hasBegunAnew(view, observed)) return false;
+  if (recordsLost !== undefined || isReinitialized(view, observed)) return false;
   const voters = members.filter(({ isVoter }) => isVoter);
   const stopped = voters.filter(({ name }) => pds.some((pd) => pd.name === name && pd.process.kind !== "running"));
   return ageMs <= VIEW_FRESH_MS && (voters.length === 0 || stopped.length * 2 < voters.length);
@@ -78,15 +86,15 @@ function isCurrent(view: PdView, observed: Observed): boolean {
  * Whether the answer is from the first member, begun anew on an emptied volume beside the real PD: it knows no region although stores have served,
  * and not the members whose data are still there. Believed, it would have those deleted.
  */
-function hasBegunAnew({ isBootstrapped, members }: PdView, { pds, stores }: Observed): boolean {
+function isReinitialized({ isBootstrapped, members }: PdView, { pds, stores }: Observed): boolean {
   if (isBootstrapped || !stores.some(({ initialised }) => initialised)) return false;
   const isForgotten = ({ name }: PdRecord) => !members.some((member) => member.name === name);
   return pds.some((pd) => pd.initialised && pd.directory !== "missing" && isForgotten(pd));
 }
 
 /** Whether the store counts towards the wanted number of stores. */
-export function isMember({ verdict, isLeaving }: JudgedStore): boolean {
-  switch (verdict.kind) {
+export function isMember({ health, isLeaving }: ClassifiedStore): boolean {
+  switch (health.kind) {
     case "live":
     case "starting":
     case "silent":
@@ -101,27 +109,27 @@ export function isMember({ verdict, isLeaving }: JudgedStore): boolean {
 }
 
 /** Whether the store certainly serves: PD may not have noticed yet that its host is lost, or have a leader that has not heard it yet. */
-export function isServing(store: JudgedStore): boolean {
-  return store.verdict.kind === "live" && isHeard(store);
+export function isServing(store: ClassifiedStore): boolean {
+  return store.health.kind === "live" && isConnectedToPd(store);
 }
 
 /** Whether a peer on this store answers. */
-export function answers(store: JudgedStore): boolean {
-  const { verdict } = store;
-  return isServing(store) || (verdict.kind === "draining" && verdict.isRunning && isHeard(store));
+export function isResponsive(store: ClassifiedStore): boolean {
+  const { health } = store;
+  return isServing(store) || (health.kind === "draining" && health.isRunning && isConnectedToPd(store));
 }
 
-function isHeard({ record, pd }: JudgedStore): boolean {
+function isConnectedToPd({ record, pd }: ClassifiedStore): boolean {
   return hostLossOf(record) === undefined && pd?.isConnected === true;
 }
 
 /** Whether what it is now will be something else within seconds without anybody's doing: nothing is decided by it. */
-export function isInTransit({ verdict, record }: JudgedStore): boolean {
+export function isTransient({ health, record }: ClassifiedStore): boolean {
   const { process } = record;
-  if (verdict.kind === "starting") return true;
+  if (health.kind === "starting") return true;
   if (hostLossOf(record) !== undefined) return false;
-  if (verdict.kind === "pending") return process.kind === "pending" && process.cause === "starting";
-  if (verdict.kind !== "down" || process.kind === "stopping") return verdict.kind === "down";
+  if (health.kind === "pending") return process.kind === "pending" && process.cause === "starting";
+  if (health.kind !== "down" || process.kind === "stopping") return health.kind === "down";
   return process.kind === "stopped" || (process.kind === "exited" && process.failures <= 1);
 }
 
@@ -134,7 +142,7 @@ export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): 
  * Whether there is certainly nothing on the store: its disk was made empty, and PD, which is not new itself, has never known it. Its process had ended,
  * or had not begun, before PD was asked, so it cannot have registered since.
  */
-export function neverRegistered({ record, pd }: JudgedStore, { view, now }: Context): boolean {
+export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
   if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.isMadeEmpty !== true)
     return false;
   const { process, directory } = record;
@@ -159,26 +167,26 @@ function pdStoreOf(view: PdView, name: string): PdStore | undefined {
  * further store is made; those on their way go on first. The others count as members until their turn comes.
  */
 function leavingNames(
-  stores: readonly Omit<JudgedStore, "isLeaving">[],
+  stores: readonly Omit<ClassifiedStore, "isLeaving">[],
   { maxReplacements }: DesiredCluster,
 ): ReadonlySet<string> {
-  const dead = stores.filter(({ verdict }) => verdict.kind === "dead").length;
+  const dead = stores.filter(({ health }) => health.kind === "dead").length;
   const marked = stores.filter(
-    ({ record, verdict }) => mustLeave(record) && verdict.kind !== "dead" && verdict.kind !== "removed",
+    ({ record, health }) => mustLeave(record) && health.kind !== "dead" && health.kind !== "removed",
   );
-  const drainsFirst = ({ verdict }: (typeof marked)[number]) => (verdict.kind === "draining" ? 0 : 1);
+  const drainsFirst = ({ health }: (typeof marked)[number]) => (health.kind === "draining" ? 0 : 1);
   // A change of storage class is not urgent: it takes one store at a time, while no other replacement is under way.
-  if (marked.length === 0 && dead === 0 && !stores.some(({ verdict }) => verdict.kind === "removed")) {
+  if (marked.length === 0 && dead === 0 && !stores.some(({ health }) => health.kind === "removed")) {
     const outdated = stores.filter(({ record }) => record.outdatedStorage !== undefined);
     const next =
-      outdated.find(({ verdict }) => verdict.kind === "draining") ??
+      outdated.find(({ health }) => health.kind === "draining") ??
       outdated.find(({ record }) => !record.initialised) ??
       outdated[0];
     return new Set(next === undefined ? [] : [next.record.name]);
   }
-  const inTurn = [...marked].sort((a, b) => drainsFirst(a) - drainsFirst(b) || a.record.ordinal - b.record.ordinal);
+  const ordered = [...marked].sort((a, b) => drainsFirst(a) - drainsFirst(b) || a.record.ordinal - b.record.ordinal);
   const allowed = Math.max(0, Math.max(1, maxReplacements) - dead);
-  return new Set(inTurn.slice(0, allowed).map(({ record }) => record.name));
+  return new Set(ordered.slice(0, allowed).map(({ record }) => record.name));
 }
 
 interface Facts {
@@ -188,12 +196,12 @@ interface Facts {
   readonly isRollingOut: boolean;
 }
 
-function judge(
+function classifyStore(
   record: StoreRecord,
   { pd, view, isRollingOut }: Facts,
   { deadAfterMs }: DesiredCluster,
   now: number,
-): Verdict {
+): StoreHealth {
   if (pd?.state === "tombstone") return { kind: "removed" };
   const lost = diskLossOf(record) ?? (pd?.diskLost === true ? "PD has marked its disk as lost" : undefined);
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
@@ -207,20 +215,20 @@ function judge(
     return { kind: "dead", isDiskLost: false, why };
   }
   const { host } = record;
-  const isStillborn = view !== undefined && pd === undefined && !record.initialised && host?.sinceMs !== undefined;
-  if (isStillborn && hostLossOf(record) !== undefined && now - host.sinceMs >= deadAfterMs) {
+  const hasNeverServed = view !== undefined && pd === undefined && !record.initialised && host?.sinceMs !== undefined;
+  if (hasNeverServed && hostLossOf(record) !== undefined && now - host.sinceMs >= deadAfterMs) {
     return { kind: "dead", isDiskLost: false, why: `${hostLossOf(record) ?? ""}, and it has never served` };
   }
   if (pd?.state === "draining") return { kind: "draining", isRunning: process.kind === "running" };
   if (process.kind === "pending") return { kind: "pending", why: process.why };
-  if (process.kind !== "running") return { kind: "down", why: describeEnd(record) };
+  if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (pd === undefined || view === undefined) return { kind: "starting" };
-  const heardThisRun = now - silentMs >= process.sinceMs;
-  if (!heardThisRun) return now - process.sinceMs < START_GRACE_MS ? { kind: "starting" } : silent(record);
+  const hasHeartbeatSinceStart = now - silentMs >= process.sinceMs;
+  if (!hasHeartbeatSinceStart) return now - process.sinceMs < START_GRACE_MS ? { kind: "starting" } : silent(record);
   return pd.state === "up" ? { kind: "live" } : silent(record);
 }
 
-function silent(record: StoreRecord): Verdict {
+function silent(record: StoreRecord): StoreHealth {
   const where = hostLossOf(record);
   return {
     kind: "silent",

@@ -1,12 +1,12 @@
 import { soleInDomain } from "./isolation.js";
-import type { Context, JudgedStore } from "./store-health.js";
+import type { Context, ClassifiedStore } from "./store-health.js";
 import type { Host, PdStore } from "./observed.js";
 
 /** A store that PD knows. */
-export type RegisteredStore = JudgedStore & { readonly pd: PdStore };
+export type RegisteredStore = ClassifiedStore & { readonly pd: PdStore };
 
 /** Narrows to the stores that PD knows. */
-export function isRegistered(store: JudgedStore): store is RegisteredStore {
+export function isRegistered(store: ClassifiedStore): store is RegisteredStore {
   return store.pd !== undefined;
 }
 
@@ -19,7 +19,7 @@ export function chooseVictim(
   members: readonly RegisteredStore[],
   { desired: { storePod }, view }: Context,
 ): RegisteredStore | undefined {
-  const crowds = crowdsOf(members, storePod.topologyKeys);
+  const skews = skewsOf(members, storePod.topologyKeys);
   const needed =
     view === undefined
       ? []
@@ -28,14 +28,14 @@ export function chooseVictim(
           view.config,
         );
   const facts = members.map((store) => {
-    const { record, pd, verdict } = store;
+    const { record, pd, health } = store;
     return {
       store,
       order: [
         needed.includes(pd) ? 1 : 0,
-        ...crowds(record.host).map((crowd) => -crowd),
+        ...skews(record.host).map((skew) => -skew),
         record.process.kind === "running" ? 1 : 0,
-        verdict.kind === "live" ? 1 : 0,
+        health.kind === "live" ? 1 : 0,
         record.removeFirst ? 0 : 1,
         pd.regionCount,
         record.host?.isCordoned === true ? 0 : 1,
@@ -43,12 +43,12 @@ export function chooseVictim(
       ],
     };
   });
-  return facts.sort((a, b) => compareOrders(a.order, b.order))[0]?.store;
+  return facts.sort((a, b) => compareSortKeys(a.order, b.order))[0]?.store;
 }
 
 /** Says in words why this one. */
-export function describeVictim({ record, pd, verdict }: RegisteredStore): string {
-  if (verdict.kind !== "live") return `${record.name} is not serving`;
+export function describeVictim({ record, pd, health }: RegisteredStore): string {
+  if (health.kind !== "live") return `${record.name} is not serving`;
   const mark = record.removeFirst ? " is marked for removal first and" : "";
   return `${record.name}${mark} has ${pd.regionCount} regions`;
 }
@@ -57,8 +57,8 @@ export function describeVictim({ record, pd, verdict }: RegisteredStore): string
  * Counts, for each topology key, the stores in the domain of a host. Where the domains of a key are even, or no label is known, it is 0: the
  * key has nothing to say.
  */
-function crowdsOf(
-  stores: readonly JudgedStore[],
+function skewsOf(
+  stores: readonly ClassifiedStore[],
   topologyKeys: readonly string[],
 ): (host: Host | undefined) => readonly number[] {
   const counters = topologyKeys.map((key) => {
@@ -82,7 +82,7 @@ function domainOf(host: Host | undefined, key: string): string | undefined {
 }
 
 /** Compares two orders of the same length: the first difference decides. */
-export function compareOrders(a: readonly number[], b: readonly number[]): number {
+export function compareSortKeys(a: readonly number[], b: readonly number[]): number {
   for (const [index, value] of a.entries()) {
     const difference = value - (b[index] ?? 0);
     if (difference !== 0) return difference;

@@ -3,7 +3,7 @@ import type { Context } from "./store-health.js";
 import type { MemberRecord } from "./observed.js";
 
 /** Whether a member's data last only as long as its process: its volume is being deleted, and waits for nothing else. */
-export function isVolumeGoing({ initialised, directory, process }: MemberRecord): boolean {
+export function isVolumeTerminating({ initialised, directory, process }: MemberRecord): boolean {
   return directory === "terminating" && (initialised || process.kind === "running");
 }
 
@@ -23,7 +23,7 @@ function keepVolume({ stores, pds, view, desired }: Context, action: Action): Pl
   const record = store?.record ?? pd?.record;
   const isOutOfPd =
     pd !== undefined && pd.member === undefined && view?.members.some(({ isLeader }) => isLeader) === true;
-  if (record === undefined || !isVolumeGoing(record) || store?.verdict.kind === "removed" || isOutOfPd)
+  if (record === undefined || !isVolumeTerminating(record) || store?.health.kind === "removed" || isOutOfPd)
     return act(action);
   const what = `${reason}; it is not ${kind === "stopProcess" ? "stopped" : "restarted"}: its volume is being deleted, and its data is lost when it stops`;
   return desired.suspend

@@ -21,7 +21,7 @@ type PdAction = Extract<Action, { readonly kind: (typeof KINDS)[number] }>;
 const OPERATOR = { origin: "operator" } as const;
 
 /** Whether an action is a call to PD; the platform does the others itself. */
-export function asksPd(action: Action): action is PdAction {
+export function isPdAction(action: Action): action is PdAction {
   return KINDS.some((kind) => kind === action.kind);
 }
 

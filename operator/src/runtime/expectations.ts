@@ -3,7 +3,7 @@ import { RheaError, type Clock, type Logger } from "@rhea/common";
 import { objectKey, type InformerView, type KubeObject, type Resource } from "../kube/index.js";
 
 const TIMEOUT_MS = 10_000;
-const LOOK_AGAIN_MS = 500;
+const RECHECK_MS = 500;
 
 /** Whether a reconcile may trust the caches. `waiting`: look again when something changes, at the latest after `retryAfterMs`. */
 export type CacheState =
@@ -51,13 +51,13 @@ export class Expectations {
     let state: CacheState = { kind: "satisfied" };
     for (const [id, write] of own) {
       const view = views.find(({ resource }) => sameResource(resource, write.resource));
-      if (view === undefined || isShown(write, view)) {
+      if (view === undefined || isObserved(write, view)) {
         own.delete(id);
         continue;
       }
       const leftMs = write.atMs + TIMEOUT_MS - now;
       if (leftMs <= 0 && !write.isRelisting) this.#relist(key, id, write, view);
-      state = { kind: "waiting", what: id, retryAfterMs: Math.max(LOOK_AGAIN_MS, leftMs) };
+      state = { kind: "waiting", what: id, retryAfterMs: Math.max(RECHECK_MS, leftMs) };
     }
     if (own.size === 0) this.#writes.delete(key);
     return state;
@@ -85,7 +85,7 @@ export class Expectations {
   }
 }
 
-function isShown(write: Write, view: InformerView<KubeObject>): boolean {
+function isObserved(write: Write, view: InformerView<KubeObject>): boolean {
   if (!view.hasSynced) return false;
   const { uid, resourceVersion = "" } = write.object.metadata ?? {};
   const cached = view.store.get(objectKey(write.object))?.metadata;

@@ -37,7 +37,7 @@ export class LeaderElection {
   /** The record last seen, and when it was seen to change. */
   #observed: { readonly lease: Lease; readonly record: string; readonly atMs: number } | undefined;
   /** Set while leading. */
-  #reign: { renewedAtMs: number; deadline: TimerHandle } | undefined;
+  #leadership: { renewedAtMs: number; deadline: TimerHandle } | undefined;
   /** The end of the last reign: a new one waits for it. */
   #stopped: Promise<void> = Promise.resolve();
 
@@ -55,15 +55,18 @@ export class LeaderElection {
    * clock alone, so ask right before each write.
    */
   isLeader(): boolean {
-    return this.#reign !== undefined && this.#options.clock.monotonicMs() < this.#reign.renewedAtMs + RENEW_DEADLINE_MS;
+    return (
+      this.#leadership !== undefined &&
+      this.#options.clock.monotonicMs() < this.#leadership.renewedAtMs + RENEW_DEADLINE_MS
+    );
   }
 
   /** Ceases to lead, gives the lease back and stops. */
   async close(): Promise<void> {
-    const wasLeading = this.#reign !== undefined;
+    const wasLeading = this.#leadership !== undefined;
     this.#lifetime.abort();
     await this.#running;
-    this.#endReign("closing");
+    this.#stopLeading("closing");
     await this.#stopped;
     if (wasLeading) await this.#release();
   }
@@ -102,7 +105,7 @@ export class LeaderElection {
     const { client } = this.#options;
     const call = { timeoutMs, signal: this.#lifetime.signal };
     // The leader's own record is renewed as it was last written; a conflict makes it look first the next time.
-    if (this.#reign === undefined || this.#observed === undefined) {
+    if (this.#leadership === undefined || this.#observed === undefined) {
       const found = await client.find(RESOURCES.leases, this.#key, call);
       if (found === undefined) {
         this.#observe(
@@ -120,15 +123,15 @@ export class LeaderElection {
         await client.replace(RESOURCES.leases, { ...current.lease, spec: this.#spec(current.lease) }, call),
       );
     } catch (error) {
-      if (this.#reign !== undefined) this.#observed = undefined;
+      if (this.#leadership !== undefined) this.#observed = undefined;
       throw error;
     }
     return true;
   }
 
-  #startReign(renewedAtMs: number): void {
+  #startLeading(renewedAtMs: number): void {
     const { logger, identity, metrics } = this.#options;
-    this.#reign = { renewedAtMs, deadline: this.#deadlineTimer(renewedAtMs) };
+    this.#leadership = { renewedAtMs, deadline: this.#deadlineTimer(renewedAtMs) };
     logger.log("info", "leader election: leading", { lease: this.#key.name, identity });
     metrics?.leads(this.#options.name, true);
     this.#options.onStartedLeading();
@@ -137,14 +140,14 @@ export class LeaderElection {
   #deadlineTimer(renewedAtMs: number): TimerHandle {
     const { clock, scheduler } = this.#options;
     const leftMs = Math.max(0, renewedAtMs + RENEW_DEADLINE_MS - clock.monotonicMs());
-    return scheduler.setTimer(leftMs, () => this.#endReign(`not renewed for ${RENEW_DEADLINE_MS} ms`));
+    return scheduler.setTimer(leftMs, () => this.#stopLeading(`not renewed for ${RENEW_DEADLINE_MS} ms`));
   }
 
-  #endReign(why: string): void {
+  #stopLeading(why: string): void {
     const { logger, identity, metrics } = this.#options;
-    if (this.#reign === undefined) return;
-    this.#reign.deadline.cancel();
-    this.#reign = undefined;
+    if (this.#leadership === undefined) return;
+    this.#leadership.deadline.cancel();
+    this.#leadership = undefined;
     logger.log(this.#lifetime.signal.aborted ? "info" : "warn", "leader election: no longer leading", {
       lease: this.#key.name,
       identity,
@@ -165,14 +168,14 @@ export class LeaderElection {
     try {
       // A try that hangs must not use up the whole deadline: there is time for a second one.
       const isMine = await this.#acquireOrRenew(RENEW_DEADLINE_MS / 2);
-      if (!isMine) this.#endReign(`the lease is held by ${this.#observed?.lease.spec?.holderIdentity ?? "nobody"}`);
-      else if (this.#reign !== undefined) {
-        this.#reign.deadline.cancel();
-        this.#reign.renewedAtMs = startedAt;
-        this.#reign.deadline = this.#deadlineTimer(startedAt);
+      if (!isMine) this.#stopLeading(`the lease is held by ${this.#observed?.lease.spec?.holderIdentity ?? "nobody"}`);
+      else if (this.#leadership !== undefined) {
+        this.#leadership.deadline.cancel();
+        this.#leadership.renewedAtMs = startedAt;
+        this.#leadership.deadline = this.#deadlineTimer(startedAt);
       } else if (!this.#lifetime.signal.aborted) {
         await this.#stopped;
-        if (clock.monotonicMs() < startedAt + RENEW_DEADLINE_MS) this.#startReign(startedAt);
+        if (clock.monotonicMs() < startedAt + RENEW_DEADLINE_MS) this.#startLeading(startedAt);
       }
     } catch (thrown) {
       if (this.#lifetime.signal.aborted) return;
@@ -189,7 +192,8 @@ export class LeaderElection {
   async #run(): Promise<void> {
     while (!this.#lifetime.signal.aborted) {
       await this.#attempt();
-      const jitterMs = this.#reign === undefined ? this.#options.rng.int(Math.ceil(RETRY_PERIOD_MS * JITTER_RATIO)) : 0;
+      const jitterMs =
+        this.#leadership === undefined ? this.#options.rng.int(Math.ceil(RETRY_PERIOD_MS * JITTER_RATIO)) : 0;
       await delay(this.#options.scheduler, RETRY_PERIOD_MS + jitterMs, this.#lifetime.signal).catch(() => undefined); // closed
     }
   }

@@ -25,7 +25,7 @@ export class WorkQueue {
   readonly #working = new Map<string, number>();
   readonly #delays = new Map<string, { readonly dueMs: number; readonly timer: TimerHandle }>();
   readonly #failures = new Map<string, number>();
-  readonly #takers: ((key: string | undefined) => void)[] = [];
+  readonly #idleWorkers: ((key: string | undefined) => void)[] = [];
   #isClosed = false;
 
   constructor(options: WorkQueueOptions) {
@@ -80,7 +80,7 @@ export class WorkQueue {
   take(): Promise<string | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined);
     const key = this.#next();
-    return key === undefined ? new Promise((resolve) => this.#takers.push(resolve)) : Promise.resolve(key);
+    return key === undefined ? new Promise((resolve) => this.#idleWorkers.push(resolve)) : Promise.resolve(key);
   }
 
   /** Ends work on a key that was taken. */
@@ -105,13 +105,13 @@ export class WorkQueue {
     this.#waiting.length = 0;
     this.#dirty.clear();
     this.#options.metrics?.depth(0);
-    for (const taker of this.#takers.splice(0)) taker(undefined);
+    for (const worker of this.#idleWorkers.splice(0)) worker(undefined);
   }
 
   #enqueue(key: string): void {
     this.#waiting.push(key);
     this.#options.metrics?.depth(this.#waiting.length);
-    this.#takers.shift()?.(this.#next());
+    this.#idleWorkers.shift()?.(this.#next());
   }
 
   #next(): string | undefined {

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { idOfNamedPlace, ordinalOf } from "./identity.js";
+import { legacyClusterId, ordinalOf } from "./identity.js";
 
 describe("identity of a cluster", () => {
   it("of earlier versions has an id that depends on the place alone and fits into 48 bits", () => {
-    assert.equal(idOfNamedPlace("ns", "demo"), idOfNamedPlace("ns", "demo"));
-    assert.notEqual(idOfNamedPlace("ns", "demo"), idOfNamedPlace("ns2", "demo"));
-    assert.notEqual(idOfNamedPlace("a", "b-c"), idOfNamedPlace("a-b", "c"));
-    assert.ok(idOfNamedPlace("ns", "demo") < 2 ** 48 && idOfNamedPlace("ns", "demo") >= 1);
-    assert.equal(idOfNamedPlace("tls", "demo"), 34663211184630); // volumes out there depend on it
+    assert.equal(legacyClusterId("ns", "demo"), legacyClusterId("ns", "demo"));
+    assert.notEqual(legacyClusterId("ns", "demo"), legacyClusterId("ns2", "demo"));
+    assert.notEqual(legacyClusterId("a", "b-c"), legacyClusterId("a-b", "c"));
+    assert.ok(legacyClusterId("ns", "demo") < 2 ** 48 && legacyClusterId("ns", "demo") >= 1);
+    assert.equal(legacyClusterId("tls", "demo"), 34663211184630); // volumes out there depend on it
   });
 
   it("reads ordinals off its own names only", () => {

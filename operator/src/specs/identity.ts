@@ -62,7 +62,7 @@ export const CLUSTER_ID_ANNOTATION = "rheakv.io/cluster-id";
 /** Annotation of the services: the lowest ordinal that was never given out. */
 export const NEXT_ORDINAL_ANNOTATION = "rheakv.io/next-ordinal";
 /** Annotation of volume claims: `namespace/name` of the cluster that has them. Claims never move: one that names another place is a copy. */
-export const PLACE_ANNOTATION = "rheakv.io/cluster-place";
+export const CLUSTER_KEY_ANNOTATION = "rheakv.io/cluster-place";
 /** Annotation of volume claims, and of a RheaCluster whose volumes were copied by hand: ids of the clusters that they are copies of, with commas between. */
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 /** On a RheaCluster: another value asks for a restart of every pod, one by one (`kubectl rhea restart`). */
@@ -73,7 +73,7 @@ export const INITIAL_STATE_ANNOTATION = "rheakv.io/initial-state";
 export const INTENT_ANNOTATION = "rheakv.io/intent";
 
 /** Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1. */
-export function idOfNamedPlace(namespace: string, name: string): number {
+export function legacyClusterId(namespace: string, name: string): number {
   return Math.max(1, createHash("sha256").update(`${namespace}/${name}`).digest().readUIntBE(0, 6));
 }
 
@@ -89,19 +89,19 @@ export function namedOriginals({ metadata }: KubeObject): readonly number[] {
   return ids.filter((id) => Number.isSafeInteger(id) && id > 0);
 }
 
-type Place = Pick<ClusterIdentity, "name" | "namespace">;
+type NamespacedName = Pick<ClusterIdentity, "name" | "namespace">;
 
 /** Whether a claim is a copy of one that another cluster has. */
-export function isCopiedFrom({ metadata }: KubeObject, { namespace, name }: Place): boolean {
-  const place = metadata?.annotations?.[PLACE_ANNOTATION];
-  return place !== undefined && place !== `${namespace}/${name}`;
+export function isCopiedFrom({ metadata }: KubeObject, { namespace, name }: NamespacedName): boolean {
+  const clusterKey = metadata?.annotations?.[CLUSTER_KEY_ANNOTATION];
+  return clusterKey !== undefined && clusterKey !== `${namespace}/${name}`;
 }
 
 /** Returns the annotations by which a claim says whose data it holds, now and before it was copied. */
 export function claimAnnotations({ namespace, name, clusterId, copyOf = [] }: ClusterIdentity): Record<string, string> {
   return {
     [CLUSTER_ID_ANNOTATION]: String(clusterId),
-    [PLACE_ANNOTATION]: `${namespace}/${name}`,
+    [CLUSTER_KEY_ANNOTATION]: `${namespace}/${name}`,
     ...(copyOf.length === 0 ? {} : { [COPY_OF_ANNOTATION]: copyOf.join(",") }),
   };
 }
@@ -124,12 +124,12 @@ export function etcdServiceName(cluster: Named): string {
 }
 
 /** Returns its DNS name. */
-export function etcdHost(cluster: Place): string {
+export function etcdHost(cluster: NamespacedName): string {
   return `${etcdServiceName(cluster)}.${cluster.namespace}.svc`;
 }
 
 /** Returns what etcd's clients connect to. */
-export function etcdUrl(cluster: Place): string {
+export function etcdUrl(cluster: NamespacedName): string {
   return `https://${etcdHost(cluster)}:${PORTS.etcd}`;
 }
 

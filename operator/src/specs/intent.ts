@@ -14,20 +14,20 @@ export type Intent = Readonly<Record<string, string>>;
  * @param image the image that the user asked for; absent: any image will do
  */
 export function intentOf({ spec, metadata }: RheaCluster, component: Component, image: string | undefined): Intent {
-  const demand: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
+  const desiredPod: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
   const { config = {}, procedures = {}, plugins = {} } = spec;
   const ofPd = { plugins: plugins.paths, "plugins.configMap": plugins.configMap };
   const ofStores = { ...restartSettings({ ...config, procedures }), "procedures.configMap": procedures.configMap };
   return {
     ...(image === undefined ? {} : { image }),
-    resources: textOf(demand.resources),
-    nodeSelector: textOf(demand.nodeSelector),
-    tolerations: textOf(demand.tolerations),
+    resources: textOf(desiredPod.resources),
+    nodeSelector: textOf(desiredPod.nodeSelector),
+    tolerations: textOf(desiredPod.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
     ...asTexts(component === "pd" ? ofPd : ofStores),
     ...(component === "store" && spec.etcd?.enabled === true ? { "etcd.enabled": "true" } : {}),
-    ...(textOf(demand.podTemplate) === "" ? {} : { podTemplate: textOf(demand.podTemplate) }),
+    ...(textOf(desiredPod.podTemplate) === "" ? {} : { podTemplate: textOf(desiredPod.podTemplate) }),
     ...(spec.userIds === "Platform" ? { userIds: spec.userIds } : {}),
   };
 }

@@ -1,4 +1,4 @@
-import type { EtcdDemand } from "../api/index.js";
+import type { DesiredEtcd } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
 
@@ -17,7 +17,7 @@ export function buildNetworkPolicy(
   cluster: ClusterIdentity,
   clientNamespaceLabels: Readonly<Record<string, string>> | undefined,
   guests: readonly string[] = [],
-  etcd?: EtcdDemand,
+  etcd?: DesiredEtcd,
 ): NetworkPolicy {
   const tcp = (port: number) => ({ protocol: "TCP", port });
   const clientPorts = [tcp(PORTS.pd), tcp(PORTS.store)];
@@ -75,7 +75,7 @@ export function buildBackupNetworkPolicy(cluster: ClusterIdentity): NetworkPolic
 }
 
 /** Selects the namespaces that may have RheaKeyspaces, unless all namespaces are clients already. */
-function tenantPeers(etcd: EtcdDemand | undefined) {
+function tenantPeers(etcd: DesiredEtcd | undefined) {
   const values = [...(etcd?.allowedNamespaces ?? [])];
   if (values.length === 0 || etcd?.clientNamespaceLabels === undefined) return [];
   return [

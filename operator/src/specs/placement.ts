@@ -1,6 +1,6 @@
 /** The scheduling constraints of a pod. */
 import { isDeepStrictEqual } from "node:util";
-import type { PodDemand } from "../api/index.js";
+import type { DesiredPod } from "../api/index.js";
 import { defined } from "../defined.js";
 import type { Pod } from "../kube/index.js";
 import type { Host, StorePlacement } from "../plan/index.js";
@@ -12,20 +12,20 @@ type Affinity = NonNullable<PodSpec["affinity"]>;
 const HOSTNAME = "kubernetes.io/hostname";
 
 /** Spreading is a wish. A lost node does not evict: whether it comes back in time, and what then, is the plan's question. */
-export function placement(cluster: ClusterIdentity, component: Component, demand: PodDemand): Partial<PodSpec> {
-  const endured = (key: string) => ({ key, operator: "Exists", effect: "NoExecute" });
+export function placement(cluster: ClusterIdentity, component: Component, desiredPod: DesiredPod): Partial<PodSpec> {
+  const tolerateForever = (key: string) => ({ key, operator: "Exists", effect: "NoExecute" });
   return {
-    ...(Object.keys(demand.nodeSelector).length === 0 ? {} : { nodeSelector: { ...demand.nodeSelector } }),
+    ...(Object.keys(desiredPod.nodeSelector).length === 0 ? {} : { nodeSelector: { ...desiredPod.nodeSelector } }),
     tolerations: [
-      ...demand.tolerations,
-      endured("node.kubernetes.io/not-ready"),
-      endured("node.kubernetes.io/unreachable"),
+      ...desiredPod.tolerations,
+      tolerateForever("node.kubernetes.io/not-ready"),
+      tolerateForever("node.kubernetes.io/unreachable"),
     ],
-    ...(demand.topologyKeys.includes(HOSTNAME) ? { affinity: antiAffinity(cluster, component) } : {}),
-    ...(demand.topologyKeys.length === 0
+    ...(desiredPod.topologyKeys.includes(HOSTNAME) ? { affinity: antiAffinity(cluster, component) } : {}),
+    ...(desiredPod.topologyKeys.length === 0
       ? {}
       : {
-          topologySpreadConstraints: demand.topologyKeys.map((topologyKey) => ({
+          topologySpreadConstraints: desiredPod.topologyKeys.map((topologyKey) => ({
             maxSkew: 1,
             topologyKey,
             whenUnsatisfiable: "ScheduleAnyway",

@@ -1,6 +1,6 @@
 /** What the pods of stores and of PD members have in common: restricted profile, probes, volumes, spreading. */
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
-import { asFlags, type DesiredCluster, type PodDemand, type ProcessSettings } from "../api/index.js";
+import { asFlags, type DesiredCluster, type DesiredPod, type ProcessSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import { heapFlags } from "./heap.js";
 import {
@@ -71,7 +71,7 @@ export interface PodInput {
   readonly intent: Intent;
 }
 
-interface PodRecipe extends PodInput {
+interface PodOptions extends PodInput {
   readonly component: Component;
   /** Those that only this component has. */
   readonly settings: ProcessSettings;
@@ -93,13 +93,13 @@ type Probe = NonNullable<Container["livenessProbe"]>;
  *
  * @throws {RheaError} INVALID_CONFIG if the template is malformed or would break Rhea
  */
-export function buildPod(recipe: PodRecipe): Pod {
-  const { template, hasFixedIds } = templateOf(recipe.intent);
-  const path = `spec.${recipe.component === "pd" ? "pd" : "stores"}.podTemplate`;
-  const ours = defaultPod(recipe, hasFixedIds);
+export function buildPod(options: PodOptions): Pod {
+  const { template, hasFixedIds } = templateOf(options.intent);
+  const path = `spec.${options.component === "pd" ? "pd" : "stores"}.podTemplate`;
+  const ours = defaultPod(options, hasFixedIds);
   const { spec, ...pod } = mergeTemplate(ours, template, path);
   checkMergedPod(ours.spec, spec, `${path}.spec`);
-  const containers = spec.containers.map((each) => (each.name === recipe.component ? withNodeOptions(each) : each));
+  const containers = spec.containers.map((each) => (each.name === options.component ? withNodeOptions(each) : each));
   return { ...pod, spec: { ...spec, containers, volumes: withReadableSecrets(spec) } };
 }
 
@@ -123,9 +123,9 @@ function withReadableSecrets({ securityContext, volumes = [] }: PodSpec): NonNul
   );
 }
 
-function defaultPod(recipe: PodRecipe, hasFixedIds: boolean): BuiltPod {
-  const { cluster, desired, component, name, image, intent, initialState } = recipe;
-  const demand = component === "pd" ? desired.pdPod : desired.storePod;
+function defaultPod(options: PodOptions, hasFixedIds: boolean): BuiltPod {
+  const { cluster, desired, component, name, image, intent, initialState } = options;
+  const desiredPod = component === "pd" ? desired.pdPod : desired.storePod;
   const metadata = metadataOf(cluster, name, component, name);
   const annotations = {
     "kubectl.kubernetes.io/default-container": component,
@@ -141,9 +141,9 @@ function defaultPod(recipe: PodRecipe, hasFixedIds: boolean): BuiltPod {
       subdomain: serviceName(cluster, component),
       restartPolicy: "Always",
       ...restrictedPodSpec(desired, hasFixedIds),
-      ...placement(cluster, component, demand),
-      containers: [containerOf(recipe, demand)],
-      volumes: volumesOf(recipe),
+      ...placement(cluster, component, desiredPod),
+      containers: [containerOf(options, desiredPod)],
+      volumes: volumesOf(options),
     },
   };
 }
@@ -171,8 +171,8 @@ function hasPdTrust({ cluster, desired }: PodInput): boolean {
 }
 
 /** Settings are flags: they are part of the pod and cannot drift away from it. */
-function flagsOf(recipe: PodRecipe): readonly string[] {
-  const { cluster, desired, component, name, settings } = recipe;
+function flagsOf(options: PodOptions): readonly string[] {
+  const { cluster, desired, component, name, settings } = options;
   return asFlags({
     clusterId: cluster.clusterId,
     copyOf: cluster.copyOf,
@@ -183,19 +183,19 @@ function flagsOf(recipe: PodRecipe): readonly string[] {
     dataDir: `${PATHS.data}/data`,
     ...settings,
     ...(desired.tls.isEnabled ? TLS_FILES : {}),
-    "tls.pdCaFile": hasPdTrust(recipe) ? `${PATHS.pdTrust}/ca.crt` : undefined,
+    "tls.pdCaFile": hasPdTrust(options) ? `${PATHS.pdTrust}/ca.crt` : undefined,
   });
 }
 
-function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
-  const { desired, component, image, hasLogVolume, procedures, plugins, initialState } = recipe;
+function containerOf(options: PodOptions, { resources }: DesiredPod): Container {
+  const { desired, component, image, hasLogVolume, procedures, plugins, initialState } = options;
   const hasLimits = Object.keys(resources.limits).length > 0;
   return {
     name: component,
     image,
     imagePullPolicy: desired.imagePullPolicy,
     command: [`rhea-${component}`],
-    args: [...flagsOf(recipe)],
+    args: [...flagsOf(options)],
     env: [
       fromField("NODE_NAME", "spec.nodeName"),
       ...(initialState === undefined
@@ -204,7 +204,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       ...Object.entries(MEMBER_ENVIRONMENT).map(([name, value]) => ({ name, value })),
       // Not as flags, which an earlier version would refuse. Given [::], it would fail on a kernel without IPv6.
       { name: "RHEA_DUAL_STACK", value: "true" },
-      ...(recipe.awaitsRestore === true ? [{ name: "RHEA_AWAIT_RESTORE", value: "true" }] : []),
+      ...(options.awaitsRestore === true ? [{ name: "RHEA_AWAIT_RESTORE", value: "true" }] : []),
       ...(desired.tls.isEnabled ? [] : [{ name: "RHEA_INSECURE", value: "true" }]),
     ],
     ports: [
@@ -223,7 +223,7 @@ function containerOf(recipe: PodRecipe, { resources }: PodDemand): Container {
       { name: "data", mountPath: PATHS.data },
       ...(hasLogVolume ? [{ name: "log", mountPath: PATHS.log }] : []),
       ...(desired.tls.isEnabled ? [{ name: "tls", mountPath: PATHS.tls, readOnly: true }] : []),
-      ...(hasPdTrust(recipe) ? [{ name: "pd-trust", mountPath: PATHS.pdTrust, readOnly: true }] : []),
+      ...(hasPdTrust(options) ? [{ name: "pd-trust", mountPath: PATHS.pdTrust, readOnly: true }] : []),
       ...(procedures === undefined ? [] : [{ name: "procedures", mountPath: PROCEDURES_DIRECTORY, readOnly: true }]),
       ...(plugins === undefined ? [] : [{ name: "plugins", mountPath: PLUGINS_DIRECTORY, readOnly: true }]),
       { name: "tmp", mountPath: "/tmp" },
@@ -235,8 +235,8 @@ function fromField(name: string, fieldPath: string): NonNullable<Container["env"
   return { name, valueFrom: { fieldRef: { apiVersion: "v1", fieldPath } } };
 }
 
-function volumesOf(recipe: PodRecipe): NonNullable<PodSpec["volumes"]> {
-  const { cluster, desired, name, hasLogVolume, procedures, plugins } = recipe;
+function volumesOf(options: PodOptions): NonNullable<PodSpec["volumes"]> {
+  const { cluster, desired, name, hasLogVolume, procedures, plugins } = options;
   const claim = (volume: "data" | "log") => ({
     name: volume,
     persistentVolumeClaim: { claimName: claimName(name, volume) },
@@ -247,7 +247,7 @@ function volumesOf(recipe: PodRecipe): NonNullable<PodSpec["volumes"]> {
     ...(desired.tls.isEnabled
       ? [{ name: "tls", secret: { secretName: tlsSecretName(name), defaultMode: 0o440 } }]
       : []),
-    ...(hasPdTrust(recipe)
+    ...(hasPdTrust(options)
       ? [{ name: "pd-trust", secret: { secretName: pdTrustSecretName(cluster), defaultMode: 0o440 } }]
       : []),
     ...(procedures === undefined ? [] : [{ name: "procedures", configMap: { name: procedures } }]),

@@ -1,4 +1,4 @@
-import type { EtcdDemand, MetadataSpec } from "../api/index.js";
+import type { DesiredEtcd, MetadataSpec } from "../api/index.js";
 import type { Service } from "../kube/index.js";
 import {
   NEXT_ORDINAL_ANNOTATION,
@@ -44,7 +44,7 @@ export function buildService(
 /** Builds the service of keyspaces, over the stores that are ready. The pods' port goes by name, which leaves out those that do not have it yet. */
 export function buildEtcdService(
   cluster: ClusterIdentity,
-  { type = "ClusterIP", metadata }: EtcdDemand["service"] = {},
+  { type = "ClusterIP", metadata }: DesiredEtcd["service"] = {},
 ): Service {
   return {
     apiVersion: "v1",

@@ -1,4 +1,4 @@
-import type { MetadataSpec, StorageDemand } from "../api/index.js";
+import type { MetadataSpec, DesiredStorage } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {
   DEFAULT_CLASS,
@@ -37,7 +37,7 @@ export function buildVolumeClaim(
   component: Component,
   member: string,
   volume: "data" | "log",
-  { size, className, metadata }: StorageDemand,
+  { size, className, metadata }: DesiredStorage,
   isOwned: boolean,
 ): PersistentVolumeClaim {
   const extra = extraClaimMetadata(metadata);

@@ -29,7 +29,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     file: "operator/src/plan/rollout.ts",
     find: "const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;",
     replace: "const current = next ?? underWay[0];",
-    also: [{ file: "operator/src/plan/rollout.ts", find: "unwell.length + short.length === 0", replace: "true" }],
+    also: [{ file: "operator/src/plan/rollout.ts", find: "unhealthy.length + degraded.length === 0", replace: "true" }],
     breaks: "a rollout restarts the next store before the last one is back",
     flavour: "rollouts",
     caughtWithin: 20,

@@ -11,7 +11,7 @@ import { record } from "../../plan/testing/plan-fixture.js";
 import { secretTexts, tlsSecretName } from "../../specs/index.js";
 import { keepCertificates } from "./certificates.js";
 import { CLUSTERS } from "./deps.js";
-import type { Pass } from "./reconcile-context.js";
+import type { ReconcileContext } from "./reconcile-context.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 type Data = Readonly<Record<string, string>>;
@@ -50,7 +50,7 @@ async function runningCluster() {
       observed: { pds: [], stores: [record(0)] },
       plan: { mode: "Reconcile", actions: [] },
       writer: fixture.writer,
-    } as unknown as Pass);
+    } as unknown as ReconcileContext);
     return blocked.map(({ reason }) => reason).join("; ");
   };
   const read = (name: string): Data => secretTexts(fixture.get(RESOURCES.secrets, name) ?? {});

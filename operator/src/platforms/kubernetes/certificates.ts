@@ -19,12 +19,12 @@ import {
   secretTexts,
   userSecretName,
 } from "../../specs/index.js";
-import { isForeign, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import { trustOfKeyspaces } from "./keyspaces/trust.js";
 import { wantedLeaves } from "./leaves.js";
-import type { Pass } from "./reconcile-context.js";
+import type { ReconcileContext } from "./reconcile-context.js";
 import { pdTrustOf, trustElsewhere } from "./shared-pd.js";
-import { keep } from "./sync-objects.js";
+import { ensureObject } from "./sync-objects.js";
 import { attempt } from "./writer.js";
 
 /** What the status tells of certificates. */
@@ -47,19 +47,19 @@ const GIVEN_EVERY_MS = 30_000;
  * Keeps the Secrets of a cluster: its authority, one certificate per member, and what clients mount. Without TLS only the last, with the
  * addresses alone. In modes other than Reconcile nothing is written, only the state is told.
  */
-export async function keepCertificates(pass: Pass): Promise<CertificatesOutcome> {
+export async function keepCertificates(pass: ReconcileContext): Promise<CertificatesOutcome> {
   const { deps, objects, writer } = pass;
   const pdTrust = objects.desired.tls.isEnabled ? pdTrustOf(deps.caches, objects) : undefined;
   const { state, blocked } = await keepOwn(pass, pdTrust);
   if (!pdTrust || pass.plan.mode !== "Reconcile") return { state, blocked };
   const name = pdTrustSecretName(objects.identity);
   const wanted = buildSecret(objects.identity, name, { "ca.crt": pdTrust });
-  const refused = await attempt(name, () => keep(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
+  const refused = await attempt(name, () => ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
   return { state, blocked: [...blocked, ...refused] };
 }
 
 /** `pdTrust`: of a guest, the CAs by which its clients know PD. */
-async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<CertificatesOutcome> {
+async function keepOwn(pass: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
   const { deps, memory, times, objects, writer } = pass;
   const { identity, desired } = objects;
   const mayWrite = pass.plan.mode === "Reconcile";
@@ -67,7 +67,9 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
     if (!mayWrite) return { state: undefined, blocked: [] };
     const name = clientSecretName(identity);
     const wanted = buildSecret(identity, name, clientFiles(identity, false));
-    const blocked = await attempt(name, () => keep(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
+    const blocked = await attempt(name, () =>
+      ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer),
+    );
     return { state: undefined, blocked };
   }
   const given = await givenAuthority(pass);
@@ -126,16 +128,19 @@ async function keepOwn(pass: Pass, pdTrust: string | undefined): Promise<Certifi
   return { state, blocked: [...blocked, ...refused] };
 }
 
-function secretsOf({ deps: { caches }, objects: { identity } }: Pass, names: readonly string[]): Map<string, Secret> {
+function secretsOf(
+  { deps: { caches }, objects: { identity } }: ReconcileContext,
+  names: readonly string[],
+): Map<string, Secret> {
   return new Map(
     names.flatMap((name) => {
       const secret = caches.secrets.store.get(`${identity.namespace}/${name}`);
-      return secret === undefined || isOfAnother(secret, identity.uid) ? [] : [[name, secret] as const];
+      return secret === undefined || isOwnedByPredecessor(secret, identity.uid) ? [] : [[name, secret] as const];
     }),
   );
 }
 
-function userSecretsOf({ deps: { caches }, objects: { identity } }: Pass): Map<string, Secret> {
+function userSecretsOf({ deps: { caches }, objects: { identity } }: ReconcileContext): Map<string, Secret> {
   const found = new Map<string, Secret>();
   const prefix = `${identity.namespace}/${userSecretName(identity, "")}`;
   for (const [key, secret] of caches.secrets.store) {
@@ -150,7 +155,7 @@ function contentOf(secret: Pick<Secret, "data" | "metadata">): SecretContent {
 }
 
 async function writeSecret(
-  { objects: { identity }, writer }: Pass,
+  { objects: { identity }, writer }: ReconcileContext,
   { name, data, annotations }: SecretWrite,
   live: Secret | undefined,
 ): Promise<void> {
@@ -168,7 +173,7 @@ async function writeSecret(
 
 /** The addresses beside the certificate may have to change while the certificate stays. */
 async function keepClientFiles(
-  { objects: { identity }, writer }: Pass,
+  { objects: { identity }, writer }: ReconcileContext,
   name: string,
   secret: Secret | undefined,
   content: SecretContent | undefined,
@@ -178,13 +183,16 @@ async function keepClientFiles(
   const data = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, ...clientFiles(identity, true) };
   const annotations = Object.entries(content.annotations).filter(([each]) => each.startsWith("rheakv.io/"));
   const wanted = buildSecret(identity, name, data, Object.fromEntries(annotations));
-  await keep(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
+  await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 
 /** An authority that lost its labels is not in the cache: making another one for it would be a costly mistake. */
-async function isHidden({ deps: { kube }, objects: { identity }, writer }: Pass, name: string): Promise<boolean> {
+async function isHidden(
+  { deps: { kube }, objects: { identity }, writer }: ReconcileContext,
+  name: string,
+): Promise<boolean> {
   const live = await kube.find(RESOURCES.secrets, { namespace: identity.namespace, name });
-  if (live === undefined || isOfAnother(live, identity.uid) || isForeign(live, identity.name)) return false;
+  if (live === undefined || isOwnedByPredecessor(live, identity.uid) || isForeign(live, identity.name)) return false;
   const { labels } = buildSecret(identity, name, {}).metadata ?? {};
   await writer.patch(RESOURCES.secrets, live, { metadata: { labels } });
   return true;
@@ -195,7 +203,7 @@ async function givenAuthority({
   memory,
   times: { nowMs },
   objects,
-}: Pass): Promise<CertificateInput["given"]> {
+}: ReconcileContext): Promise<CertificateInput["given"]> {
   const { identity, desired } = objects;
   const name = desired.tls.issuerSecret;
   if (name === undefined) return undefined;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../kube/index.js";
-import { CLUSTER_ID_ANNOTATION, buildVolumeClaim, idOfNamedPlace } from "../../specs/index.js";
+import { CLUSTER_ID_ANNOTATION, buildVolumeClaim, legacyClusterId } from "../../specs/index.js";
 import { clusterIdOf } from "./cluster-id.js";
 import { CLUSTERS, type RheaClusterObject } from "./deps.js";
 import { makeFixture, type Fixture } from "./testing/platform-fixture.js";
@@ -50,7 +50,7 @@ describe("the id of a cluster on Kubernetes", () => {
     recreate(fixture, "cluster-2");
     const { metadata, ...claim } = claimOf(fixture, false);
     fixture.put(RESOURCES.persistentVolumeClaims, { ...claim, metadata: { ...metadata, annotations: {} } });
-    assert.equal(idOf(fixture), idOfNamedPlace("ns", "demo"));
+    assert.equal(idOf(fixture), legacyClusterId("ns", "demo"));
     recreate(fixture, "cluster-3", { annotations: { [CLUSTER_ID_ANNOTATION]: "123" } });
     assert.equal(idOf(fixture), 123, "volumes restored by hand");
   });

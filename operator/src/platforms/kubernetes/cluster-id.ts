@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { clusterIdFrom } from "@rhea/common";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
 import {
-  idOfNamedPlace,
+  legacyClusterId,
   isCopiedFrom,
   namedClusterId,
   namedOriginals,
@@ -37,6 +37,6 @@ export function clusterIdOf(
   );
   const isOfEarlierVersion = claims.length > 0 && originals.length === 0;
   const drawn = () => clusterIdFrom(createHash("sha256").update(uid).digest());
-  const clusterId = known ?? (isOfEarlierVersion ? idOfNamedPlace(namespace, name) : drawn());
+  const clusterId = known ?? (isOfEarlierVersion ? legacyClusterId(namespace, name) : drawn());
   return { clusterId, ...(originals.length === 0 ? {} : { copyOf: [...new Set(originals)] }) };
 }

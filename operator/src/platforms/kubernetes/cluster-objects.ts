@@ -3,7 +3,7 @@ import { resolveCluster, type DesiredCluster, type RheaCluster } from "../../api
 import type { KubeObject, PersistentVolumeClaim, Pod } from "../../kube/index.js";
 import {
   CLUSTER_LABEL,
-  PLACE_ANNOTATION,
+  CLUSTER_KEY_ANNOTATION,
   COMPONENT_LABEL,
   intentOf,
   type ClusterIdentity,
@@ -40,7 +40,7 @@ export interface ClusterObjects {
 }
 
 /** Whether an object belongs to an earlier RheaCluster of the same name: it is about to go with it. */
-export function isOfAnother({ metadata }: KubeObject, uid: string): boolean {
+export function isOwnedByPredecessor({ metadata }: KubeObject, uid: string): boolean {
   const owners = (metadata?.ownerReferences ?? []).filter(({ kind }) => kind === "RheaCluster");
   return owners.length > 0 && !owners.some((owner) => owner.uid === uid);
 }
@@ -55,7 +55,7 @@ export function isForeign({ metadata }: KubeObject, clusterName: string): boolea
 /** Whether a volume is somebody else's. One of ours may have lost its labels, but still says whose data it holds. */
 export function isForeignClaim(claim: KubeObject, clusterName: string): boolean {
   const { annotations, namespace = "" } = claim.metadata ?? {};
-  return isForeign(claim, clusterName) && annotations?.[PLACE_ANNOTATION] !== `${namespace}/${clusterName}`;
+  return isForeign(claim, clusterName) && annotations?.[CLUSTER_KEY_ANNOTATION] !== `${namespace}/${clusterName}`;
 }
 
 /** Gathers the objects of a cluster by their labels. */
@@ -86,7 +86,7 @@ export function gatherObjects(
     pd: pdCluster === undefined ? ofCluster(store, "pd") : new Map<string, T>(),
     store: ofCluster(store, "store"),
   });
-  const stays = ([, item]: readonly [string, KubeObject]) => !isOfAnother(item, uid);
+  const stays = ([, item]: readonly [string, KubeObject]) => !isOwnedByPredecessor(item, uid);
   const records = [...caches.rheastores.store.values()]
     .filter(({ metadata, spec }) => metadata?.namespace === namespace && spec.clusterName === name)
     .map((record) => [record.metadata?.name ?? "", record] as const);

@@ -4,7 +4,7 @@ import type { Environment } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
 import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Resource } from "../../kube/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
-import type { ClusterMemory } from "./reconciler-state.js";
+import type { ReconcilerState } from "./reconciler-state.js";
 import type { PlatformMetrics } from "./metrics.js";
 
 /** A RheaCluster as the API server keeps it. */
@@ -73,5 +73,5 @@ export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logge
   readonly settings: OperatorSettings;
   readonly metrics: PlatformMetrics | undefined;
   /** By key of the cluster. */
-  readonly memory: Map<string, ClusterMemory>;
+  readonly memory: Map<string, ReconcilerState>;
 }

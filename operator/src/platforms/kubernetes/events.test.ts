@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { silentLogger } from "@rhea/common";
 import type { PdOperation } from "../../plan/index.js";
 import { operation } from "../../plan/testing/plan-fixture.js";
-import { tellRepairs } from "./events.js";
-import { ClusterMemory } from "./reconciler-state.js";
+import { recordRepairEvents } from "./events.js";
+import { ReconcilerState } from "./reconciler-state.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 const repair = (operationId: number, change: Partial<PdOperation> = {}) =>
@@ -24,9 +24,9 @@ describe("events of broken replicas", () => {
     const pass = {
       deps: { events, logger: silentLogger },
       objects: makeFixture().objects(),
-      memory: new ClusterMemory("uid"),
+      memory: new ReconcilerState("uid"),
     };
-    const look = (...operations: PdOperation[]) => tellRepairs(pass, operations);
+    const look = (...operations: PdOperation[]) => recordRepairEvents(pass, operations);
     const done = { isRunning: false, succeeded: true };
     look(repair(1), repair(2, { kind: "balance-region" }), repair(3, { ...done, finishedMsAgo: 300_000 }));
     look(repair(1, { ...done, finishedMsAgo: 2_000 }), repair(4));

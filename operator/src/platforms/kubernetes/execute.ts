@@ -13,14 +13,14 @@ import {
   withPlacement,
   type Component,
 } from "../../specs/index.js";
-import { asksPd, executeOnPd } from "../pd-actions.js";
+import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { STORES, type PlatformDeps } from "./deps.js";
 import { claimsOf, hasLogVolume, volumesOf } from "./member-volumes.js";
-import type { Pass } from "./reconcile-context.js";
+import type { ReconcileContext } from "./reconcile-context.js";
 import { imageForPods } from "./cluster-image.js";
 import { createClaim } from "./new-claims.js";
 
-export interface ExecuteContext extends Pick<Pass, "objects" | "observed" | "writer" | "memory"> {
+export interface ExecuteContext extends Pick<ReconcileContext, "objects" | "observed" | "writer" | "memory"> {
   readonly deps: Pick<PlatformDeps, "caches" | "kube">;
   /** Calls to PD; made when the first is needed. */
   readonly pd: () => Admin;
@@ -31,7 +31,7 @@ const CONFIRM_TIMEOUT_MS = 2_000;
 
 /** @throws {RheaError} what PD or the API server answered, DISK_LOST where a volume that held data is gone */
 export async function execute(context: ExecuteContext, action: Action): Promise<void> {
-  if (asksPd(action)) {
+  if (isPdAction(action)) {
     await executeOnPd(context.pd(), action);
     return;
   }
@@ -58,7 +58,7 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
  * Whether an action takes something away that may be the last to know of a member's ordinal, or that it has served; or moves leaders off for a restart,
  * which would be for nothing while that may not come.
  */
-export function forgets({ kind, ...action }: Action, { stores }: Observed): boolean {
+export function needsPersistedState({ kind, ...action }: Action, { stores }: Observed): boolean {
   if (kind !== "evictLeaders")
     return kind === "stopProcess" || kind === "restartProcess" || kind === "deletePd" || kind === "deleteStore";
   const store = stores.find(({ name }) => "name" in action && name === action.name);
@@ -84,8 +84,9 @@ async function start(
   if (pod !== undefined) {
     const hasEnded = pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded";
     const { process } = record ?? {};
-    const waitsInVain = (process?.kind === "pending" || process?.kind === "exited") && process.outdated !== undefined;
-    if (hasEnded || waitsInVain) await writer.remove(RESOURCES.pods, pod);
+    const isStuckOutdated =
+      (process?.kind === "pending" || process?.kind === "exited") && process.outdated !== undefined;
+    if (hasEnded || isStuckOutdated) await writer.remove(RESOURCES.pods, pod);
     return;
   }
   if (!(await ensureClaims(context, component, name, record))) return;
@@ -117,7 +118,7 @@ async function ensureClaims(
   const { objects } = context;
   if (claimsOf(objects, component, name).some(({ metadata }) => metadata?.deletionTimestamp !== undefined))
     return false;
-  for (const { volume, demand } of volumesOf(objects, component, name)) {
+  for (const { volume, storage } of volumesOf(objects, component, name)) {
     if (objects.claims[component].has(claimName(name, volume))) continue;
     if (record?.initialised === true) {
       throw new RheaError(
@@ -125,7 +126,7 @@ async function ensureClaims(
         `${name}: the claim ${claimName(name, volume)} is gone and held its data; it is not started without it`,
       );
     }
-    await createClaim(context, { component, name }, { volume, demand });
+    await createClaim(context, { component, name }, { volume, storage });
   }
   return true;
 }

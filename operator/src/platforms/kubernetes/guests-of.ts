@@ -5,7 +5,7 @@ const hasTls = ({ spec }: RheaClusterObject): boolean => spec.tls?.enabled ?? tr
 export const nameOf = ({ metadata }: RheaClusterObject): string => metadata?.name ?? "";
 
 /** Why this cluster's PD cannot serve that guest, whatever runs; undefined if it can. */
-export function misfit(host: RheaClusterObject, guest: RheaClusterObject): string | undefined {
+export function incompatibilityOf(host: RheaClusterObject, guest: RheaClusterObject): string | undefined {
   const other = host.spec.pd?.cluster;
   const advice = "create this cluster again";
   if (other !== undefined) return `has no PD of its own: ${advice} with pd.cluster ${other}`;
@@ -18,6 +18,6 @@ export function guestsOf({ rheaclusters }: Pick<Caches, "rheaclusters">, host: R
     .filter(
       ({ metadata }) => metadata?.namespace === host.metadata?.namespace && metadata?.deletionTimestamp === undefined,
     )
-    .filter((guest) => guest.spec.pd?.cluster === nameOf(host) && misfit(host, guest) === undefined)
+    .filter((guest) => guest.spec.pd?.cluster === nameOf(host) && incompatibilityOf(host, guest) === undefined)
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 }

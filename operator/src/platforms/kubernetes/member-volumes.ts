@@ -1,5 +1,5 @@
 /** Which volumes a member has: what it began with, whatever the spec says now. */
-import type { StorageDemand } from "../../api/index.js";
+import type { DesiredStorage } from "../../api/index.js";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
 import {
   INITIALISED_ANNOTATION,
@@ -12,7 +12,7 @@ import type { ClusterObjects } from "./cluster-objects.js";
 
 export interface MemberVolume {
   readonly volume: "data" | "log";
-  readonly demand: StorageDemand;
+  readonly storage: DesiredStorage;
 }
 
 /**
@@ -33,11 +33,11 @@ export function hasLogVolume({ claims, pods, desired }: ClusterObjects, name: st
 /** Returns the volumes that a member has, or is to get. */
 export function volumesOf(objects: ClusterObjects, component: Component, name: string): readonly MemberVolume[] {
   const { desired } = objects;
-  if (component === "pd") return [{ volume: "data", demand: desired.pdStorage }];
-  const data: MemberVolume = { volume: "data", demand: desired.storeStorage };
+  if (component === "pd") return [{ volume: "data", storage: desired.pdStorage }];
+  const data: MemberVolume = { volume: "data", storage: desired.storeStorage };
   if (!hasLogVolume(objects, name)) return [data];
   const found = objects.claims.store.get(claimName(name, "log"))?.spec?.resources?.requests?.["storage"];
-  return [data, { volume: "log", demand: desired.logStorage ?? { size: found ?? "10Gi" } }];
+  return [data, { volume: "log", storage: desired.logStorage ?? { size: found ?? "10Gi" } }];
 }
 
 /** Returns the claims of a member's volumes, as far as they exist: data first. */
@@ -63,10 +63,10 @@ export function hasClass({ spec, metadata }: PersistentVolumeClaim, className: s
 
 /** Describes a store's bound volume that has another class than the spec names; undefined if there is none. */
 export function outdatedStorageOf(objects: ClusterObjects, name: string): string | undefined {
-  for (const { volume, demand } of volumesOf(objects, "store", name)) {
+  for (const { volume, storage } of volumesOf(objects, "store", name)) {
     const claim = objects.claims.store.get(claimName(name, volume));
-    if (claim?.status?.phase === "Bound" && !lacksRequestedClass(claim) && !hasClass(claim, demand.className))
-      return `its ${volume} volume does not have StorageClass ${demand.className ?? ""}`;
+    if (claim?.status?.phase === "Bound" && !lacksRequestedClass(claim) && !hasClass(claim, storage.className))
+      return `its ${volume} volume does not have StorageClass ${storage.className ?? ""}`;
   }
   return undefined;
 }

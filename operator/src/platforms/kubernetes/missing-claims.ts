@@ -13,7 +13,7 @@ import type { Writer } from "./writer.js";
  *
  * @returns whether a claim was found after all: the caches are about to show it, and what was observed is not to be acted upon
  */
-export async function findHiddenClaims(
+export async function relabelUncachedClaims(
   { kube }: Pick<PlatformDeps, "kube">,
   objects: ClusterObjects,
   observed: Observed,

@@ -4,7 +4,7 @@ import { observed, pdStore, record, view } from "../../plan/testing/plan-fixture
 import { buildRheaStore } from "../../specs/index.js";
 import { requestOf } from "./claim-size.js";
 import { CLUSTERS, STORES } from "./deps.js";
-import { ClusterMemory } from "./reconciler-state.js";
+import { ReconcilerState } from "./reconciler-state.js";
 import { createClaim, discardUnboundClaims } from "./new-claims.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 
@@ -14,8 +14,8 @@ const at = (ms: number) => new Date(ms).toISOString();
 
 /** Members with 10Gi and 20Gi, where the spec names 50Gi. A repair has waited for an hour. */
 function repairing(component: "pd" | "store", usedBytes = 0) {
-  const demand = { size: "50Gi" };
-  const fixture = makeFixture({ pd: { storage: demand } });
+  const storage = { size: "50Gi" };
+  const fixture = makeFixture({ pd: { storage: storage } });
   for (const [ordinal, storage] of ["10Gi", "20Gi"].entries()) {
     const metadata = metadataOf(`data-demo-${component}-${ordinal}`);
     fixture.put(CLAIMS, { metadata, spec: { resources: { requests: { storage } } }, status: { phase: "Bound" } });
@@ -24,7 +24,7 @@ function repairing(component: "pd" | "store", usedBytes = 0) {
   fixture.edit(CLUSTERS, "demo", { status: { conditions, stores: [{ name: "demo-store-2", state: "Dead" }] } });
   fixture.put(STORES, buildRheaStore(fixture.objects().identity, "demo-store-3", 3));
   fixture.edit(STORES, "demo-store-3", { metadata: { creationTimestamp: at(0) } });
-  const memory = new ClusterMemory("");
+  const memory = new ReconcilerState("");
   const pds = [record(3, { name: "demo-pd-3", initialised: false })];
   const context = (afterMs: number) => ({
     objects: fixture.objects(),
@@ -34,7 +34,7 @@ function repairing(component: "pd" | "store", usedBytes = 0) {
   });
   const create = async (afterMs = 0) => {
     const name = `demo-${component}-3`;
-    await createClaim(context(afterMs), { component, name }, { volume: "data", demand });
+    await createClaim(context(afterMs), { component, name }, { volume: "data", storage });
     const metadata = { creationTimestamp: at(HOUR_MS + afterMs) };
     fixture.edit(CLAIMS, `data-${name}`, { metadata, status: { phase: "Pending" } });
     return requestOf(fixture.get(CLAIMS, `data-${name}`)!);

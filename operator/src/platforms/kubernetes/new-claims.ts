@@ -1,6 +1,6 @@
 /** Claims of members that have not served yet. A mistyped size or class must neither block a replacement nor outlast its correction. */
 import { RheaError } from "@rhea/common";
-import type { StorageDemand } from "../../api/index.js";
+import type { DesiredStorage } from "../../api/index.js";
 import { quantityBytes } from "../../api/quantity.js";
 import { defined } from "../../defined.js";
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
@@ -16,14 +16,14 @@ import {
 } from "../../specs/index.js";
 import { boundClaims, grantedSize, requestOf } from "./claim-size.js";
 import { claimsOf, hasClass, volumesOf, type MemberVolume } from "./member-volumes.js";
-import type { Pass } from "./reconcile-context.js";
+import type { ReconcileContext } from "./reconcile-context.js";
 import { attempt } from "./writer.js";
 
 /** How long a replacement waits for a volume of the specified size and class. */
 const PROVISION_TIMEOUT_MS = 180_000;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
-type Context = Pick<Pass, "objects" | "observed" | "writer" | "memory">;
+type Context = Pick<ReconcileContext, "objects" | "observed" | "writer" | "memory">;
 
 interface Member {
   readonly component: Component;
@@ -33,17 +33,17 @@ interface Member {
 /** Creates a claim. If a quota or LimitRange refuses its size, it gets that of the existing claims, and is expanded like them. */
 export async function createClaim(context: Context, member: Member, wanted: MemberVolume): Promise<void> {
   const { identity, desired } = context.objects;
-  const { demand, fallbackSize } = demandOf(context, member, wanted);
+  const { storage, fallbackSize } = storageToRequest(context, member, wanted);
   const isOwned = desired.deletionPolicy === "Delete";
   const create = (size: string) =>
     context.writer.create(
       CLAIMS,
-      buildVolumeClaim(identity, member.component, member.name, wanted.volume, { ...demand, size }, isOwned),
+      buildVolumeClaim(identity, member.component, member.name, wanted.volume, { ...storage, size }, isOwned),
     );
   try {
-    await create(demand.size);
+    await create(storage.size);
   } catch (error) {
-    if (RheaError.from(error).code !== "KUBE_FORBIDDEN" || fallbackSize === demand.size) throw error;
+    if (RheaError.from(error).code !== "KUBE_FORBIDDEN" || fallbackSize === storage.size) throw error;
     await create(fallbackSize);
   }
   if (member.component === "pd") context.memory.discardedPdClaimCreated = undefined;
@@ -108,35 +108,35 @@ function outdatedClaims(context: Context, member: Member): readonly PersistentVo
     const claim = objects.claims[member.component].get(claimName(member.name, wanted.volume));
     if (claim === undefined || !isUnused(claim)) return [];
     const { annotations = {} } = claim.metadata ?? {};
-    const { demand, fallbackSize } = demandOf(context, member, wanted);
+    const { storage, fallbackSize } = storageToRequest(context, member, wanted);
     const bytes = quantityBytes(annotations[REQUESTED_SIZE_ANNOTATION] ?? requestOf(claim));
-    const isSizeWanted = [demand.size, fallbackSize].some((size) => quantityBytes(size) === bytes);
+    const isSizeWanted = [storage.size, fallbackSize].some((size) => quantityBytes(size) === bytes);
     const isClassWanted =
-      demand.className === undefined
+      storage.className === undefined
         ? [undefined, DEFAULT_CLASS].includes(annotations[REQUESTED_CLASS_ANNOTATION])
-        : hasClass(claim, demand.className);
+        : hasClass(claim, storage.className);
     const isAdopted = annotations[MADE_EMPTY_ANNOTATION] !== objects.identity.uid;
     return (isSizeWanted || isAdopted) && isClassWanted ? [] : [claim];
   });
 }
 
 /** What to request now: the spec's volume, or one like the existing ones if a replacement is overdue. */
-function demandOf(
+function storageToRequest(
   context: Context,
   { component, name }: Member,
-  { volume, demand }: MemberVolume,
-): { readonly demand: StorageDemand; readonly fallbackSize: string } {
+  { volume, storage }: MemberVolume,
+): { readonly storage: DesiredStorage; readonly fallbackSize: string } {
   const { objects, observed } = context;
   const bound = boundClaims(objects, component, volume);
-  const like = bound.find((claim) => hasClass(claim, demand.className)) ?? bound[0];
-  if (like === undefined) return { demand, fallbackSize: demand.size };
-  const smaller = bound.map(grantedSize).findLast((each) => quantityBytes(each) < quantityBytes(demand.size));
+  const like = bound.find((claim) => hasClass(claim, storage.className)) ?? bound[0];
+  if (like === undefined) return { storage, fallbackSize: storage.size };
+  const smaller = bound.map(grantedSize).findLast((each) => quantityBytes(each) < quantityBytes(storage.size));
   const neededBytes = component === "store" && volume === "data" ? deadStoreBytes(context) : 0;
-  const size = smaller !== undefined && quantityBytes(smaller) > neededBytes ? smaller : demand.size;
+  const size = smaller !== undefined && quantityBytes(smaller) > neededBytes ? smaller : storage.size;
   const since = awaitedSince(context, { component, name });
   const isOverdue = since !== undefined && observed.wallMs - Date.parse(since) >= PROVISION_TIMEOUT_MS;
-  const className = hasClass(like, demand.className) ? demand.className : like.spec?.storageClassName;
-  return { demand: isOverdue ? { ...demand, size, ...defined({ className }) } : demand, fallbackSize: size };
+  const className = hasClass(like, storage.className) ? storage.className : like.spec?.storageClassName;
+  return { storage: isOverdue ? { ...storage, size, ...defined({ className }) } : storage, fallbackSize: size };
 }
 
 /** The most that a dead store held, as far as PD knows. */

@@ -1,9 +1,9 @@
 import { defined } from "../../defined.js";
-import type { AutoscaleMemory, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
+import type { AutoscaleState, Observed, PdView, SpreadAttempt } from "../../plan/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
-import type { ClusterMemory } from "./reconciler-state.js";
-import { openHosts } from "./schedulable-hosts.js";
+import type { ReconcilerState } from "./reconciler-state.js";
+import { schedulableHosts } from "./schedulable-hosts.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 
@@ -11,7 +11,7 @@ import type { Times } from "./times.js";
 export function observe(
   { caches }: Pick<PlatformDeps, "caches">,
   objects: ClusterObjects,
-  memory: ClusterMemory,
+  memory: ReconcilerState,
   view: PdView | undefined,
   times: Times,
 ): Observed {
@@ -20,13 +20,13 @@ export function observe(
   return {
     pds: objects.identity.pdCluster === undefined ? pdRecords(sources) : [],
     stores: storeRecords(sources),
-    openHosts: openHosts(caches.nodes.store.values(), objects.desired.storePod, times),
+    schedulableHosts: schedulableHosts(caches.nodes.store.values(), objects.desired.storePod, times),
     nextOrdinal: nextOrdinal(sources, "store"),
     nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
     view,
     ...defined({
       pdError: memory.pdError?.text,
-      autoscale: autoscaleMemory(objects, times),
+      autoscale: autoscaleState(objects, times),
       spread: spreadAttempt(objects, times),
     }),
     wallMs: times.wallMs,
@@ -34,15 +34,15 @@ export function observe(
 }
 
 /** The status is the memory of autoscaling: it outlives this process. */
-function autoscaleMemory({ object }: ClusterObjects, times: Times): AutoscaleMemory | undefined {
-  const told = object.status?.autoscale;
+function autoscaleState({ object }: ClusterObjects, times: Times): AutoscaleState | undefined {
+  const reported = object.status?.autoscale;
   return (
-    told &&
+    reported &&
     defined({
-      wanted: told.wantedStores,
-      highSinceMs: times.since(told.highSince),
-      lowSinceMs: times.since(told.lowSince),
-      lastScaleMs: times.since(told.lastScaleAt),
+      wanted: reported.wantedStores,
+      highSinceMs: times.since(reported.highSince),
+      lowSinceMs: times.since(reported.lowSince),
+      lastScaleMs: times.since(reported.lastScaleAt),
     })
   );
 }
@@ -58,7 +58,7 @@ function spreadAttempt({ object }: ClusterObjects, times: Times): SpreadAttempt 
   );
 }
 
-function forgetRuns({ pods }: ClusterObjects, { runs }: ClusterMemory): void {
+function forgetRuns({ pods }: ClusterObjects, { runs }: ReconcilerState): void {
   const uids = new Set([...pods.pd.values(), ...pods.store.values()].map(({ metadata }) => metadata?.uid ?? ""));
   for (const uid of runs.keys()) if (!uids.has(uid)) runs.delete(uid);
 }

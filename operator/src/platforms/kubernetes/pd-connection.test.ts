@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
-import { JUST_ASKED_MS } from "../../plan/index.js";
+import { JUST_POLLED_MS } from "../../plan/index.js";
 import type { PdTarget } from "./deps.js";
-import { ClusterMemory } from "./reconciler-state.js";
+import { ReconcilerState } from "./reconciler-state.js";
 import { pollPd } from "./pd-connection.js";
 import { containerWith, makeFixture, metadataOf } from "./testing/platform-fixture.js";
 
@@ -31,7 +31,7 @@ function makePd(ready: readonly boolean[] = [true]) {
       close: () => undefined,
     } as unknown as Admin;
   };
-  const memory = new ClusterMemory("cluster-1");
+  const memory = new ReconcilerState("cluster-1");
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
   return {
     setPod,
@@ -67,7 +67,7 @@ describe("PD's last answer", () => {
   it("does not pass for a new one when a pod has gone and PD is silent", async () => {
     const pd = makePd();
     await pd.ageWith(["a"]);
-    assert.equal(await pd.ageWith([], unavailable("down")), JUST_ASKED_MS);
+    assert.equal(await pd.ageWith([], unavailable("down")), JUST_POLLED_MS);
   });
 });
 
@@ -92,9 +92,9 @@ describe("what keeps PD from answering", () => {
   it("becomes another once the first has not been met for a while", async () => {
     const pd = makePd();
     await pd.poll(unavailable("refused"));
-    const told = new Set<string | undefined>();
-    for (let i = 0; i < 30; i++) told.add(await pd.poll(unavailable("certificate has expired")));
-    assert.deepEqual([...told], ["UNAVAILABLE: refused", "UNAVAILABLE: certificate has expired"]);
+    const reported = new Set<string | undefined>();
+    for (let i = 0; i < 30; i++) reported.add(await pd.poll(unavailable("certificate has expired")));
+    assert.deepEqual([...reported], ["UNAVAILABLE: refused", "UNAVAILABLE: certificate has expired"]);
   });
 
   it("is cut where it is long, and not told of pods that do not run", async () => {

@@ -2,12 +2,12 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "../../kube/index.js";
-import { JUST_ASKED_MS, type PdView } from "../../plan/index.js";
+import { JUST_POLLED_MS, type PdView } from "../../plan/index.js";
 import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { PdTarget, PlatformDeps } from "./deps.js";
-import type { ClusterMemory } from "./reconciler-state.js";
+import type { ReconcilerState } from "./reconciler-state.js";
 import { withoutNumbers } from "./without-numbers.js";
 import { isRheaReady } from "./readiness.js";
 
@@ -21,9 +21,13 @@ const MAX_ERROR_LENGTH = 200;
 type Deps = Pick<PlatformDeps, "caches" | "clock" | "connectPd" | "logger">;
 
 /** Asks PD if any member can answer. Never fails: what is returned may be old, and its age says so. */
-export async function pollPd(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): Promise<PdView | undefined> {
+export async function pollPd(
+  deps: Deps,
+  objects: ClusterObjects,
+  memory: ReconcilerState,
+): Promise<PdView | undefined> {
   const { clock } = deps;
-  notePods(objects, memory);
+  detectDeletedPods(objects, memory);
   const isOutdated = memory.isViewOutdated || memory.hasPodGone;
   const isFresh = !isOutdated && memory.view !== undefined && clock.monotonicMs() - memory.view.atMs < REUSE_MS;
   if (!canAnswer(deps, objects)) {
@@ -38,18 +42,18 @@ export async function pollPd(deps: Deps, objects: ClusterObjects, memory: Cluste
     } catch (error) {
       const text = describeError(RheaError.from(error));
       deps.logger.log("debug", "pd is not responding", { cluster: objects.key, error: text });
-      memory.pdError = holdError(memory.pdError, text, clock.monotonicMs());
+      memory.pdError = debounceError(memory.pdError, text, clock.monotonicMs());
       memory.dropPd(); // a fresh connection does not wait out the back-off of a broken one
       memory.pdFailures++; // and begins with another member: the first may be on a node that is gone
     }
   }
   if (memory.view === undefined) return undefined;
-  const ageMs = Math.max(clock.monotonicMs() - memory.view.atMs, memory.hasPodGone ? JUST_ASKED_MS : 0);
+  const ageMs = Math.max(clock.monotonicMs() - memory.view.atMs, memory.hasPodGone ? JUST_POLLED_MS : 0);
   return { ...memory.view.value, ageMs };
 }
 
 /** Whether a pod has gone since the look before. It may have registered in its last moment, so no earlier answer of PD proves that its volume is needless. */
-export function notePods({ pods }: ClusterObjects, memory: ClusterMemory): boolean {
+export function detectDeletedPods({ pods }: ClusterObjects, memory: ReconcilerState): boolean {
   const hasGone = memory.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
   memory.podNames = [...pods.pd.keys(), ...pods.store.keys()];
   memory.hasPodGone ||= hasGone;
@@ -65,14 +69,18 @@ export function describeError(error: RheaError): string {
 }
 
 /** Keeps the text while the same error is met now and then, with whatever numbers, so that the status does not change all the time. */
-function holdError(last: ClusterMemory["pdError"], text: string, nowMs: number): NonNullable<ClusterMemory["pdError"]> {
+function debounceError(
+  last: ReconcilerState["pdError"],
+  text: string,
+  nowMs: number,
+): NonNullable<ReconcilerState["pdError"]> {
   if (last !== undefined && withoutNumbers(last.text) === withoutNumbers(text))
     return { text: last.text, seenMs: nowMs };
   return last !== undefined && nowMs - last.seenMs < ERROR_HOLD_MS ? last : { text, seenMs: nowMs };
 }
 
 /** Returns the calls to the cluster's PD, over a new connection when its members or the certificate have changed. */
-export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): Admin {
+export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ReconcilerState): Admin {
   const target = targetOf(deps, objects, memory);
   const identity = [...[...target.addresses].sort(), target.tls?.cert ?? "", target.tls?.ca ?? ""].join(" ");
   if (memory.pd?.identity === identity) return memory.pd.calls;
@@ -89,9 +97,9 @@ export function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
   return [...pdPods.values()].some((pod) => rheaContainerStatus(pod)?.state?.running !== undefined);
 }
 
-function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): PdTarget {
+function targetOf(deps: Deps, objects: ClusterObjects, memory: ReconcilerState): PdTarget {
   const { identity, desired } = objects;
-  const members = inOrderOfHope(objects, memory).map((name) => memberAddress(identity, "pd", name));
+  const members = membersByPreference(objects, memory).map((name) => memberAddress(identity, "pd", name));
   const addresses = members.length > 0 ? members : [serviceAddress(identity, "pd")];
   return {
     clusterId: identity.clusterId,
@@ -107,7 +115,7 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ClusterMemory): P
 }
 
 /** Names the members: the ready ones first, of those the one that led last; each failure moves on to the next. */
-function inOrderOfHope({ pdPods }: ClusterObjects, { view, pdFailures }: ClusterMemory): readonly string[] {
+function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: ReconcilerState): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
   const rank = (name: string) => (isRheaReady(pdPods.get(name)) ? 0 : 2) + (name === leader ? 0 : 1);
   const names = [...pdPods.keys()].sort().sort((a, b) => rank(a) - rank(b));

@@ -9,14 +9,14 @@ import {
   type StorageClass,
 } from "../../kube/index.js";
 import type { ProcessState } from "../../plan/index.js";
-import { isOfAnother } from "./cluster-objects.js";
+import { isOwnedByPredecessor } from "./cluster-objects.js";
 import type { ContainerRun } from "./reconciler-state.js";
 import { findInitProblem, findProblem } from "./pending.js";
 import type { Times } from "./times.js";
 import { isRheaReady, unreadyOthers } from "./readiness.js";
 
 /** A run of this length ends a row of failures. */
-const LASTING_RUN_MS = 30_000;
+const STABLE_RUN_MS = 30_000;
 const SIGNALS: Readonly<Record<number, string>> = { 130: "SIGINT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM" };
 
 export interface ProcessFacts {
@@ -41,7 +41,7 @@ export function processState(facts: ProcessFacts): ProcessState {
   const { pod, times } = facts;
   if (pod === undefined) return { kind: "stopped" };
   const { deletionTimestamp, deletionGracePeriodSeconds = 0, creationTimestamp } = pod.metadata ?? {};
-  if (deletionTimestamp !== undefined || isOfAnother(pod, facts.clusterUid)) {
+  if (deletionTimestamp !== undefined || isOwnedByPredecessor(pod, facts.clusterUid)) {
     const end = times.since(deletionTimestamp) ?? times.nowMs;
     return { kind: "stopping", sinceMs: Math.min(times.nowMs, end - deletionGracePeriodSeconds * 1000) };
   }
@@ -72,10 +72,11 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
   const uid = pod.metadata?.uid ?? "";
   const id = `${container.containerID ?? ""}#${container.restartCount}`;
   const before = runs.get(uid);
-  const told = times.since(container.state?.running?.startedAt) ?? times.nowMs;
+  const reported = times.since(container.state?.running?.startedAt) ?? times.nowMs;
   // When this look is the first, what the kubelet says; when the start was watched, our own clock, which needs no trust in another's.
-  const sinceMs = before === undefined ? told : before.id === id ? before.sinceMs : Math.max(told, times.nowMs - 2_000);
-  const hasLasted = times.nowMs - sinceMs >= LASTING_RUN_MS;
+  const sinceMs =
+    before === undefined ? reported : before.id === id ? before.sinceMs : Math.max(reported, times.nowMs - 2_000);
+  const hasLasted = times.nowMs - sinceMs >= STABLE_RUN_MS;
   const failingSinceMs = hasLasted ? undefined : failingSince(facts, before, container.lastState?.terminated);
   runs.set(uid, { id, sinceMs, failingSinceMs });
   const others = unreadyOthers(pod);
@@ -100,7 +101,7 @@ function ended(
   const before = runs.get(uid);
   const atMs = times.since(last?.finishedAt) ?? times.nowMs;
   const hadLasted =
-    before !== undefined && before.failingSinceMs === undefined && atMs - before.sinceMs >= LASTING_RUN_MS;
+    before !== undefined && before.failingSinceMs === undefined && atMs - before.sinceMs >= STABLE_RUN_MS;
   const failingSinceMs = (hadLasted ? undefined : failingSince(facts, before, last)) ?? atMs;
   runs.set(uid, { id: `ended#${container?.restartCount ?? 0}`, sinceMs: before?.sinceMs ?? atMs, failingSinceMs });
   const code = last?.exitCode ?? null;

@@ -3,29 +3,29 @@ import { RheaError } from "@rhea/common";
 import { withBackupConditions } from "../../backup/index.js";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
-import { asksPd } from "../pd-actions.js";
+import { isPdAction } from "../pd-actions.js";
 import { syncBackup, type BackupOutcome } from "./backups/sync-backup.js";
 import { keepCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
-import { tellActions, tellBlocked, tellRepairs } from "./events.js";
-import { execute, forgets, type ExecuteContext } from "./execute.js";
-import { ClusterMemory } from "./reconciler-state.js";
-import { findHiddenClaims } from "./missing-claims.js";
+import { recordActionEvents, recordBlockedEvents, recordRepairEvents } from "./events.js";
+import { execute, needsPersistedState, type ExecuteContext } from "./execute.js";
+import { ReconcilerState } from "./reconciler-state.js";
+import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
-import type { Pass } from "./reconcile-context.js";
-import { notePods, pdCalls, pollPd } from "./pd-connection.js";
+import type { ReconcileContext } from "./reconcile-context.js";
+import { detectDeletedPods, pdCalls, pollPd } from "./pd-connection.js";
 import { retainVolumes } from "./retain-volumes.js";
-import { SHARED_PD_FINALIZER, observeSharing } from "./shared-pd.js";
+import { SHARED_PD_FINALIZER, observeSharedPd } from "./shared-pd.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 import { clusterStatus, storeStatus } from "./status.js";
-import { holdForGuests, syncGuests } from "./sync-guests.js";
+import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
 import { checkTemplates, holdTemplates } from "./template-check.js";
 import { takeTime } from "./times.js";
-import { Writer, endsPass, isNamespaceEnding } from "./writer.js";
+import { Writer, abortsReconcile, isNamespaceTerminating } from "./writer.js";
 import { reportMixedImages } from "./cluster-image.js";
 import { discardUnboundClaims } from "./new-claims.js";
 
@@ -33,13 +33,13 @@ import { discardUnboundClaims } from "./new-claims.js";
 const BUSY_MS = 1_000;
 const SETTLED_MS = 10_000;
 /** What was seen longer ago than this is not acted upon. */
-const MAX_PASS_MS = 5_000;
+const MAX_OBSERVATION_AGE_MS = 5_000;
 /**
  * Time for all writes together that come before the actions. The API server may refuse them for as long as a webhook is away, and the next pass repeats
  * them; each gets a little time even so, that none waits for another for ever.
  */
-const UPKEEP_MS = 2_000;
-const LEAST_WRITE_MS = 100;
+const SYNC_BUDGET_MS = 2_000;
+const MIN_WRITE_TIMEOUT_MS = 100;
 
 /**
  * Brings a cluster one step nearer to what is wanted.
@@ -64,11 +64,11 @@ export async function reconcileCluster(
 
   const before = gatherObjects(key, seen, caches, deps.settings);
   const writer = new Writer(deps, key, signal);
-  const retained = await retainVolumes(before, forUpkeep(writer, clock));
+  const retained = await retainVolumes(before, withSyncBudget(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
-  const held = await holdForGuests(before, forUpkeep(writer, clock));
+  const held = await syncSharedPdFinalizer(before, withSyncBudget(writer, clock));
   if (held.isChanged) return { requeueAfterMs: BUSY_MS };
-  const memory = memoryOf(deps, before);
+  const memory = stateOf(deps, before);
   const templates = await checkTemplates(deps, before);
   const view = await pollPd(deps, before, memory);
   const object = liveCluster(caches, key); // PD took its time: look again at what is free to read
@@ -76,32 +76,32 @@ export async function reconcileCluster(
   if (object.metadata.generation !== seen.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
   const times = takeTime(clock);
   const objects = holdTemplates(gatherObjects(key, object, caches, deps.settings), templates);
-  if (notePods(objects, memory)) return { requeueAfterMs: 0 };
-  const observed = { ...observe(deps, objects, memory, view, times), ...observeSharing(deps, objects) };
+  if (detectDeletedPods(objects, memory)) return { requeueAfterMs: 0 };
+  const observed = { ...observe(deps, objects, memory, view, times), ...observeSharedPd(deps, objects) };
   deps.metrics?.showPd(objects.identity, observed, objects.desired.suspend);
   const decided = plan(observed, objects.desired, times.nowMs);
-  if (decided.mode === "Reconcile" && (await findHiddenClaims(deps, objects, observed, writer)))
+  if (decided.mode === "Reconcile" && (await relabelUncachedClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
   if (await isSuspendOutdated(deps, objects, decided, object)) return { requeueAfterMs: BUSY_MS };
-  const pass: Pass = { deps, memory, times, objects, observed, plan: decided, writer };
+  const context: ReconcileContext = { deps, memory, times, objects, observed, plan: decided, writer };
   let outcome: Outcome;
   let backup: BackupOutcome;
   try {
-    outcome = await act(pass);
-    backup = await syncBackup({ ...pass, writer: forUpkeep(writer, clock) });
+    outcome = await act(context);
+    backup = await syncBackup({ ...context, writer: withSyncBudget(writer, clock) });
   } catch (error) {
-    if (isNamespaceEnding(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
+    if (isNamespaceTerminating(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
     throw error;
   }
   const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
   await writeStatus(
-    pass,
+    context,
     [...outcome.blocked, ...refused, ...reportMixedImages(objects)],
     outcome.certificates,
     backup,
   );
   const isSettled =
-    decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isAtRest(pass));
+    decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isIdle(context));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
 }
 
@@ -109,7 +109,7 @@ export async function reconcileCluster(
 async function isSuspendOutdated(
   { kube }: PlatformDeps,
   { desired, identity: { namespace, name } }: ClusterObjects,
-  { mode, actions }: Pass["plan"],
+  { mode, actions }: ReconcileContext["plan"],
   cached: RheaClusterObject,
 ): Promise<boolean> {
   if (!desired.suspend || mode !== "Reconcile" || actions.length === 0) return false;
@@ -118,9 +118,9 @@ async function isSuspendOutdated(
 }
 
 /** The writer of what is kept before the actions, whose time begins now. */
-function forUpkeep(writer: Writer, clock: PlatformDeps["clock"]): Writer {
-  const endMs = clock.monotonicMs() + UPKEEP_MS;
-  return writer.within(() => Math.max(LEAST_WRITE_MS, endMs - clock.monotonicMs()));
+function withSyncBudget(writer: Writer, clock: PlatformDeps["clock"]): Writer {
+  const endMs = clock.monotonicMs() + SYNC_BUDGET_MS;
+  return writer.within(() => Math.max(MIN_WRITE_TIMEOUT_MS, endMs - clock.monotonicMs()));
 }
 
 function liveCluster({ rheaclusters }: Pick<Caches, "rheaclusters">, key: string): RheaClusterObject | undefined {
@@ -129,11 +129,11 @@ function liveCluster({ rheaclusters }: Pick<Caches, "rheaclusters">, key: string
   return deletionTimestamp === undefined || finalizers.includes(SHARED_PD_FINALIZER) ? object : undefined;
 }
 
-function memoryOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): ClusterMemory {
+function stateOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): ReconcilerState {
   const known = memory.get(key);
   if (known?.uid === identity.uid) return known;
   known?.dropPd();
-  const fresh = new ClusterMemory(identity.uid);
+  const fresh = new ReconcilerState(identity.uid);
   memory.set(key, fresh);
   return fresh;
 }
@@ -147,7 +147,7 @@ export function forgetCluster({ memory, expectations, metrics }: PlatformDeps, k
   metrics?.forget(namespace, name);
 }
 
-function isAtRest({ objects: { desired, pods }, plan: { mode }, observed }: Pass): boolean {
+function isIdle({ objects: { desired, pods }, plan: { mode }, observed }: ReconcileContext): boolean {
   return (
     mode !== "Reconcile" ||
     (desired.suspend && pods.store.size === 0 && (pods.pd.size === 0 || observed.guests !== undefined))
@@ -160,51 +160,62 @@ interface Outcome {
   readonly certificates: CertificatesState | undefined;
 }
 
-async function act(pass: Pass): Promise<Outcome> {
-  const { deps, memory, objects, observed, plan: decided } = pass;
-  const upkeep = { ...pass, writer: forUpkeep(pass.writer, deps.clock) };
-  const { state, blocked } = await keepCertificates(upkeep);
+async function act(context: ReconcileContext): Promise<Outcome> {
+  const { deps, memory, objects, observed, plan: decided } = context;
+  const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
+  const { state, blocked } = await keepCertificates(syncContext);
   // In the other modes nothing but the status is written any more.
   if (decided.mode !== "Reconcile")
     return { failures: 0, blocked: [...decided.blocked, ...blocked], certificates: state };
-  const { unremembered, others } = await keepObjects(upkeep);
+  const { unpersisted, others } = await syncOwnedObjects(syncContext);
   const pd = () => {
     memory.isViewOutdated = true;
     return pdCalls(deps, objects, memory);
   };
   const unlabelled = await syncLabels(observed, pd, deps.logger);
   const actions =
-    unremembered.length === 0 ? decided.actions : decided.actions.filter((action) => !forgets(action, observed));
-  const discarded = await discardUnboundClaims(upkeep);
+    unpersisted.length === 0
+      ? decided.actions
+      : decided.actions.filter((action) => !needsPersistedState(action, observed));
+  const discarded = await discardUnboundClaims(syncContext);
   const possible = actions.filter((action) => !starts(action) || !discarded.names.includes(objectOf(action)));
-  const failed = [...discarded.refused, ...(await executeAll({ ...pass, pd }, possible))];
-  const isPdAnswering = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_PASS_MS;
+  const failed = [...discarded.refused, ...(await executeAll({ ...context, pd }, possible))];
+  const isPdAnswering = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
   const hasGuestsWaiting =
     isPdAnswering && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));
   return {
     failures: failed.length + Number(hasGuestsWaiting),
-    blocked: [...decided.blocked, ...blocked, ...unremembered, ...others, ...unlabelled, ...failed],
+    blocked: [...decided.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed],
     certificates: state,
   };
 }
 
 /** Keeps the objects that are there whatever the plan does. One that is refused keeps back none of the others. */
-async function keepObjects({ deps: { caches }, objects, observed, plan: decided, writer }: Pass): Promise<Refused> {
+async function syncOwnedObjects({
+  deps: { caches },
+  objects,
+  observed,
+  plan: decided,
+  writer,
+}: ReconcileContext): Promise<Refused> {
   const services = await syncServices(caches, objects, observed, writer);
   const policies = await syncObjects(caches, objects, decided, writer);
   const members = await syncMembers(caches, objects, observed, writer);
-  const unremembered = [...services, ...members.unremembered].map((refused) => ({
+  const unpersisted = [...services, ...members.unpersisted].map((refused) => ({
     ...refused,
     reason: `${refused.reason}; until this is written nothing is stopped or deleted`,
   }));
-  return { unremembered, others: [...policies, ...members.others] };
+  return { unpersisted, others: [...policies, ...members.others] };
 }
 
 /**
  * Does all actions; one that fails does not stop those after it, for they concern other things. What brings processes up comes first: it
  * needs no PD, and PD may be what is brought up. When PD does not answer, no further call to it is tried in this pass.
  */
-async function executeAll(context: Pass & ExecuteContext, actions: readonly Action[]): Promise<readonly Blocked[]> {
+async function executeAll(
+  context: ReconcileContext & ExecuteContext,
+  actions: readonly Action[],
+): Promise<readonly Blocked[]> {
   const { deps, memory, objects } = context;
   const failed: Blocked[] = [];
   const failures = new Map<string, string>();
@@ -212,14 +223,14 @@ async function executeAll(context: Pass & ExecuteContext, actions: readonly Acti
   let isPdSilent = false;
   for (const action of [...actions.filter(starts), ...actions.filter((other) => !starts(other))]) {
     if (!isCurrent(context)) break; // a call has taken long, or the user has changed his mind: look again first
-    if (isPdSilent && asksPd(action)) continue;
+    if (isPdSilent && isPdAction(action)) continue;
     try {
       await execute(context, action);
       done.push(action);
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
-      if (endsPass(thrown)) throw thrown;
-      isPdSilent ||= asksPd(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
+      if (abortsReconcile(thrown)) throw thrown;
+      isPdSilent ||= isPdAction(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
       const what = describeStep(action);
       failures.set(what, message);
       failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}` });
@@ -228,14 +239,17 @@ async function executeAll(context: Pass & ExecuteContext, actions: readonly Acti
     }
   }
   memory.failures = failures;
-  tellActions(context, done);
+  recordActionEvents(context, done);
   return failed;
 }
 
 /** Whether what was seen still holds, so that the next action may be done. */
-function isCurrent({ deps, times, objects }: Pass): boolean {
+function isCurrent({ deps, times, objects }: ReconcileContext): boolean {
   const generation = liveCluster(deps.caches, objects.key)?.metadata?.generation;
-  return deps.clock.monotonicMs() - times.nowMs <= MAX_PASS_MS && generation === objects.object.metadata?.generation;
+  return (
+    deps.clock.monotonicMs() - times.nowMs <= MAX_OBSERVATION_AGE_MS &&
+    generation === objects.object.metadata?.generation
+  );
 }
 
 function starts({ kind }: Action): boolean {
@@ -249,12 +263,12 @@ function objectOf(action: Action): string {
 }
 
 async function writeStatus(
-  pass: Pass,
+  context: ReconcileContext,
   blocked: readonly Blocked[],
   certificates: Outcome["certificates"],
   backup: BackupOutcome,
 ): Promise<void> {
-  const { deps, memory, objects, observed, plan: decided, writer } = pass;
+  const { deps, memory, objects, observed, plan: decided, writer } = context;
   const times = takeTime(deps.clock);
   const { name, namespace } = objects.identity;
   for (const store of decided.status.stores) {
@@ -274,8 +288,8 @@ async function writeStatus(
     times,
     backup: backup.status,
   });
-  tellBlocked(pass, blocked, times.nowMs);
-  tellRepairs(pass, observed.view?.operations ?? []);
+  recordBlockedEvents(context, blocked, times.nowMs);
+  recordRepairEvents(context, observed.view?.operations ?? []);
   deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
   deps.metrics?.showColocation(objects.identity, decided.colocation);
   if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;

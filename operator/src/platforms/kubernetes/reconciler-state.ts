@@ -12,7 +12,7 @@ export interface ContainerRun {
 }
 
 /** A guest as its host last found it at PD. */
-export interface GuestAtPd {
+export interface GuestRegistration {
   /** The CAs that PD trusts for it; absent: it is not admitted. */
   readonly authorities?: string;
   /** Follows the host's name in a sentence. */
@@ -20,7 +20,7 @@ export interface GuestAtPd {
 }
 
 /** What is remembered of a cluster between two passes. All of it may be lost at any time: it only spares work. Times are on the monotonic clock. */
-export class ClusterMemory {
+export class ReconcilerState {
   /** uid of the RheaCluster: nothing of an earlier one of the same name is known of this one. */
   readonly uid: string;
   pd: { readonly identity: string; readonly calls: Admin } | undefined;
@@ -47,7 +47,7 @@ export class ClusterMemory {
   /** What failed when it was tried last, by description. */
   failures = new Map<string, string>();
   /** Since when each thing has been held back, and whether an event was recorded of it. */
-  held = new Map<string, { readonly sinceMs: number; readonly isTold: boolean }>();
+  held = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
   /** PD's repairs of broken replicas that an event was recorded of, by operation. */
   repairs = new Set<number>();
   /** A plan and what it was made from: it holds until that changes or its time comes. */
@@ -55,7 +55,7 @@ export class ClusterMemory {
   /** The user's own authority as it was read last. */
   givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
   /** The guests of its PD, by cluster id; absent until PD has been asked. */
-  guests: ReadonlyMap<number, GuestAtPd> | undefined;
+  guests: ReadonlyMap<number, GuestRegistration> | undefined;
   /** The backup agent's last answer, and the one that the status shows. */
   agent:
     | {

@@ -21,7 +21,7 @@ import {
   serviceName,
   type Component,
 } from "../../specs/index.js";
-import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import type { Caches } from "./deps.js";
 import { hostOf } from "./member-node.js";
 import { claimsOf, outdatedStorageOf, volumesOf } from "./member-volumes.js";
@@ -66,8 +66,8 @@ export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
 /** Reads off all PD members, by ordinal. Those that have an id in the status have served, though nothing else may be left of them. */
 export function pdRecords(sources: RecordSources): readonly PdRecord[] {
   const { objects, view } = sources;
-  const told = (objects.object.status?.pd?.list ?? []).filter(({ id }) => id !== undefined).map(({ name }) => name);
-  return members(sources, "pd", view === undefined ? told : view.members.map(({ name }) => name)).map((member) => {
+  const reported = (objects.object.status?.pd?.list ?? []).filter(({ id }) => id !== undefined).map(({ name }) => name);
+  return members(sources, "pd", view === undefined ? reported : view.members.map(({ name }) => name)).map((member) => {
     const pod = objects.pods.pd.get(member.name);
     return pod !== undefined && joinsOthers(pod) ? { ...member, joins: true } : member;
   });
@@ -79,7 +79,7 @@ export function nextOrdinal({ objects, caches, view }: RecordSources, component:
   const service = caches.services.store.get(`${identity.namespace}/${serviceName(identity, component)}`);
   const remembered = Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0);
   // Anybody may delete a Service. Stores leave tombstones in PD, its own members leave nothing.
-  const told = component === "pd" ? (objects.object.status?.pd?.nextOrdinal ?? 0) : 0;
+  const reported = component === "pd" ? (objects.object.status?.pd?.nextOrdinal ?? 0) : 0;
   const names = [
     ...objects.pods[component].keys(),
     ...[...objects.claims[component].keys(), ...objects.leaving].map(memberOfClaim),
@@ -87,14 +87,16 @@ export function nextOrdinal({ objects, caches, view }: RecordSources, component:
     ...(component === "store" ? (view?.stores ?? []) : (view?.members ?? [])).map(({ name }) => name),
   ];
   const used = names.flatMap((name) => ordinalOf(identity, component, name) ?? []);
-  return Math.max(told, Number.isSafeInteger(remembered) ? remembered : 0, ...used.map((ordinal) => ordinal + 1));
+  return Math.max(reported, Number.isSafeInteger(remembered) ? remembered : 0, ...used.map((ordinal) => ordinal + 1));
 }
 
 function members(sources: RecordSources, component: Component, others: readonly string[]): readonly MemberRecord[] {
   const { objects } = sources;
   const names = new Set([
     ...others,
-    ...[...objects.pods[component]].filter(([, pod]) => !isOfAnother(pod, objects.identity.uid)).map(([name]) => name),
+    ...[...objects.pods[component]]
+      .filter(([, pod]) => !isOwnedByPredecessor(pod, objects.identity.uid))
+      .map(([name]) => name),
     ...[...objects.claims[component].keys()].map(memberOfClaim),
   ]);
   return [...names]
@@ -164,8 +166,8 @@ function isInitialised(
   if (view?.members.some((member) => member.name === name && (member.isVoter || member.isLeader)) === true) return true;
   // Caches and view are of different moments: a member that the view does not know yet has not left, it has just come.
   if (isRheaReady(pod) && view === undefined) return true;
-  const told = objects.object.status?.pd?.list?.find((member) => member.name === name);
-  return told?.id !== undefined;
+  const reported = objects.object.status?.pd?.list?.find((member) => member.name === name);
+  return reported?.id !== undefined;
 }
 
 /**

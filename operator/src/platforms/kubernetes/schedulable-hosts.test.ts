@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Node } from "../../kube/index.js";
 import { wanted } from "../../plan/testing/plan-fixture.js";
-import { openHosts } from "./schedulable-hosts.js";
+import { schedulableHosts } from "./schedulable-hosts.js";
 import { takeTime } from "./times.js";
 
 const node = (name: string, spec: NonNullable<Node["spec"]> = {}, status = "True", pool = "kv"): Node => ({
@@ -18,7 +18,7 @@ describe("nodes that may get a store", () => {
       ...[node("cordoned", { unschedulable: true }), node("lost", {}, "Unknown"), node("other", {}, "True", "web")],
     ];
     const demand = { ...wanted().storePod, nodeSelector: { pool: "kv" }, tolerations: [{ key: "ours", value: "x" }] };
-    const found = openHosts(nodes, demand, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
+    const found = schedulableHosts(nodes, demand, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
     assert.deepEqual(
       found.map(({ host, readySinceMs }) => `${host.name} ${readySinceMs}`),
       ["plain 1000", "tolerated 1000"],
@@ -33,7 +33,7 @@ describe("nodes that may get a store", () => {
     ];
     const times = takeTime({ monotonicMs: () => 0, wallMs: () => 0 });
     const found = (spec: Record<string, unknown>) =>
-      openHosts(nodes, { ...wanted().storePod, template: { spec } }, times)
+      schedulableHosts(nodes, { ...wanted().storePod, template: { spec } }, times)
         .map(({ host }) => host.name)
         .join();
     const required = (...nodeSelectorTerms: unknown[]) =>

@@ -1,6 +1,6 @@
-import type { PodDemand } from "../../api/index.js";
+import type { DesiredPod } from "../../api/index.js";
 import type { Node, Pod } from "../../kube/index.js";
-import type { OpenHost } from "../../plan/index.js";
+import type { SchedulableHost } from "../../plan/index.js";
 import { mergeTemplate } from "../../specs/index.js";
 import type { Times } from "./times.js";
 
@@ -13,8 +13,8 @@ interface Requirement {
 }
 
 /** The nodes that a new pod could be put on, as far as labels and taints tell: whether it fits there only the scheduler knows. */
-export function openHosts(nodes: Iterable<Node>, demand: PodDemand, times: Times): OpenHost[] {
-  const pod = schedulingOf(demand);
+export function schedulableHosts(nodes: Iterable<Node>, desiredPod: DesiredPod, times: Times): SchedulableHost[] {
+  const pod = schedulingOf(desiredPod);
   const { nodeSelector = {}, tolerations = [] } = pod;
   return [...nodes].flatMap(({ metadata, spec, status }) => {
     const labels = metadata?.labels ?? {};
@@ -38,7 +38,7 @@ export function openHosts(nodes: Iterable<Node>, demand: PodDemand, times: Times
   });
 }
 
-function schedulingOf({ nodeSelector, tolerations, template = {} }: PodDemand): PodSpec {
+function schedulingOf({ nodeSelector, tolerations, template = {} }: DesiredPod): PodSpec {
   const spec = { containers: [], nodeSelector: { ...nodeSelector }, tolerations: [...tolerations] };
   try {
     return mergeTemplate({ spec }, template, "podTemplate").spec;

@@ -38,10 +38,10 @@ export function createSharedCaches(options: Options) {
 
 /** A node's status is written every few minutes: only its readiness, its cordon and its labels matter here. */
 function matters({ kind, object, previous }: Change<Node>): boolean {
-  return kind !== "updated" || previous === undefined || gist(object) !== gist(previous);
+  return kind !== "updated" || previous === undefined || relevantFields(object) !== relevantFields(previous);
 }
 
-function gist({ metadata, spec, status }: Node): string {
+function relevantFields({ metadata, spec, status }: Node): string {
   const ready = status?.conditions?.find(({ type }) => type === "Ready")?.status;
   return JSON.stringify([ready, spec?.unschedulable === true, metadata?.labels]);
 }

@@ -3,8 +3,8 @@ import type { Observed } from "../../plan/index.js";
 import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import type { Caches, PlatformDeps } from "./deps.js";
-import { misfit, nameOf } from "./guests-of.js";
-import type { GuestAtPd } from "./reconciler-state.js";
+import { incompatibilityOf, nameOf } from "./guests-of.js";
+import type { GuestRegistration } from "./reconciler-state.js";
 
 /** On a host while it has guests: its PD outlives its deletion until they are gone. */
 export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
@@ -12,7 +12,7 @@ export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
 type Deps = Pick<PlatformDeps, "caches" | "memory">;
 
 /** What the plan has to know of a shared PD. */
-export function observeSharing(deps: Deps, objects: ClusterObjects): Pick<Observed, "host" | "guests"> {
+export function observeSharedPd(deps: Deps, objects: ClusterObjects): Pick<Observed, "host" | "guests"> {
   const { identity, object } = objects;
   if (identity.pdCluster !== undefined) {
     const obstacle = obstacleOf(deps, objects);
@@ -33,18 +33,18 @@ function obstacleOf(deps: Deps, objects: ClusterObjects): string | undefined {
   const { identity, object } = objects;
   const host = deps.caches.rheaclusters.store.get(`${identity.namespace}/${identity.pdCluster ?? ""}`);
   if (host === undefined) return "does not exist in this namespace: create it";
-  const known = atPd(deps, objects);
+  const known = registrationOf(deps, objects);
   const { mode = "Reconcile" } = host.spec;
   const isHeld = mode !== "Reconcile" && known === undefined;
   return (
-    misfit(host, object) ??
+    incompatibilityOf(host, object) ??
     known?.refusal ??
     (isHeld ? `is in mode ${mode}: it admits no guest until it is Reconcile` : undefined)
   );
 }
 
 /** What the host's last pass found of this guest at PD. */
-function atPd({ memory }: Deps, { identity }: ClusterObjects): GuestAtPd | undefined {
+function registrationOf({ memory }: Deps, { identity }: ClusterObjects): GuestRegistration | undefined {
   return memory.get(`${identity.namespace}/${identity.pdCluster ?? ""}`)?.guests?.get(identity.clusterId);
 }
 
@@ -71,7 +71,8 @@ export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: Cluster
 /** Who outside this cluster checks its certificates, and by which CAs: PD those of a guest, guests those of their host. */
 export function trustElsewhere(deps: Deps, objects: ClusterObjects): { readonly who: string; readonly pem: string }[] {
   const { namespace, pdCluster } = objects.identity;
-  if (pdCluster !== undefined) return [{ who: `the PD of ${pdCluster}`, pem: atPd(deps, objects)?.authorities ?? "" }];
+  if (pdCluster !== undefined)
+    return [{ who: `the PD of ${pdCluster}`, pem: registrationOf(deps, objects)?.authorities ?? "" }];
   return objects.guests
     .map(nameOf)
     .map((name) => ({

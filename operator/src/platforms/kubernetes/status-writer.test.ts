@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { ClusterMemory } from "./reconciler-state.js";
+import { ReconcilerState } from "./reconciler-state.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
 
 /** The memory of an operator that wrote `written` at time 0, or that has just started. */
-function memory(written?: object): ClusterMemory {
-  const known = new ClusterMemory("uid");
+function memory(written?: object): ReconcilerState {
+  const known = new ReconcilerState("uid");
   if (written !== undefined) rememberWrite(known, "cluster", written, 0);
   return known;
 }

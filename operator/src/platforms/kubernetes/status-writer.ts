@@ -1,5 +1,5 @@
 /** Decides whether a status is worth a write. */
-import type { ClusterMemory } from "./reconciler-state.js";
+import type { ReconcilerState } from "./reconciler-state.js";
 import { isSubset } from "./subset.js";
 import { withoutNumbers } from "./without-numbers.js";
 
@@ -16,7 +16,7 @@ const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextT
  * @param name kind and name, under which the last write is remembered
  */
 export function needsWrite(
-  memory: ClusterMemory,
+  memory: ReconcilerState,
   name: string,
   status: object,
   live: object | undefined,
@@ -31,7 +31,7 @@ export function needsWrite(
 }
 
 /** Remembers that a status was written. */
-export function rememberWrite(memory: ClusterMemory, name: string, status: object, nowMs: number): void {
+export function rememberWrite(memory: ReconcilerState, name: string, status: object, nowMs: number): void {
   memory.statuses.set(name, { text: JSON.stringify(status), atMs: nowMs });
 }
 

@@ -5,7 +5,7 @@ import { RESOURCES } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import { ownedBy } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
-import { ClusterMemory } from "./reconciler-state.js";
+import { ReconcilerState } from "./reconciler-state.js";
 import { observe } from "./observe.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";
@@ -134,7 +134,7 @@ describe("the status as the plan's memory", () => {
     const fixture = makeFixture();
     fixture.edit(CLUSTERS, "demo", { status });
     const times = takeTime({ monotonicMs: () => 0, wallMs: () => Date.parse(status.spread!.startedAt) + 60_000 });
-    const seen = observe(fixture, fixture.objects(), new ClusterMemory("cluster-1"), undefined, times);
+    const seen = observe(fixture, fixture.objects(), new ReconcilerState("cluster-1"), undefined, times);
     assert.deepEqual(seen.autoscale, { wanted: 4, highSinceMs: -60_000 });
     assert.deepEqual(seen.spread, { ...spread, startedMs: -60_000 });
   });

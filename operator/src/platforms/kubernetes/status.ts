@@ -33,10 +33,10 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
   const { objects, plan, blocked, certificates, times } = input;
   const { identity, object } = objects;
   const live = object.status;
-  const { conditions, pd, autoscale: _autoscale, ...told } = plan.status;
+  const { conditions, pd, autoscale: _autoscale, ...reported } = plan.status;
   const store = serviceAddress(identity, "store");
   return {
-    ...told,
+    ...reported,
     clusterId: identity.clusterId,
     selector: Object.entries(selectorOf(identity, "store"))
       .map(([key, value]) => `${key}=${value}`)
@@ -59,7 +59,7 @@ export function clusterStatus(input: StatusInput): RheaClusterStatus {
       spread: plan.spread && {
         ordinal: plan.spread.ordinal,
         attempts: plan.spread.count,
-        startedAt: steady(live?.spread?.startedAt, plan.spread.startedMs, times),
+        startedAt: stableTimestamp(live?.spread?.startedAt, plan.spread.startedMs, times),
       },
     }),
   };
@@ -117,13 +117,13 @@ function blockedStatus(
       object,
       reason,
       since: before?.since ?? formatTime(times.wallMs),
-      ...(nextTryMs === undefined ? {} : { nextTryAt: steady(before?.nextTryAt, nextTryMs, times) }),
+      ...(nextTryMs === undefined ? {} : { nextTryAt: stableTimestamp(before?.nextTryAt, nextTryMs, times) }),
     };
   });
 }
 
 /** Two clocks and whole seconds: a time that moved by a second is the same time. */
-function steady(before: string | undefined, monotonicMs: number, times: Times): string {
+function stableTimestamp(before: string | undefined, monotonicMs: number, times: Times): string {
   const unixMs = times.wallMs + monotonicMs - times.nowMs;
   const isSame = before !== undefined && Math.abs(Date.parse(before) - unixMs) <= 2_000;
   return isSame ? before : formatTime(unixMs);

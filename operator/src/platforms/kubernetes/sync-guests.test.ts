@@ -6,9 +6,9 @@ import { RESOURCES, type KubeClient, type KubeObject, type Resource } from "../.
 import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } from "../../specs/index.js";
 import { gatherObjects } from "./cluster-objects.js";
 import { CLUSTERS } from "./deps.js";
-import { ClusterMemory } from "./reconciler-state.js";
-import { SHARED_PD_FINALIZER, observeSharing, trustElsewhere } from "./shared-pd.js";
-import { holdForGuests, syncGuests } from "./sync-guests.js";
+import { ReconcilerState } from "./reconciler-state.js";
+import { SHARED_PD_FINALIZER, observeSharedPd, trustElsewhere } from "./shared-pd.js";
+import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 const ID = 42;
@@ -25,7 +25,7 @@ const CLAIM = {
 /** The host `demo` with a PD that notes what it is told. */
 function makeHost() {
   const fixture = makeFixture();
-  const memory = new ClusterMemory("cluster-1");
+  const memory = new ReconcilerState("cluster-1");
   /** What the API server has, and the caches have not. */
   const unseen: KubeObject[] = [];
   const list = (resource: Resource<KubeObject>) => Promise.resolve({ items: resource === CLUSTERS ? [] : unseen });
@@ -37,17 +37,17 @@ function makeHost() {
     isLeader: () => true,
     memory: new Map([["ns/demo", memory]]),
   };
-  const atPd = new Map<number, GuestRequest>();
+  const registrationOf = new Map<number, GuestRequest>();
   const calls: string[] = [];
   const pd = {
-    guests: () => Promise.resolve([...atPd.values()] as GuestCluster[]),
+    guests: () => Promise.resolve([...registrationOf.values()] as GuestCluster[]),
     addGuest: async (guest: GuestRequest) => {
       calls.push(`add ${guest.clusterId} ${guest.authorities} ${guest.hasData}`);
-      await Promise.resolve(atPd.set(guest.clusterId, guest));
+      await Promise.resolve(registrationOf.set(guest.clusterId, guest));
     },
     removeGuest: async (clusterId: number) => {
       calls.push(`remove ${clusterId}`);
-      await Promise.resolve(atPd.delete(clusterId));
+      await Promise.resolve(registrationOf.delete(clusterId));
     },
   };
   const drop = (plural: "rheaclusters" | "persistentvolumeclaims", name: string) =>
@@ -56,7 +56,7 @@ function makeHost() {
     ...fixture,
     deps,
     unseen,
-    atPd,
+    registrationOf,
     pd,
     drop,
     putGuest: (spec: Partial<RheaClusterSpec> = {}) =>
@@ -100,7 +100,7 @@ describe("a host's guests", () => {
 
   it("are removed only when neither cluster nor volume is left, and never one that a person admitted", async () => {
     const host = makeHost();
-    host.atPd.set(7, { clusterId: 7, origin: "user" });
+    host.registrationOf.set(7, { clusterId: 7, origin: "user" });
     host.putGuest();
     host.putCa({ "ca.crt": "A" });
     await host.sync();
@@ -116,7 +116,7 @@ describe("a host's guests", () => {
 
   it("are told why they are not served", async () => {
     const host = makeHost();
-    const obstacle = () => observeSharing(host.deps, host.guest()).host?.obstacle ?? "none";
+    const obstacle = () => observeSharedPd(host.deps, host.guest()).host?.obstacle ?? "none";
     host.putGuest({ pd: { cluster: "typo" } });
     assert.match(obstacle(), /does not exist/);
     host.putGuest({ tls: { enabled: false } });
@@ -132,16 +132,16 @@ describe("a host's guests", () => {
   it("hold back its deletion, and only they", async () => {
     const host = makeHost();
     const finalizers = async () => {
-      await holdForGuests(host.objects(), host.writer);
+      await syncSharedPdFinalizer(host.objects(), host.writer);
       return host.get(CLUSTERS, "demo")?.metadata?.finalizers;
     };
     assert.equal(await finalizers(), undefined);
     host.edit(CLUSTERS, "demo", { metadata: { finalizers: ["other"] } });
     host.putGuest({ suspend: true });
     assert.deepEqual(await finalizers(), ["other", SHARED_PD_FINALIZER]);
-    assert.deepEqual(observeSharing(host.deps, host.objects()), {}, "a suspended guest needs no PD");
+    assert.deepEqual(observeSharedPd(host.deps, host.objects()), {}, "a suspended guest needs no PD");
     host.edit(CLUSTERS, "demo", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
-    assert.deepEqual(observeSharing(host.deps, host.objects()).guests, { names: ["orders"], isHostDeleted: true });
+    assert.deepEqual(observeSharedPd(host.deps, host.objects()).guests, { names: ["orders"], isHostDeleted: true });
     assert.equal(host.objects().desired.suspend, true);
     host.drop("rheaclusters", "orders");
     assert.deepEqual(await finalizers(), ["other"]);

@@ -4,10 +4,10 @@ import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeObject } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { caSecretName, namedClusterId } from "../../specs/index.js";
-import { gatherObjects, isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { gatherObjects, isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { nameOf } from "./guests-of.js";
-import type { ClusterMemory, GuestAtPd } from "./reconciler-state.js";
+import type { ReconcilerState, GuestRegistration } from "./reconciler-state.js";
 import { SHARED_PD_FINALIZER, authoritiesOf } from "./shared-pd.js";
 import { attempt, type Writer } from "./writer.js";
 
@@ -17,7 +17,7 @@ type Deps = Pick<PlatformDeps, "caches" | "kube" | "settings" | "logger" | "isLe
 type GuestCalls = Pick<Admin, "guests" | "addGuest" | "removeGuest">;
 
 /** Has the finalizer there exactly while there are guests, in every mode. `isChanged`: the caches are about to show it. */
-export async function holdForGuests(
+export async function syncSharedPdFinalizer(
   { object, guests, identity }: ClusterObjects,
   writer: Pick<Writer, "patch">,
 ): Promise<{ readonly isChanged: boolean; readonly refused: readonly Blocked[] }> {
@@ -33,7 +33,7 @@ export async function holdForGuests(
 export async function syncGuests(
   deps: Deps,
   objects: ClusterObjects,
-  memory: ClusterMemory,
+  memory: ReconcilerState,
   pd: () => GuestCalls,
 ): Promise<boolean> {
   const { identity } = objects;
@@ -51,7 +51,9 @@ export async function syncGuests(
     memory.guests = new Map(wanted.map((guest) => [guest.identity.clusterId, { refusal }]));
     return false;
   }
-  const found = new Map<number, GuestAtPd>(known.map(({ clusterId, authorities }) => [clusterId, { authorities }]));
+  const found = new Map<number, GuestRegistration>(
+    known.map(({ clusterId, authorities }) => [clusterId, { authorities }]),
+  );
   let isBusy = false;
   for (const guest of wanted) {
     const { clusterId } = guest.identity;
@@ -69,13 +71,13 @@ export async function syncGuests(
 async function admit(
   deps: Deps,
   guest: ClusterObjects,
-  known: GuestAtPd | undefined,
+  known: GuestRegistration | undefined,
   pd: () => GuestCalls,
-): Promise<GuestAtPd | undefined> {
+): Promise<GuestRegistration | undefined> {
   const { clusterId, name, namespace, uid } = guest.identity;
   const { isEnabled } = guest.desired.tls;
   const ca = deps.caches.secrets.store.get(`${namespace}/${caSecretName(guest.identity)}`);
-  if (isEnabled && (ca === undefined || isOfAnother(ca, uid))) return undefined;
+  if (isEnabled && (ca === undefined || isOwnedByPredecessor(ca, uid))) return undefined;
   const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;

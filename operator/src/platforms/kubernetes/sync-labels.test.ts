@@ -16,30 +16,33 @@ async function tell(
   known: readonly PdStore[],
   { ageMs = 0, error }: { ageMs?: number; error?: RheaError } = {},
 ) {
-  const told: string[] = [];
+  const reported: string[] = [];
   const setStoreLabels = (storeId: number, labels: Readonly<Record<string, string>>) => {
-    told.push(`${storeId} ${JSON.stringify(labels)}`);
+    reported.push(`${storeId} ${JSON.stringify(labels)}`);
     return error === undefined ? Promise.resolve({}) : Promise.reject(error);
   };
   const pd = () => ({ setStoreLabels }) as unknown as Admin;
   const seen = observed({ stores: records, view: view({ stores: known, ageMs }) });
   const blocked = await syncLabels(seen, pd, silentLogger);
-  return { told, blocked };
+  return { reported, blocked };
 }
 
 describe("zones of stores", () => {
   it("come with the node labels that are location labels, and no others", async () => {
     const { host } = inZone("a");
     const labels = { ...host.labels, rack: "r1", pool: "kv", host: "other" };
-    const { told } = await tell([record(0, { host: { ...host, labels } })], [pdStore(0, { labels: { zone: "a" } })]);
-    assert.deepEqual(told, ['10 {"rack":"r1"}']);
+    const { reported } = await tell(
+      [record(0, { host: { ...host, labels } })],
+      [pdStore(0, { labels: { zone: "a" } })],
+    );
+    assert.deepEqual(reported, ['10 {"rack":"r1"}']);
   });
 
   it("are told to PD where it has another one or none", async () => {
     const records = [record(0, inZone("a")), record(1, inZone("b")), record(2, inZone("c"))];
     const known = [pdStore(0), pdStore(1, { labels: { zone: "b", host: "n" } }), pdStore(2, { labels: { zone: "x" } })];
-    const { told, blocked } = await tell(records, known);
-    assert.deepEqual(told, ['10 {"zone":"a"}', '12 {"zone":"c"}']);
+    const { reported, blocked } = await tell(records, known);
+    assert.deepEqual(reported, ['10 {"zone":"a"}', '12 {"zone":"c"}']);
     assert.deepEqual(blocked, []);
   });
 
@@ -50,15 +53,15 @@ describe("zones of stores", () => {
       record(3, inZone("a")),
     ];
     const known = [pdStore(0, { labels: { zone: "z" } }), pdStore(1), tombstone];
-    assert.deepEqual((await tell(records, known)).told, []);
-    assert.deepEqual((await tell([record(0, inZone("a"))], [pdStore(0)], { ageMs: 6_000 })).told, []);
+    assert.deepEqual((await tell(records, known)).reported, []);
+    assert.deepEqual((await tell([record(0, inZone("a"))], [pdStore(0)], { ageMs: 6_000 })).reported, []);
   });
 
   it("say what keeps them from being told, and try no further in this pass", async () => {
     const error = new RheaError("UNAVAILABLE", "broken");
     const records = [record(0, inZone("a")), record(1, inZone("b"))];
-    const { told, blocked } = await tell(records, [pdStore(0), pdStore(1)], { error });
-    assert.equal(told.length, 1);
+    const { reported, blocked } = await tell(records, [pdStore(0), pdStore(1)], { error });
+    assert.equal(reported.length, 1);
     assert.deepEqual(blocked, [
       {
         object: "demo-store-0",

@@ -17,18 +17,18 @@ import {
   ownedBy,
   type Component,
 } from "../../specs/index.js";
-import { isOfAnother, type ClusterObjects } from "./cluster-objects.js";
+import { isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import { STORES, type Caches } from "./deps.js";
 import { hasLogVolume, lacksRequestedClass, volumesOf } from "./member-volumes.js";
 import { isSubset } from "./subset.js";
-import { keep } from "./sync-objects.js";
+import { ensureObject } from "./sync-objects.js";
 import { attempt, type Writer } from "./writer.js";
 import { resizeOf } from "./claim-size.js";
 
 /** Writes that were refused. */
 export interface Refused {
   /** Of what must be known of a member after its pod: its ordinal, that it has served. */
-  readonly unremembered: readonly Blocked[];
+  readonly unpersisted: readonly Blocked[];
   readonly others: readonly Blocked[];
 }
 
@@ -39,26 +39,26 @@ export async function syncMembers(
   observed: Observed,
   writer: Writer,
 ): Promise<Refused> {
-  const unremembered: Blocked[] = [];
+  const unpersisted: Blocked[] = [];
   const others: Blocked[] = [];
   for (const component of ["pd", "store"] as const) {
     const records = component === "pd" ? observed.pds : observed.stores;
     for (const { name, ordinal, initialised } of records) {
       const record = buildRheaStore(objects.identity, name, ordinal);
       if (component === "store" && !hasLeft(observed.view, name))
-        others.push(...(await attempt(name, () => keep(caches.rheastores.store, STORES, record, writer))));
+        others.push(...(await attempt(name, () => ensureObject(caches.rheastores.store, STORES, record, writer))));
       others.push(...(await attempt(name, () => syncPod(objects, component, { name, initialised }, writer))));
-      for (const { volume, demand } of volumesOf(objects, component, name)) {
+      for (const { volume, storage } of volumesOf(objects, component, name)) {
         const claim = objects.claims[component].get(claimName(name, volume));
         if (claim === undefined || claim.metadata?.deletionTimestamp !== undefined) continue;
         const patch = (change: object) =>
           attempt(name, () => writer.patch(RESOURCES.persistentVolumeClaims, claim, change));
-        const metadata = claimMetadata(objects, component, { name, initialised }, claim, demand.className);
-        const extra = metadataPatch(extraClaimMetadata(demand.metadata), claim.metadata);
-        const resize = resizeOf(claim, demand.size, caches.storageclasses.store);
+        const metadata = claimMetadata(objects, component, { name, initialised }, claim, storage.className);
+        const extra = metadataPatch(extraClaimMetadata(storage.metadata), claim.metadata);
+        const resize = resizeOf(claim, storage.size, caches.storageclasses.store);
         if (resize.kind === "impossible") others.push({ object: name, reason: resize.why });
         // One after the other: a quota may refuse the size.
-        if (metadata !== undefined) unremembered.push(...(await patch({ metadata })));
+        if (metadata !== undefined) unpersisted.push(...(await patch({ metadata })));
         else {
           const size = "patch" in resize ? resize.patch : undefined;
           const refused = await patchFirstAccepted(patch, [size, extra && { metadata: extra }]);
@@ -68,7 +68,7 @@ export async function syncMembers(
       }
     }
   }
-  return { unremembered, others };
+  return { unpersisted, others };
 }
 
 /** A patch changes the resource version, so the remaining changes wait for the next pass. Returns the refusals. */
@@ -92,7 +92,7 @@ async function syncPod(
   writer: Writer,
 ): Promise<void> {
   const pod = objects.pods[component].get(name);
-  if (pod === undefined || isOfAnother(pod, objects.identity.uid)) return;
+  if (pod === undefined || isOwnedByPredecessor(pod, objects.identity.uid)) return;
   const { metadata = {} } = pod;
   if (metadata.deletionTimestamp !== undefined) return;
   const wanted = {

@@ -26,7 +26,7 @@ export async function syncServices(
       ? [buildService(identity, "pd", nextPdOrdinal, desired.pdPod.serviceMetadata)]
       : [];
   const wanted = [...ofPd, buildService(identity, "store", nextOrdinal, desired.storePod.serviceMetadata)];
-  return keepAll(services.store, RESOURCES.services, wanted, writer);
+  return ensureAll(services.store, RESOURCES.services, wanted, writer);
 }
 
 /** Makes the other live objects say what they should; returns what was refused. */
@@ -44,14 +44,14 @@ export async function syncObjects(
     ...(identity.pdCluster === undefined ? [buildDisruptionBudget(identity, "pd", disruptions.pdMinAvailable)] : []),
     buildDisruptionBudget(identity, "store", disruptions.storesMinAvailable),
   ];
-  const refused = await keepAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
+  const refused = await ensureAll(poddisruptionbudgets.store, RESOURCES.podDisruptionBudgets, budgets, writer);
   const { isEnabled, clientNamespaceLabels } = desired.networkPolicy;
   const policy = buildNetworkPolicy(identity, clientNamespaceLabels, guests.map(nameOf), desired.etcd);
   const hasEtcd = desired.etcd !== undefined;
   return [
     ...refused,
-    ...(await keepIf(isEnabled, networkpolicies.store, RESOURCES.networkPolicies, policy, writer)),
-    ...(await keepIf(
+    ...(await ensureOrDelete(isEnabled, networkpolicies.store, RESOURCES.networkPolicies, policy, writer)),
+    ...(await ensureOrDelete(
       hasEtcd,
       services.store,
       RESOURCES.services,
@@ -62,19 +62,19 @@ export async function syncObjects(
 }
 
 /** Keeps an object that is wanted, and removes one that is not. */
-async function keepIf<T extends KubeObject>(
+async function ensureOrDelete<T extends KubeObject>(
   isWanted: boolean,
   store: ReadonlyMap<string, T>,
   resource: Resource<T>,
   object: NoInfer<T>,
   writer: Writer,
 ): Promise<readonly Blocked[]> {
-  if (isWanted) return keepAll(store, resource, [object], writer);
+  if (isWanted) return ensureAll(store, resource, [object], writer);
   const live = store.get(objectKey(object));
   return live === undefined ? [] : attempt(live.metadata?.name ?? "", () => writer.remove(resource, live));
 }
 
-async function keepAll<T extends KubeObject>(
+async function ensureAll<T extends KubeObject>(
   store: ReadonlyMap<string, T>,
   resource: Resource<T>,
   wanted: readonly NoInfer<T>[],
@@ -82,12 +82,12 @@ async function keepAll<T extends KubeObject>(
 ): Promise<readonly Blocked[]> {
   const refused: Blocked[] = [];
   for (const object of wanted)
-    refused.push(...(await attempt(object.metadata?.name ?? "", () => keep(store, resource, object, writer))));
+    refused.push(...(await attempt(object.metadata?.name ?? "", () => ensureObject(store, resource, object, writer))));
   return refused;
 }
 
 /** Applies an object if the live one lacks or contradicts anything of it. */
-export async function keep<T extends KubeObject>(
+export async function ensureObject<T extends KubeObject>(
   store: ReadonlyMap<string, T>,
   resource: Resource<T>,
   wanted: NoInfer<T>,
@@ -95,10 +95,10 @@ export async function keep<T extends KubeObject>(
 ): Promise<void> {
   const live = store.get(`${wanted.metadata?.namespace ?? ""}/${wanted.metadata?.name ?? ""}`);
   if (live?.metadata?.deletionTimestamp !== undefined) return; // made again when it is gone
-  if (live === undefined || !saysAll(wanted, live)) await writer.apply(resource, wanted);
+  if (live === undefined || !isUpToDate(wanted, live)) await writer.apply(resource, wanted);
 }
 
-function saysAll(wanted: KubeObject, live: KubeObject): boolean {
+function isUpToDate(wanted: KubeObject, live: KubeObject): boolean {
   const { apiVersion: _version, kind: _kind, ...rest } = wanted; // lists leave these out
   const userKeys = ({ metadata }: KubeObject) => metadata?.annotations?.[USER_KEYS_ANNOTATION];
   return isSubset(rest, live) && userKeys(wanted) === userKeys(live);

@@ -19,8 +19,8 @@ import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./d
 import { execute } from "./execute.js";
 import { wantedLeaves } from "./leaves.js";
 import { outdatedStorageOf } from "./member-volumes.js";
-import { ClusterMemory } from "./reconciler-state.js";
-import { findHiddenClaims } from "./missing-claims.js";
+import { ReconcilerState } from "./reconciler-state.js";
+import { relabelUncachedClaims } from "./missing-claims.js";
 import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { reconcileCluster } from "./reconcile.js";
 import { syncMembers } from "./sync-members.js";
@@ -45,7 +45,7 @@ function run(fixture: Fixture, action: Parameters<typeof execute>[1], seen: Obse
   const deps = { caches: fixture.caches, kube: fixture.kube, settings: { defaultImage: "rhea:1" } };
   const { writer } = fixture;
   return execute(
-    { deps, objects: fixture.objects(), observed: seen, writer, pd, memory: new ClusterMemory("") },
+    { deps, objects: fixture.objects(), observed: seen, writer, pd, memory: new ReconcilerState("") },
     action,
   );
 }
@@ -81,9 +81,9 @@ async function pass(
   monotonicMs = () => 0,
   pd: object = {},
 ): Promise<RheaClusterStatus | undefined> {
-  let told: RheaClusterStatus | undefined;
+  let reported: RheaClusterStatus | undefined;
   const applyStatus = (resource: Resource<KubeObject>, object: RheaClusterObject) => {
-    if (resource.plural === CLUSTERS.plural) told = object.status;
+    if (resource.plural === CLUSTERS.plural) reported = object.status;
     return Promise.resolve(object);
   };
   const clock = { monotonicMs, wallMs: () => 0 };
@@ -100,7 +100,7 @@ async function pass(
     connectPd: () => pd,
   } as unknown as PlatformDeps;
   await reconcileCluster(deps, "ns/demo");
-  return told;
+  return reported;
 }
 
 /** A client whose writes of one kind a quota refuses. */
@@ -476,7 +476,7 @@ describe("objects of members", () => {
       fixture.put(CLAIMS, { metadata: key, spec: {} });
       const objects = { ...fixture.objects(), claims: { pd: new Map(), store: new Map() } };
       const seen = observed({ stores: [store(0, { initialised: true, directory })] });
-      assert.equal(await findHiddenClaims(fixture, objects, seen, fixture.writer), true);
+      assert.equal(await relabelUncachedClaims(fixture, objects, seen, fixture.writer), true);
       assert.equal(fixture.objects().claims.store.has("data-demo-store-0"), true);
     }
   });

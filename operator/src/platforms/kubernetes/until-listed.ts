@@ -2,7 +2,7 @@ import { RheaError } from "@rhea/common";
 import { delay, type KubeObject, type Resource } from "../../kube/index.js";
 import type { ClusterControllerOptions } from "./controller.js";
 
-const ASK_AGAIN_MS = 30_000;
+const RETRY_MS = 30_000;
 const ADVICE: Readonly<Record<string, string>> = {
   KUBE_NOT_FOUND: "are not served, because their CRD is not installed: kubectl apply --server-side -f crds/",
   KUBE_FORBIDDEN: "are not served, because the operator may not list them: give it the chart's present roles",
@@ -14,7 +14,7 @@ export async function untilListed(
   resource: Resource<KubeObject>,
   signal: AbortSignal,
 ): Promise<void> {
-  let told = "";
+  let reported = "";
   for (;;) {
     try {
       await kube.list(resource, { namespace, signal });
@@ -22,10 +22,10 @@ export async function untilListed(
     } catch (thrown) {
       if (signal.aborted) throw thrown;
       const { code, message } = RheaError.from(thrown);
-      if (code !== told)
+      if (code !== reported)
         logger.log("warn", `${resource.kind}s ${ADVICE[code] ?? "cannot be listed yet"}`, { error: message });
-      told = code;
+      reported = code;
     }
-    await delay(scheduler, ASK_AGAIN_MS, signal);
+    await delay(scheduler, RETRY_MS, signal);
   }
 }

@@ -42,7 +42,7 @@ export class Writer {
       this.#wrote(resource, await this.#deps.kube.create(resource, object, options));
     } catch (error) {
       if (RheaError.from(error).code !== "ALREADY_EXISTS") throw error;
-      await this.#recognise(resource, object);
+      await this.#adoptExisting(resource, object);
     }
   }
 
@@ -120,7 +120,7 @@ export class Writer {
   }
 
   /** The caches choose by label: an object that is there and not seen may have lost its labels, or be somebody else's. */
-  async #recognise<T extends KubeObject>(resource: Resource<T>, object: T): Promise<void> {
+  async #adoptExisting<T extends KubeObject>(resource: Resource<T>, object: T): Promise<void> {
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
     if (live === undefined) return; // gone in between: the next pass makes it
     const labels = object.metadata?.labels ?? {};
@@ -157,18 +157,18 @@ export async function attempt(object: string, write: () => Promise<unknown>): Pr
     return [];
   } catch (thrown) {
     const { code, message } = RheaError.from(thrown);
-    if (endsPass(thrown) || code === "INTERNAL") throw thrown;
+    if (abortsReconcile(thrown) || code === "INTERNAL") throw thrown;
     return [{ object, reason: `${code}: ${message}`, isRefusedWrite: true }];
   }
 }
 
 /** Whether no other write would be made or make sense either: this operator does not lead any more, or the cluster's namespace is going. */
-export function endsPass(thrown: unknown): boolean {
-  return RheaError.from(thrown).code === "CANCELLED" || isNamespaceEnding(thrown);
+export function abortsReconcile(thrown: unknown): boolean {
+  return RheaError.from(thrown).code === "CANCELLED" || isNamespaceTerminating(thrown);
 }
 
 /** In a namespace that is being deleted nothing can be made any more. */
-export function isNamespaceEnding(thrown: unknown): boolean {
+export function isNamespaceTerminating(thrown: unknown): boolean {
   const { code, message } = RheaError.from(thrown);
   return code === "KUBE_FORBIDDEN" && message.includes("is being terminated");
 }

@@ -24,7 +24,7 @@ export function requireCluster(layout: Layout): void {
 }
 
 /** Refuses what can never hold a cluster; makes nothing. */
-export function requirePlace({ root }: Layout): void {
+export function requireUsablePath({ root }: Layout): void {
   const refuse = (why: string): never => {
     throw new RheaError("INVALID_ARGUMENT", `${root} cannot be a data directory: ${why}`);
   };

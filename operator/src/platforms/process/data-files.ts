@@ -38,11 +38,11 @@ export function requireDirectory(name: string, path: string): void {
 /** Tells `rheactl` where PD is, and the stores, which it asks while PD does not answer. Renamed into place: it is read at any time. */
 export function writeClusterFile(layout: Layout, state: OperatorState): void {
   const stores = state.stores.filter(({ port }) => port !== 0).map(({ port }) => addressOf(port));
-  const draft = `${layout.clusterFile}.new`;
+  const tempFile = `${layout.clusterFile}.new`;
   const { clusterId, name } = state;
   const content = { clusterId, pd: pdAddresses(state), stores, name, dataDir: layout.root };
-  writeFileSync(draft, `${JSON.stringify(content)}\n`);
-  renameSync(draft, layout.clusterFile);
+  writeFileSync(tempFile, `${JSON.stringify(content)}\n`);
+  renameSync(tempFile, layout.clusterFile);
 }
 
 /** The address of a process for people. */

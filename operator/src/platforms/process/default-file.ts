@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { stringify } from "yaml";
 import { API_VERSION, type RheaCluster } from "../../api/index.js";
-import { refuseLostState, requireCluster, requirePlace } from "./data-dir.js";
+import { refuseLostState, requireCluster, requireUsablePath } from "./data-dir.js";
 import { layoutOf } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { readState } from "./state-file.js";
@@ -17,7 +17,7 @@ const BUILT_IN: RheaCluster = {
 /** The cluster file that was last named for a data directory. */
 export function namedFileOf(dataDir: string, commands?: LocalClusterOptions["commands"]): string | undefined {
   const layout = layoutOf(dataDir, commands);
-  requirePlace(layout);
+  requireUsablePath(layout);
   return readState(layout)?.namedFile;
 }
 

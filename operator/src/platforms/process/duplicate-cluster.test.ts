@@ -4,7 +4,7 @@ import { grpcNet } from "@rhea/common/env-node";
 import { PdMethods } from "@rhea/proto";
 import { layoutOf } from "./layout.js";
 import { newState } from "./state-file.js";
-import { refuseTwin } from "./duplicate-cluster.js";
+import { refuseDuplicateCluster } from "./duplicate-cluster.js";
 
 describe("a cluster that runs on another directory too", () => {
   let server: RpcServer;
@@ -21,7 +21,7 @@ describe("a cluster that runs on another directory too", () => {
   const look = (clusterId: number) => {
     const pd = { name: "demo-pd-0", ordinal: 0, port, statusPort: 0, initialised: true };
     const state = { ...newState("demo", { spec: { stores: { replicas: 3 } } }, clusterId), pds: [pd] };
-    return refuseTwin(layoutOf("/data"), state);
+    return refuseDuplicateCluster(layoutOf("/data"), state);
   };
 
   it("is refused where PD of its own id answers at its address, and only there", async () => {

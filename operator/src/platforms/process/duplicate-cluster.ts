@@ -13,7 +13,7 @@ const TIMEOUT_MS = 1_000;
  *
  * @throws {RheaError} OPERATION_REFUSED if PD of this very cluster answers there
  */
-export async function refuseTwin({ root, commands }: Layout, state: OperatorState): Promise<void> {
+export async function refuseDuplicateCluster({ root, commands }: Layout, state: OperatorState): Promise<void> {
   const { clusterId } = state;
   if (clusterId === SHARED_CLUSTER_ID) return; // many clusters have it: the answer would prove nothing
   for (const { port } of state.pds) {

@@ -6,14 +6,14 @@ import { namedClusterId } from "../../specs/index.js";
 import type { SourceReader } from "./cluster-source.js";
 import { startCommand } from "./command-names.js";
 import { refuseLostState } from "./data-dir.js";
-import { takeInFound } from "./orphaned-directories.js";
+import { adoptOrphanedDirectories } from "./orphaned-directories.js";
 import type { Layout } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
 import { countProcesses } from "./maintenance.js";
-import { settlePlace, type PlaceAnswer } from "./relocation.js";
+import { resolveRelocation, type Relocation } from "./relocation.js";
 import { withPortBase } from "./port-base.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
-import { refuseTwin } from "./duplicate-cluster.js";
+import { refuseDuplicateCluster } from "./duplicate-cluster.js";
 
 /** Writes and returns the state for running the cluster `first`. The directory must be locked. */
 export async function initialState(
@@ -25,14 +25,14 @@ export async function initialState(
   if (before === undefined) refuseLostState(layout);
   const state =
     before === undefined
-      ? settlePlace(layout, newState(nameOf(first), first, idFor(first)), undefined, nodeRng)
+      ? resolveRelocation(layout, newState(nameOf(first), first, idFor(first)), undefined, nodeRng)
       : {
           ...(await resume(layout, before, options.place)),
           accepted: first,
           refusedFile: undefined,
           generation: before.generation + (isSame(before.accepted, first) ? 0 : 1),
         };
-  const found = takeInFound(layout, { ...state, namedFile: options.namedFile ?? state.namedFile });
+  const found = adoptOrphanedDirectories(layout, { ...state, namedFile: options.namedFile ?? state.namedFile });
   const initial = applyPortBase(layout, found.state, options.portBase);
   await writeState(layout, initial);
   if (found.names.length > 0)
@@ -53,9 +53,9 @@ function applyPortBase(layout: Layout, state: OperatorState, portBase: number | 
 const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
 
 /** The state of a cluster that goes on here: it is the only one of its id, and its processes are of that id. */
-async function resume(layout: Layout, before: OperatorState, place: PlaceAnswer | undefined): Promise<OperatorState> {
-  const state = settlePlace(layout, before, place, nodeRng);
-  if (countProcesses(layout, before) === 0) await refuseTwin(layout, state);
+async function resume(layout: Layout, before: OperatorState, place: Relocation | undefined): Promise<OperatorState> {
+  const state = resolveRelocation(layout, before, place, nodeRng);
+  if (countProcesses(layout, before) === 0) await refuseDuplicateCluster(layout, state);
   else if (state.clusterId !== before.clusterId)
     throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run ${stopCommand(layout)} before --copied`);
   return state;

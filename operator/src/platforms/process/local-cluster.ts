@@ -10,11 +10,11 @@ import {
 } from "../../api/index.js";
 import { describeStep, plan, type Plan } from "../../plan/index.js";
 import { isReady } from "../conditions.js";
-import { createAlarm } from "./wakeup.js";
+import { createWakeup } from "./wakeup.js";
 import { LocalBackups } from "./backups/local-backups.js";
 import { LocalJobs } from "./backups/local-jobs.js";
 import { createSourceReader, type SourceReader } from "./cluster-source.js";
-import { requireCluster, requirePlace } from "./data-dir.js";
+import { requireCluster, requireUsablePath } from "./data-dir.js";
 import { firstReading, initialState, isSame, refusalOfName } from "./initial-state.js";
 import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
@@ -66,7 +66,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   if (options.portBase !== undefined && !isPortBase(options.portBase))
     throw new RheaError("INVALID_ARGUMENT", `portBase is ${options.portBase}: expected ${PORT_BASE_RANGE}`);
   const reader = createSourceReader(options.source);
-  requirePlace(layout);
+  requireUsablePath(layout);
   if (options.place !== undefined) requireCluster(layout);
   const first = firstReading(reader, layout); // before the lock: a wrong file leaves no trace
   const lock = lockDataDir(layout);
@@ -90,14 +90,14 @@ class Operator implements LocalCluster {
   readonly #keyspaces: LocalKeyspaces;
   readonly #jobs: LocalJobs;
   readonly #backups: LocalBackups;
-  readonly #alarm = createAlarm();
-  readonly #listeners = new Set<(status: LocalStatus, look: number) => void>();
+  readonly #wakeup = createWakeup();
+  readonly #listeners = new Set<(status: LocalStatus, iteration: number) => void>();
   /** Actions that failed when they were tried last, by description. */
   #failures = new Map<string, string>();
   #desired: DesiredCluster;
   #status: LocalStatus | undefined;
   /** Counts the looks that were begun. */
-  #looks = 0;
+  #iterations = 0;
   #looping = Promise.resolve();
   #isClosing = false;
   #ending: Promise<void> | undefined;
@@ -121,28 +121,28 @@ class Operator implements LocalCluster {
       ports: options.ports ?? "default",
       programs: options.programs ?? BUILT_PROGRAMS,
       killOnExit: options.killOnExit,
-      onEvent: (line) => this.#tell(line),
-      onEnd: () => this.#alarm.ring(),
+      onEvent: (line) => this.#emit(line),
+      onEnd: () => this.#wakeup.notify(),
     });
     this.#jobs = new LocalJobs({
       layout,
       script: options.programs?.rheactl ?? BUILT_PROGRAMS.rheactl,
       baseDir: resolve("file" in options.source ? dirname(options.source.file) : "."),
-      onEvent: (line) => this.#tell(line),
-      onEnd: () => this.#alarm.ring(),
+      onEvent: (line) => this.#emit(line),
+      onEnd: () => this.#wakeup.notify(),
     });
-    this.#backups = new LocalBackups(this.#platform, this.#jobs, (line) => this.#tell(line));
-    this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#tell(line));
+    this.#backups = new LocalBackups(this.#platform, this.#jobs, (line) => this.#emit(line));
+    this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#emit(line));
   }
 
   /** Resolves after the first look. */
   async start(manifests: ClusterManifests): Promise<this> {
     this.#platform.adopt();
-    this.#tellOfOtherFields(manifests.cluster);
+    this.#reportIgnoredFields(manifests.cluster);
     await this.#acceptOtherDocuments(manifests);
     await this.#reconcile();
     this.#looping = this.#loop();
-    this.#looping.catch((error: unknown) => this.#tell(`the operator has stopped: ${RheaError.from(error).message}`));
+    this.#looping.catch((error: unknown) => this.#emit(`the operator has stopped: ${RheaError.from(error).message}`));
     return this;
   }
 
@@ -161,9 +161,9 @@ class Operator implements LocalCluster {
         clearTimeout(timer);
         this.#listeners.delete(listener);
       };
-      const begun = this.#looks;
-      const listener = (next: LocalStatus, look: number) => {
-        if (look <= begun || !holds(next)) return;
+      const begun = this.#iterations;
+      const listener = (next: LocalStatus, iteration: number) => {
+        if (iteration <= begun || !holds(next)) return;
         finish();
         resolve(next);
       };
@@ -177,7 +177,7 @@ class Operator implements LocalCluster {
         reject(RheaError.from(error));
       });
       this.#listeners.add(listener);
-      this.#alarm.ring();
+      this.#wakeup.notify();
     });
   }
 
@@ -199,13 +199,13 @@ class Operator implements LocalCluster {
 
   async #end(stopProcesses: boolean): Promise<void> {
     this.#isClosing = true;
-    this.#alarm.ring();
+    this.#wakeup.notify();
     try {
       await this.#looping;
     } finally {
       await this.#jobs.stopAll();
       if (!stopProcesses && this.#platform.state.accepted.spec.backup !== undefined)
-        this.#tell("warning: no backups are taken without an operator: attach one, or run rheactl backup run");
+        this.#emit("warning: no backups are taken without an operator: attach one, or run rheactl backup run");
       if (stopProcesses) await this.#platform.stopAll();
       this.#platform.close();
       this.#lock.release();
@@ -224,33 +224,33 @@ class Operator implements LocalCluster {
         // A full disk, say: what cannot be written down now may be later. Only a bug, or a data directory that is gone, ends the loop.
         const { code, message } = RheaError.from(error);
         if (error instanceof InvariantError || code === "DISK_LOST") throw error;
-        if (message !== failure) this.#tell(`reconcile failed, retrying: ${message}`);
+        if (message !== failure) this.#emit(`reconcile failed, retrying: ${message}`);
         failure = message;
       }
-      await this.#alarm.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
+      await this.#wakeup.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
     }
   }
 
   async #reconcile(): Promise<Plan> {
-    const look = ++this.#looks;
-    await this.#takeOverFile();
+    const iteration = ++this.#iterations;
+    await this.#reloadFile();
     const observed = await this.#platform.observe(this.#desired);
     this.#lock.requireHeld();
     const planned = (this.#options.decide ?? plan)(observed, this.#desired, nodeClock.monotonicMs());
     const decided = await this.#backups.sync(planned, observed.view);
-    this.#platform.remember(decided.autoscale);
-    this.#publish(decided, look);
+    this.#platform.saveAutoscaleState(decided.autoscale);
+    this.#publish(decided, iteration);
     if (decided.mode === "Reconcile" && decided.actions.length > 0) {
       await this.#executeAll(decided);
-      this.#publish(decided, look); // with the processes and ports that are there now
+      this.#publish(decided, iteration); // with the processes and ports that are there now
     }
     if (decided.mode === "Reconcile" && isReady(decided.status) && (await this.#keyspaces.applyNext()))
-      this.#alarm.ring();
+      this.#wakeup.notify();
     return decided;
   }
 
   /** Takes over a changed cluster file; a wrong one leaves the old cluster wanted. */
-  async #takeOverFile(): Promise<void> {
+  async #reloadFile(): Promise<void> {
     const platform = this.#platform;
     const { accepted, generation } = platform.state;
     const reading = this.#reader(accepted);
@@ -258,13 +258,13 @@ class Operator implements LocalCluster {
     const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
     if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
     if (refusal !== undefined || reading.kind === "refused") {
-      this.#tell(`the cluster file was rejected: ${refusal ?? ""}`);
+      this.#emit(`the cluster file was rejected: ${refusal ?? ""}`);
       return;
     }
     if (!isSame(accepted, reading.cluster)) {
       await platform.update({ accepted: reading.cluster, generation: generation + 1 });
-      this.#tell(`the cluster file has changed: generation ${generation + 1}`);
-      this.#tellOfOtherFields(reading.cluster);
+      this.#emit(`the cluster file has changed: generation ${generation + 1}`);
+      this.#reportIgnoredFields(reading.cluster);
       this.#desired = resolveLocalCluster(reading.cluster, generation + 1);
     }
     await this.#acceptOtherDocuments(reading);
@@ -273,7 +273,7 @@ class Operator implements LocalCluster {
   async #acceptOtherDocuments(manifests: ClusterManifests): Promise<void> {
     const { keyspaces, unused } = manifests;
     await this.#backups.accept(manifests);
-    if (unused.length > 0) this.#tell(`not used by a local cluster: ${unused.join(", ")}`);
+    if (unused.length > 0) this.#emit(`not used by a local cluster: ${unused.join(", ")}`);
     await this.#keyspaces.accept(keyspaces);
   }
 
@@ -284,18 +284,18 @@ class Operator implements LocalCluster {
       const what = describeStep(action);
       try {
         await this.#platform.execute(action, this.#desired);
-        this.#tell(`${what}: ${action.reason} (${action.proof})`);
+        this.#emit(`${what}: ${action.reason} (${action.proof})`);
       } catch (error) {
         const { code, message } = writeError("writing", error);
         const line = `${what}: ${code}: ${message}`;
-        if (this.#failures.get(what) !== line) this.#tell(line);
+        if (this.#failures.get(what) !== line) this.#emit(line);
         failures.set(what, line);
       }
     }
     this.#failures = failures;
   }
 
-  #publish(decided: Plan, look: number): void {
+  #publish(decided: Plan, iteration: number): void {
     const pending = this.#keyspaces.problems;
     const reason = pending.length > 0 ? "KeyspacesPending" : this.#backups.isBusy ? "BackupRunning" : undefined;
     const shown = reason === undefined ? decided : withPending(decided, reason);
@@ -303,16 +303,16 @@ class Operator implements LocalCluster {
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);
     this.#status = status;
     this.#options.onStatus?.(status);
-    for (const listener of [...this.#listeners]) listener(status, look);
+    for (const listener of [...this.#listeners]) listener(status, iteration);
   }
 
   /** One file serves here and on Kubernetes; what it says to Kubernetes alone is not passed over in silence. */
-  #tellOfOtherFields(cluster: RheaCluster): void {
+  #reportIgnoredFields(cluster: RheaCluster): void {
     const fields = fieldsWithoutLocalEffect(cluster);
-    if (fields.length > 0) this.#tell(`fields that apply only on Kubernetes: ${fields.join(", ")}`);
+    if (fields.length > 0) this.#emit(`fields that apply only on Kubernetes: ${fields.join(", ")}`);
   }
 
-  #tell(line: string): void {
+  #emit(line: string): void {
     this.#options.onEvent?.(line);
   }
 }

@@ -2,7 +2,7 @@ import type { plan } from "../../plan/index.js";
 import type { ClusterSource } from "./cluster-source.js";
 import type { CommandNames } from "./command-names.js";
 import type { LocalStatus } from "./local-status.js";
-import type { PlaceAnswer } from "./relocation.js";
+import type { Relocation } from "./relocation.js";
 import type { Programs } from "./platform-options.js";
 
 export interface LocalClusterOptions {
@@ -16,7 +16,7 @@ export interface LocalClusterOptions {
    * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
    * Default: such a directory is refused.
    */
-  readonly place?: PlaceAnswer | undefined;
+  readonly place?: Relocation | undefined;
   /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
   readonly ports?: "default" | "free";
   /**

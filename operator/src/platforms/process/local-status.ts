@@ -50,9 +50,9 @@ export function describeCluster(
 ): LocalStatus {
   const conditions = withTimes(status.conditions, before?.cluster.conditions ?? [], new Date().toISOString());
   const { state, supervisor } = platform;
-  const rowOf = ({ name, port, statusPort, etcdPort = 0 }: ProcessEntry, word: string, store?: StoreStatus) => ({
+  const rowOf = ({ name, port, statusPort, etcdPort = 0 }: ProcessEntry, stateName: string, store?: StoreStatus) => ({
     name,
-    state: word,
+    state: stateName,
     pid: supervisor.identity(name)?.pid,
     address: addressOf(port),
     statusAddress: addressOf(statusPort),
@@ -64,14 +64,14 @@ export function describeCluster(
   const pdRows = state.pds.map((entry): ProcessRow => {
     const member = status.pd.list.find(({ name }) => name === entry.name);
     const { kind } = supervisor.state(entry.name);
-    const word = member === undefined || kind !== "running" ? STATE_WORDS[kind] : member.state;
-    return { ...rowOf(entry, word), role: "pd", dataPath: layout.pdDir(entry.name) };
+    const stateName = member === undefined || kind !== "running" ? STATE_NAMES[kind] : member.state;
+    return { ...rowOf(entry, stateName), role: "pd", dataPath: layout.pdDir(entry.name) };
   });
   const storeRows = state.stores.map((entry): ProcessRow => {
     const store = status.stores.find(({ name }) => name === entry.name);
     const { kind } = supervisor.state(entry.name);
-    const word = store === undefined || kind === "stopped" ? STATE_WORDS[kind] : store.state;
-    return { ...rowOf(entry, word, store), role: "store", dataPath: layout.storeDir(entry.name) };
+    const stateName = store === undefined || kind === "stopped" ? STATE_NAMES[kind] : store.state;
+    return { ...rowOf(entry, stateName, store), role: "store", dataPath: layout.storeDir(entry.name) };
   });
   return {
     name: state.name,
@@ -98,7 +98,7 @@ export function withPending(decided: Plan, reason: string): Plan {
   return { ...decided, status: { ...decided.status, conditions } };
 }
 
-const STATE_WORDS: Readonly<Record<ProcessState["kind"], string>> = {
+const STATE_NAMES: Readonly<Record<ProcessState["kind"], string>> = {
   pending: "Pending",
   running: "Starting",
   stopping: "Stopping",

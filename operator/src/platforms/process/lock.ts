@@ -35,11 +35,11 @@ export function lockDataDir(layout: Layout): DataDirLock {
     startToken: startTokenOf(process.pid) ?? "",
     directory: identityOfFile(layout.operatorDir),
   };
-  const draft = `${layout.lockFile}.${process.pid}`;
+  const tempFile = `${layout.lockFile}.${process.pid}`;
   try {
-    writeDraft(draft, own);
+    writeTempFile(tempFile, own);
     for (;;) {
-      if (tryLink(draft, layout.lockFile)) break;
+      if (tryLink(tempFile, layout.lockFile)) break;
       const holder = lockHolder(layout);
       if (holder !== undefined) {
         throw new RheaError(
@@ -50,7 +50,7 @@ export function lockDataDir(layout: Layout): DataDirLock {
       removeStale(layout.lockFile);
     }
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(tempFile, { force: true });
   }
   let isHeld = true;
   return {
@@ -84,11 +84,11 @@ function readHolder(path: string): Holder | undefined {
   }
 }
 
-function writeDraft(draft: string, own: Holder): void {
+function writeTempFile(tempFile: string, own: Holder): void {
   try {
-    writeFileSync(draft, JSON.stringify(own));
+    writeFileSync(tempFile, JSON.stringify(own));
   } catch (error) {
-    throw writeError(draft, error);
+    throw writeError(tempFile, error);
   }
 }
 

@@ -16,7 +16,7 @@ import { readState, type OperatorState } from "./state-file.js";
 const STOP_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 
-const lookOnly = {
+const readOnlyOptions = {
   ports: "default",
   programs: BUILT_PROGRAMS,
   onEvent: () => undefined,
@@ -40,7 +40,7 @@ export async function inspectLocalCluster(
   const layout = layoutOf(dataDir, commands);
   const state = readState(layout);
   if (state === undefined) return undefined;
-  const platform = new Platform({ ...lookOnly, programs, layout, state });
+  const platform = new Platform({ ...readOnlyOptions, programs, layout, state });
   try {
     platform.adopt();
     const desired = resolveLocalCluster(state.accepted, state.generation);
@@ -58,7 +58,7 @@ export async function inspectLocalCluster(
 
 /** Counts the processes that run on a data directory. */
 export function countProcesses(layout: Layout, state: OperatorState): number {
-  const platform = new Platform({ ...lookOnly, layout, state });
+  const platform = new Platform({ ...readOnlyOptions, layout, state });
   try {
     return platform.adopt();
   } finally {
@@ -103,7 +103,7 @@ export async function stopLocalCluster(
     }
   }
   const lock = lockUnlessFull(layout);
-  const platform = new Platform({ ...lookOnly, isReadOnly: false, layout, state: readState(layout) ?? state });
+  const platform = new Platform({ ...readOnlyOptions, isReadOnly: false, layout, state: readState(layout) ?? state });
   try {
     platform.adopt();
     await platform.stopAll();

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { folderPerTest } from "@rhea/testkit";
 import { asYaml } from "../../api/index.js";
-import { takeInFound } from "./orphaned-directories.js";
+import { adoptOrphanedDirectories } from "./orphaned-directories.js";
 import { layoutOf, type Layout } from "./layout.js";
 import { newState, type OperatorState } from "./state-file.js";
 
@@ -31,7 +31,7 @@ describe("stores and PD members that an older copy of the operator's state does 
   it("keep their ports on IPv6", () => {
     put(join(layout.storeDir("demo-store-3"), "x"));
     put(layout.configFile("demo-store-3"), asYaml({ address: "[::1]:7440", "etcd.address": "[::1]:2382" }));
-    const found = takeInFound(layout, state).state.stores.at(-1);
+    const found = adoptOrphanedDirectories(layout, state).state.stores.at(-1);
     assert.deepEqual([found?.port, found?.etcdPort], [7440, 2382]);
   });
 
@@ -43,7 +43,7 @@ describe("stores and PD members that an older copy of the operator's state does 
       layout.configFile("demo-store-3"),
       "name: demo-store-3\naddress: 127.0.0.1:7440\nstatusAddress: 127.0.0.1:7441\netcd:\n  address: 127.0.0.1:2382\n",
     );
-    const found = takeInFound(layout, state);
+    const found = adoptOrphanedDirectories(layout, state);
     assert.deepEqual(found.names, ["demo-pd-1", "demo-store-3", "demo-store-12"]);
     const { stores, pds, nextOrdinal, nextPdOrdinal } = found.state;
     assert.deepEqual(
@@ -65,6 +65,6 @@ describe("stores and PD members that an older copy of the operator's state does 
     mkdirSync(layout.storeDir("demo-store-1"));
     put(join(layout.storeDir("demo-store-1.bak"), "x"));
     put(join(layout.storeDir("other-store-2"), "x"));
-    assert.equal(takeInFound(layout, state).state, state);
+    assert.equal(adoptOrphanedDirectories(layout, state).state, state);
   });
 });

@@ -5,7 +5,7 @@ import type { Layout } from "./layout.js";
 import type { OperatorState, PdEntry } from "./state-file.js";
 
 /** What was found beside the state, in words and as entries of it. */
-export interface FoundDirectories {
+export interface AdoptedDirectories {
   readonly state: OperatorState;
   readonly names: readonly string[];
 }
@@ -14,7 +14,7 @@ export interface FoundDirectories {
  * Takes in the stores and PD members that have a directory and no entry. A directory never outlives its entry, so the state is an older copy: without them
  * their regions would have no quorum. Those that left the cluster since are known to PD, and go again.
  */
-export function takeInFound(layout: Layout, state: OperatorState): FoundDirectories {
+export function adoptOrphanedDirectories(layout: Layout, state: OperatorState): AdoptedDirectories {
   const pds = find(layout, join(layout.root, "pd"), `${state.name}-pd-`, state.pds);
   const stores = find(layout, join(layout.root, "stores"), `${state.name}-store-`, state.stores);
   const names = [...pds, ...stores].map(({ name }) => name);

@@ -5,13 +5,13 @@ import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
 import {
-  JUST_ASKED_MS,
+  JUST_POLLED_MS,
   type Action,
-  type AutoscaleMemory,
+  type AutoscaleState,
   type Observed,
   type ProcessState,
 } from "../../plan/index.js";
-import { asksPd, executeOnPd } from "../pd-actions.js";
+import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { buildIdOf } from "./build-id.js";
 import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, servesEtcd, withPorts } from "./launcher.js";
@@ -34,7 +34,7 @@ export class Platform {
   readonly #pd = new PdConnection();
   /** Adopted processes that run another build, each with the difference in words. The plan restarts them as it does for changed settings. */
   readonly #otherBuilds = new Map<ProcessIdentity, string>();
-  #autoscale: AutoscaleMemory | undefined;
+  #autoscale: AutoscaleState | undefined;
   readonly #watchdog: Watchdog | undefined;
   readonly supervisor: Supervisor;
 
@@ -117,13 +117,13 @@ export class Platform {
   }
 
   /** Keeps what the autoscaler wants to find at the next look. */
-  remember(next: AutoscaleMemory | undefined): void {
+  saveAutoscaleState(next: AutoscaleState | undefined): void {
     this.#autoscale = next;
   }
 
   /** @throws {RheaError} what PD or the machine answered */
   async execute(action: Action, desired: DesiredCluster): Promise<void> {
-    if (asksPd(action)) {
+    if (isPdAction(action)) {
       if (action.kind === "drainStore") await this.#updateEntry(action.name, { drainedByOperator: true });
       await executeOnPd(this.admin, action);
       if (action.kind === "cancelDrain") await this.#updateEntry(action.name, { drainedByOperator: false });
@@ -202,13 +202,15 @@ export class Platform {
     const { view } = this.#pd;
     const { pds, stores } = this.#state;
     const served =
-      view === undefined || view.ageMs >= JUST_ASKED_MS
+      view === undefined || view.ageMs >= JUST_POLLED_MS
         ? pds.filter(({ name }) => holdsRecords(this.#options.layout.pdDir(name)))
         : [...view.stores, ...view.members.filter(({ isVoter }) => isVoter)];
     const names = new Set(served.map(({ name }) => name));
-    const isNews = ({ name, initialised }: ProcessEntry): boolean => !initialised && names.has(name);
-    const marked = <T extends ProcessEntry>(entry: T): T => (isNews(entry) ? { ...entry, initialised: true } : entry);
-    if ([...pds, ...stores].some(isNews)) await this.update({ pds: pds.map(marked), stores: stores.map(marked) });
+    const isNewlyInitialised = ({ name, initialised }: ProcessEntry): boolean => !initialised && names.has(name);
+    const marked = <T extends ProcessEntry>(entry: T): T =>
+      isNewlyInitialised(entry) ? { ...entry, initialised: true } : entry;
+    if ([...pds, ...stores].some(isNewlyInitialised))
+      await this.update({ pds: pds.map(marked), stores: stores.map(marked) });
   }
 
   #processOf(entry: ProcessEntry, wanted: Readonly<Record<string, string>>): ProcessState {
@@ -220,7 +222,7 @@ export class Platform {
   }
 
   /** The first after all others are gone takes the place where stores and clients look for PD. */
-  async #takePlaceOfLost(name: string): Promise<void> {
+  async #reuseLostPdPorts(name: string): Promise<void> {
     const lost = this.#state.pds.find((other) => other.name !== name && other.port !== 0);
     if (lost === undefined) return;
     const { port, statusPort } = lost;
@@ -234,7 +236,7 @@ export class Platform {
     const { layout, programs } = this.#options;
     const { initialised, ordinal } = this.#entryOf("PD member", name);
     if (initialised) requireDirectory(name, layout.pdDir(name));
-    else if (isFirst) await this.#takePlaceOfLost(name);
+    else if (isFirst) await this.#reuseLostPdPorts(name);
     const entry = await this.#takePorts(this.#entryOf("PD member", name), pdPort(ordinal, this.#state.portBase));
     const config = pdConfig(layout, this.#state, entry, desired, isFirst);
     const process = await launch(layout, this.supervisor, name, programs.pd, config);

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { nodeRng } from "@rhea/common/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { layoutOf } from "./layout.js";
-import { settlePlace, type PlaceAnswer } from "./relocation.js";
+import { resolveRelocation, type Relocation } from "./relocation.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
 describe("the place of a data directory", () => {
@@ -14,9 +14,9 @@ describe("the place of a data directory", () => {
     await keep("a", settle("a"));
   });
   const keep = (name: string, state: OperatorState) => writeState(layoutOf(at(name)), state);
-  const settle = (name: string, answer?: PlaceAnswer): OperatorState => {
+  const settle = (name: string, answer?: Relocation): OperatorState => {
     const layout = layoutOf(at(name));
-    return settlePlace(layout, readState(layout) ?? assert.fail("no state"), answer, nodeRng);
+    return resolveRelocation(layout, readState(layout) ?? assert.fail("no state"), answer, nodeRng);
   };
   const refusedWith = (pattern: RegExp) => ({ code: "OPERATION_REFUSED", message: pattern });
 

@@ -9,7 +9,7 @@ import { identityOfFile } from "./process-identity.js";
 import { SHARED_CLUSTER_ID, readState, type OperatorState } from "./state-file.js";
 
 /** What the user says of a directory that is not where it was. */
-export type PlaceAnswer = "moved" | "copied";
+export type Relocation = "moved" | "copied";
 
 /**
  * Returns the state for going on here.
@@ -17,30 +17,34 @@ export type PlaceAnswer = "moved" | "copied";
  * @param answer absent: a directory that is not where it was is refused, with both ways out
  * @throws {RheaError} OPERATION_REFUSED for a moved or copied directory without an answer, and for an answer that cannot be true
  */
-export function settlePlace(
+export function resolveRelocation(
   layout: Layout,
   state: OperatorState,
-  answer: PlaceAnswer | undefined,
+  relocation: Relocation | undefined,
   rng: Pick<Rng, "bytes">,
 ): OperatorState {
   const place = realpathSync(layout.root);
-  const before = state.place ?? placeOfSettings(layout, state);
+  const before = state.place ?? pathFromConfigs(layout, state);
   const isElsewhere = before !== undefined && !isSameDirectory(before, place);
   const here: OperatorState = { ...state, place };
-  if (answer === "copied") return isElsewhere || state.clusterId === SHARED_CLUSTER_ID ? asNewCluster(here, rng) : here;
+  if (relocation === "copied")
+    return isElsewhere || state.clusterId === SHARED_CLUSTER_ID ? asNewCluster(here, rng) : here;
   if (!isElsewhere) return here;
   const isOriginalThere = clusterAt(before) === state.clusterId;
-  if (answer === "moved" && !isOriginalThere) return here;
+  if (relocation === "moved" && !isOriginalThere) return here;
   throw refusal(layout, place, before, isOriginalThere);
 }
 
 function refusal({ commands }: Layout, place: string, before: string, isOriginalThere: boolean): RheaError {
   const copied = `${startCommand(commands, "--data-dir", place, "--copied")} turns it into a separate cluster with the same data and a new id`;
   const moved = startCommand(commands, "--data-dir", place, "--moved");
-  const ways = isOriginalThere
+  const advice = isOriginalThere
     ? `That one is still there, so this is a copy: ${copied}. To resume this one instead, delete that one, then ${moved}`
     : `If it was moved here: ${moved} resumes it. If it is a copy: ${copied}`;
-  return new RheaError("OPERATION_REFUSED", `the data directory ${place} was ${before} when it was last used. ${ways}`);
+  return new RheaError(
+    "OPERATION_REFUSED",
+    `the data directory ${place} was ${before} when it was last used. ${advice}`,
+  );
 }
 
 /** Its processes take their directories over at their next start: each knows by `copyOf` what may be in them. */
@@ -63,7 +67,7 @@ function clusterAt(root: string): number | undefined {
 }
 
 /** Earlier versions did not note the place, but the settings of every process name it. */
-function placeOfSettings(layout: Layout, { pds }: OperatorState): string | undefined {
+function pathFromConfigs(layout: Layout, { pds }: OperatorState): string | undefined {
   for (const { name } of pds) {
     const file = layout.configFile(name);
     if (!existsSync(file)) continue;

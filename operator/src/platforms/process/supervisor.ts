@@ -8,7 +8,7 @@ import { isRunning, startTokenOf, type ProcessIdentity } from "./process-identit
 import type { Watchdog } from "./watchdog.js";
 
 /** A run of this length ends a row of failures. */
-const LASTING_RUN_MS = 30_000;
+const STABLE_RUN_MS = 30_000;
 /** A log file above this is set aside when its process starts. */
 const LOG_LIMIT_BYTES = 16 * 2 ** 20;
 const POLL_MS = 100;
@@ -61,7 +61,7 @@ export class Supervisor {
     if (entry === undefined) return { kind: "stopped" };
     const { state, failingSinceMs } = entry;
     if (state.kind !== "running" || failingSinceMs === undefined) return state;
-    return this.#clock.monotonicMs() - state.sinceMs >= LASTING_RUN_MS ? state : { ...state, failingSinceMs };
+    return this.#clock.monotonicMs() - state.sinceMs >= STABLE_RUN_MS ? state : { ...state, failingSinceMs };
   }
 
   identity(name: string): ProcessIdentity | undefined {
@@ -141,7 +141,7 @@ export class Supervisor {
     if (before.kind === "stopping") {
       Object.assign(entry, STOPPED);
     } else {
-      const lasted = before.kind === "running" && now - before.sinceMs >= LASTING_RUN_MS;
+      const lasted = before.kind === "running" && now - before.sinceMs >= STABLE_RUN_MS;
       entry.failures = lasted ? 1 : entry.failures + 1;
       entry.failingSinceMs = lasted ? now : (entry.failingSinceMs ?? now);
       const { failures, failingSinceMs } = entry;

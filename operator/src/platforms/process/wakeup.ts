@@ -1,16 +1,16 @@
 /** A wait that can be ended early. */
-export interface Alarm {
+export interface Wakeup {
   /** Ends the wait of now, or else the next one at once. */
-  ring(): void;
+  notify(): void;
   wait(timeoutMs: number): Promise<void>;
 }
 
-export function createAlarm(): Alarm {
+export function createWakeup(): Wakeup {
   let wake: (() => void) | undefined;
-  let isRung = false;
+  let isNotified = false;
   return {
-    ring: () => {
-      isRung = true;
+    notify: () => {
+      isNotified = true;
       wake?.();
     },
     wait: (timeoutMs) =>
@@ -19,10 +19,10 @@ export function createAlarm(): Alarm {
         wake = () => {
           clearTimeout(timer);
           wake = undefined;
-          isRung = false;
+          isNotified = false;
           resolve();
         };
-        if (isRung) wake();
+        if (isNotified) wake();
       }),
   };
 }

@@ -1,5 +1,5 @@
 /** The parts of requests and of objects that the API server goes by: what is asked, what is refused, what can be owned. */
-import { errorOfAnswer, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
+import { errorOfResponse, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { asFields, copy, type Fields, type StoredObject } from "./json.js";
 
 export interface WriteOptions {
@@ -33,7 +33,7 @@ export function refusal(
   retryAfterSeconds?: number,
 ): Error {
   const body = JSON.stringify({ kind: "Status", code, reason, message });
-  return errorOfAnswer(what, code, body, retryAfterSeconds === undefined ? undefined : String(retryAfterSeconds));
+  return errorOfResponse(what, code, body, retryAfterSeconds === undefined ? undefined : String(retryAfterSeconds));
 }
 
 /** Names the kind of a resource as its objects do. */

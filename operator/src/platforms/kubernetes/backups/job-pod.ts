@@ -15,8 +15,8 @@ import { currentImage, imageForPods } from "../cluster-image.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { findInitProblem, findProblem } from "../pending.js";
-import { keep } from "../sync-objects.js";
-import { endsPass, type Writer } from "../writer.js";
+import { ensureObject } from "../sync-objects.js";
+import { abortsReconcile, type Writer } from "../writer.js";
 
 const READ_TIMEOUT_MS = 2_000;
 
@@ -69,7 +69,7 @@ export async function keepJobPod(
   try {
     const wanted = await wantedPod(context, name, job);
     if (objects.desired.networkPolicy.isEnabled)
-      await keep(
+      await ensureObject(
         deps.caches.networkpolicies.store,
         RESOURCES.networkPolicies,
         buildBackupNetworkPolicy(objects.identity),
@@ -94,7 +94,7 @@ export async function keepJobPod(
     return isOutdated ? { kind: "starting" } : state;
   } catch (error) {
     const { code, message } = RheaError.from(error);
-    if (endsPass(error) || code === "INTERNAL") throw error;
+    if (abortsReconcile(error) || code === "INTERNAL") throw error;
     return { kind: "blocked", why: message };
   }
 }

@@ -7,9 +7,9 @@ import { RESOURCES } from "../../../kube/index.js";
 import type { PdView } from "../../../plan/index.js";
 import { secretData, selectorOf } from "../../../specs/index.js";
 import { CLUSTERS } from "../deps.js";
-import { ClusterMemory } from "../reconciler-state.js";
+import { ReconcilerState } from "../reconciler-state.js";
 import { createPlatformMetrics } from "../metrics.js";
-import type { Pass } from "../reconcile-context.js";
+import type { ReconcileContext } from "../reconcile-context.js";
 import { isSubset } from "../subset.js";
 import { containerWith, jobPodStatus, makeFixture, metadataOf } from "../testing/platform-fixture.js";
 import { syncBackup } from "./sync-backup.js";
@@ -28,7 +28,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
   const data = secretData({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
   api.put(RESOURCES.secrets, { metadata: { name: "bucket", namespace: "ns" }, data });
   const world = { restoreGate, restoredFrom: undefined as string | undefined, hasView: true, nowMs: 0, report: {} };
-  const [memory, registry] = [new ClusterMemory("cluster-1"), new Registry()];
+  const [memory, registry] = [new ReconcilerState("cluster-1"), new Registry()];
   const deps = {
     ...api,
     logger: silentLogger,
@@ -48,7 +48,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
         : undefined,
     };
     const times = { nowMs: world.nowMs, wallMs: Date.parse(TIME) + world.nowMs };
-    const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as Pass;
+    const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as ReconcileContext;
     const outcome = await syncBackup(input);
     const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
     api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status } });

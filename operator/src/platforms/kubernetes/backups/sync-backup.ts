@@ -15,8 +15,8 @@ import {
 import { RESOURCES, objectKey, type Pod } from "../../../kube/index.js";
 import { AGENT_PORT, buildBackupNetworkPolicy } from "../../../specs/index.js";
 import { isReady } from "../../conditions.js";
-import type { ClusterMemory } from "../reconciler-state.js";
-import type { Pass } from "../reconcile-context.js";
+import type { ReconcilerState } from "../reconciler-state.js";
+import type { ReconcileContext } from "../reconcile-context.js";
 import { isRheaReady } from "../readiness.js";
 import { attempt } from "../writer.js";
 import { findJobPod, jobStateOf, keepJobPod } from "./job-pod.js";
@@ -31,22 +31,22 @@ export interface BackupOutcome {
 }
 
 /** Keeps the restore pod and the agent. In the Plan and Paused modes it only observes them. */
-export async function syncBackup(pass: Pass): Promise<BackupOutcome> {
-  const { deps, objects, observed, times, writer } = pass;
+export async function syncBackup(context: ReconcileContext): Promise<BackupOutcome> {
+  const { deps, objects, observed, times, writer } = context;
   const { identity, desired } = objects;
   const { spec, status: live } = objects.object;
   const gate = gateOf(spec, live?.conditions, observed.view);
-  const restored = restoredCondition(spec, gate, await syncRestore(pass, gate), live?.conditions);
+  const restored = restoredCondition(spec, gate, await syncRestore(context, gate), live?.conditions);
   const name = `${identity.name}-backup`;
-  const agent = await syncAgent(pass, name, gate);
+  const agent = await syncAgent(context, name, gate);
   const policy = deps.caches.networkpolicies.store.get(objectKey(buildBackupNetworkPolicy(identity)));
-  if (policy !== undefined && !desired.networkPolicy.isEnabled && pass.plan.mode === "Reconcile")
+  if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
     await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
   if (spec.backup === undefined) {
     deps.metrics?.showBackup(identity, undefined);
     return { conditions: [restored] };
   }
-  const polled = agent.kind === "running" ? await pollAgent(pass, findJobPod(pass, name)) : undefined;
+  const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
   const facts = {
     location: spec.backup.destination,
     gate,
@@ -63,34 +63,40 @@ export async function syncBackup(pass: Pass): Promise<BackupOutcome> {
   return { conditions: [restored, condition], status };
 }
 
-async function syncRestore(pass: Pass, gate: Gate): Promise<JobState> {
-  const { object, identity, desired } = pass.objects;
+async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobState> {
+  const { object, identity, desired } = context.objects;
   const name = `${identity.name}-restore`;
-  const pod = findJobPod(pass, name);
+  const pod = findJobPod(context, name);
   const state = jobStateOf(pod);
-  if (pass.plan.mode !== "Reconcile" || gate === "unknown") return state;
+  if (context.plan.mode !== "Reconcile" || gate === "unknown") return state;
   const job = gate === "manual" || gate === "incomplete" ? undefined : clusterRestoreJob(object.spec);
   // A restore opens the gate shortly before it reports its result.
-  if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running")) await removePod(pass, pod);
-  else if (gate === "closed" && (pod !== undefined || isReady(pass.plan.status))) return keepJobPod(pass, name, job);
+  if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
+    await removePod(context, pod);
+  else if (gate === "closed" && (pod !== undefined || isReady(context.plan.status)))
+    return keepJobPod(context, name, job);
   return state;
 }
 
-async function syncAgent(pass: Pass, name: string, gate: Gate): Promise<JobState> {
-  const { object, desired, pods } = pass.objects;
+async function syncAgent(context: ReconcileContext, name: string, gate: Gate): Promise<JobState> {
+  const { object, desired, pods } = context.objects;
   const { backup } = object.spec;
-  const pod = findJobPod(pass, name);
-  if (pass.plan.mode !== "Reconcile") return jobStateOf(pod);
+  const pod = findJobPod(context, name);
+  if (context.plan.mode !== "Reconcile") return jobStateOf(pod);
   // A lost node never confirms the deletion. Two agents at once are safe.
-  if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < pass.times.wallMs) await removePod(pass, pod, 0);
+  if (Date.parse(pod?.metadata?.deletionTimestamp ?? "") < context.times.wallMs) await removePod(context, pod, 0);
   else if (backup === undefined || desired.suspend || (gate !== "open" && gate !== "unknown"))
-    await removePod(pass, pod);
+    await removePod(context, pod);
   else if (gate === "open" && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
-    return keepJobPod(pass, name, agentJob(backup));
+    return keepJobPod(context, name, agentJob(backup));
   return jobStateOf(pod);
 }
 
-async function removePod({ deps, writer }: Pass, pod: Pod | undefined, graceSeconds?: number): Promise<void> {
+async function removePod(
+  { deps, writer }: ReconcileContext,
+  pod: Pod | undefined,
+  graceSeconds?: number,
+): Promise<void> {
   if (pod === undefined) return;
   for (const { object, reason } of await attempt(objectKey(pod), () =>
     writer.remove(RESOURCES.pods, pod, graceSeconds),
@@ -99,9 +105,9 @@ async function removePod({ deps, writer }: Pass, pod: Pod | undefined, graceSeco
 }
 
 async function pollAgent(
-  { deps, memory, times: { nowMs } }: Pass,
+  { deps, memory, times: { nowMs } }: ReconcileContext,
   pod: Pod | undefined,
-): Promise<ClusterMemory["agent"]> {
+): Promise<ReconcilerState["agent"]> {
   const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
   const last = memory.agent?.podUid === podUid ? memory.agent : undefined;
   if (ip === undefined || (last !== undefined && nowMs - last.atMs < POLL_MS)) return last;

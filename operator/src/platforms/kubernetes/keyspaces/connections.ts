@@ -1,7 +1,7 @@
 import type { KeyspaceAdmin } from "@rhea/client";
 import { isRheaReady } from "../readiness.js";
 import type { ClusterObjects } from "../cluster-objects.js";
-import { ClusterMemory } from "../reconciler-state.js";
+import { ReconcilerState } from "../reconciler-state.js";
 import { canAnswer, pdCalls } from "../pd-connection.js";
 
 type Deps = Parameters<typeof pdCalls>[0];
@@ -9,7 +9,7 @@ type Deps = Parameters<typeof pdCalls>[0];
 /** One connection to each cluster, for all its keyspaces. It is not that of the cluster's own passes, which drop theirs at every failure. */
 export class Connections {
   readonly #deps: Deps;
-  readonly #clusters = new Map<string, { readonly places: string; readonly memory: ClusterMemory }>();
+  readonly #clusters = new Map<string, { readonly places: string; readonly memory: ReconcilerState }>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -28,7 +28,7 @@ export class Connections {
     let known = this.#clusters.get(key);
     if (known?.places !== places) {
       this.drop(key);
-      known = { places, memory: new ClusterMemory(identity.uid) };
+      known = { places, memory: new ReconcilerState(identity.uid) };
       this.#clusters.set(key, known);
     }
     return pdCalls(this.#deps, objects, known.memory).keyspaces;

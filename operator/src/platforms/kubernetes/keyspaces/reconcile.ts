@@ -6,7 +6,7 @@ import { KEYSPACE_FINALIZER, keyspaceSecretNames } from "../../../specs/index.js
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from "../deps.js";
 import { describeError } from "../pd-connection.js";
-import { Writer, endsPass, isNamespaceEnding } from "../writer.js";
+import { Writer, abortsReconcile, isNamespaceTerminating } from "../writer.js";
 import type { Connections } from "./connections.js";
 import { executeStep, writeStatus, type Means } from "./execute.js";
 import {
@@ -93,7 +93,7 @@ export async function reconcileKeyspace(
     const fresh = await lookAgain(deps, means, seen, cluster);
     return fresh === undefined ? { requeueAfterMs: WAITING_MS } : await act(means, fresh);
   } catch (error) {
-    if (isNamespaceEnding(error)) return { requeueAfterMs: UNKNOWN_MS }; // the object is about to be deleted
+    if (isNamespaceTerminating(error)) return { requeueAfterMs: UNKNOWN_MS }; // the object is about to be deleted
     throw error;
   }
 }
@@ -190,7 +190,7 @@ async function act(means: Means, first: ObservedKeyspace): Promise<{ readonly re
       const error = RheaError.from(thrown);
       // Somebody was faster, which the next look shows.
       const isRace = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS";
-      if (!isRace && !endsPass(error))
+      if (!isRace && !abortsReconcile(error))
         await writeStatus(means, seen, verdict("ChangeFailed", `${next.kind}: ${describeError(error)}`));
       throw error;
     }

@@ -51,7 +51,7 @@ function ask(route: Route, path: string, request: Uint8Array): Promise<Uint8Arra
   });
 }
 
-/** The same without gRPC's prefix. */
+/** Makes a unary call and resolves to the encoded response. Rejects with an EtcdError. */
 export async function callUnary(route: Route, path: string, request: Uint8Array): Promise<Uint8Array> {
   return (await ask(route, path, request)).subarray(PREFIX_BYTES);
 }
@@ -63,9 +63,9 @@ export class Renewals implements CallListener {
   readonly #tenant: Tenant;
   readonly #reservation: MemoryBudget;
   readonly #onOver: () => void;
-  /** One place for each unanswered request. */
+  /** One element per unanswered request. */
   readonly #queue = new Queue<Renewal>();
-  /** Those that have not begun, by their request. */
+  /** Renewals that have not started, by request. */
   readonly #waiting = new Map<string, Renewal>();
   readonly #inFlight = new Set<string>();
   #isBlocked = false;
@@ -82,7 +82,7 @@ export class Renewals implements CallListener {
   }
 
   onMessage(bytes: Uint8Array): void {
-    // A request has 22 bytes at most; the rest of a longer one would only be kept.
+    // A valid request has at most 22 bytes. A longer one is replaced by a malformed one, to save memory.
     const request = bytes.length > 64 ? "\xff" : toLatin1(bytes);
     const renewal = this.#waiting.get(request) ?? { requests: 0 };
     if (
@@ -109,14 +109,14 @@ export class Renewals implements CallListener {
 
   onCancel(): void {
     this.#state = "over";
-    // Those under way go on, and count until they end.
+    // Renewals in flight continue, and keep their reservation until they end.
     this.#reservation.release(this.#reservation.usedBytes - CALL_BYTES * this.#inFlight.size);
     this.#queue.clear();
     this.#waiting.clear();
     this.#onOver();
   }
 
-  /** The store stops. The stream ends once it has had an answer: Go's client goes on elsewhere, but does not repeat a single renewal. */
+  /** Called at shutdown. The stream ends after its first response, because Go's client does not retry KeepAliveOnce. */
   leave(): void {
     this.#isLeaving = true;
     this.#advance();

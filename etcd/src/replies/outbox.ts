@@ -5,6 +5,7 @@ import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import { laterLane } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
+import { unpooled } from "../unpooled.js";
 import type { Backlog, Waiting } from "./backlog.js";
 import { ReplyReader, type Reply } from "./reply.js";
 
@@ -12,6 +13,18 @@ import { ReplyReader, type Reply } from "./reply.js";
 const SHORT_BYTES = 16 << 10;
 /** Responses up to this size, such as those to puts and renewals, bypass the relay stream's per-keyspace limit. */
 const TINY_BYTES = 256;
+/** The largest response whose values may be preloaded. */
+const MAX_PRELOAD_BYTES = 16 << 20;
+
+/** The response that is partly sent. */
+interface Sending {
+  readonly reply: Reply;
+  /** Undefined if it is dropped. */
+  reader: ReplyReader | undefined;
+  /** Its reserved memory, including `preloaded`. */
+  weight: number;
+  preloaded?: Map<Version, Uint8Array>;
+}
 
 /** The replica that answers. */
 export interface Sender {
@@ -29,12 +42,14 @@ export class Outbox implements Waiting {
   readonly call: ReplicaCall;
   /** Called whenever the queue becomes empty, and once when the call ends. */
   onFlushed: (() => void) | undefined;
+  /** Called just before a response's first byte is sent. Returns that response, a short replacement, or undefined to drop it. */
+  beforeSend: ((reply: Reply) => Reply | undefined) | undefined;
   /** No other replica could finish the call: it has proposed a write, or begun its answer. Never set for a watch. */
   isBound = false;
   readonly #sender: Sender;
   readonly #isOfWatch: boolean;
   readonly #replies = new Queue<Reply>();
-  #sending: { readonly reply: Reply; readonly reader: ReplyReader } | undefined;
+  #sending: Sending | undefined;
   #bytes = 0;
   #weight = 0;
   #state: "open" | "ending" | "over" = "open";
@@ -111,6 +126,29 @@ export class Outbox implements Waiting {
     this.onFlushed?.();
   }
 
+  get current(): Reply | undefined {
+    return this.#sending?.reply;
+  }
+
+  /**
+   * Reads the current response's versions below a revision into memory, so that it can be finished after compaction has deleted them. Does nothing
+   * if memory is short.
+   */
+  preload(belowRevision: number): void {
+    const [sending, { backlog, read }] = [this.#sending, this.#sender];
+    if (sending === undefined || sending.reply.size > MAX_PRELOAD_BYTES) return;
+    if (sending.preloaded === undefined) {
+      const weight = sending.reply.size + sending.weight;
+      if (!backlog.hasCapacity || !backlog.add(this, weight)) return;
+      sending.weight += weight;
+      this.#weight += weight;
+      sending.preloaded = new Map();
+    }
+    for (const version of sending.reply.versions())
+      if (version.revision < belowRevision && !version.isSwept && !sending.preloaded.has(version))
+        sending.preloaded.set(version, unpooled(read(version)));
+  }
+
   onDrain(): void {
     this.#isBlocked = false;
     this.pump();
@@ -148,18 +186,25 @@ export class Outbox implements Waiting {
   #sendPiece(): void {
     this.#isBlocked = (this.#isOfWatch || this.#bytes > TINY_BYTES) && this.call.mayWrite?.() === false;
     if (this.#isBlocked) return;
-    if (this.#sending === undefined) {
-      const reply = this.#replies.shift();
-      if (reply === undefined) return;
-      this.#sending = { reply, reader: new ReplyReader(reply, this.#sender.read) };
-    }
-    const { reply, reader } = this.#sending;
-    this.#isBlocked = !this.call.write(reader.next());
+    const sending = this.#sending ?? this.#beginNext();
+    if (sending === undefined) return;
+    const { reply, reader } = sending;
+    if (reader !== undefined) this.#isBlocked = !this.call.write(reader.next());
     this.#hasMoved = true;
-    if (!reader.isDone || this.isOver) return;
+    if (reader?.isDone === false || this.isOver) return;
     this.#sending = undefined;
     this.#bytes -= reply.size;
-    this.#weight -= reply.weight;
-    this.#sender.backlog.remove(this, reply.weight, this.#weight === 0);
+    this.#weight -= sending.weight;
+    this.#sender.backlog.remove(this, sending.weight, this.#weight === 0);
+  }
+
+  #beginNext(): Sending | undefined {
+    const reply = this.#replies.shift();
+    if (reply === undefined) return undefined;
+    const sending: Sending = (this.#sending = { reply, reader: undefined, weight: reply.weight });
+    const sent = this.beforeSend === undefined ? reply : this.beforeSend(reply);
+    sending.reader =
+      sent && new ReplyReader(sent, (version) => sending.preloaded?.get(version) ?? this.#sender.read(version));
+    return this.#sending;
   }
 }

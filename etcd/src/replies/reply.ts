@@ -81,6 +81,14 @@ export class Reply {
     return this;
   }
 
+  /** The versions whose values are read when it is sent. */
+  *versions(): Iterable<Version> {
+    for (const part of this.parts) {
+      if (part instanceof Reply) yield* part.versions();
+      else if (typeof part !== "number" && !(part instanceof Uint8Array)) yield part;
+    }
+  }
+
   #reserve(size: number, weight: number): boolean {
     this.isTooLarge ||= this.size + size > MAX_SIZE || this.weight + weight > this.#maxBytes;
     if (this.isTooLarge) return false;

@@ -128,11 +128,37 @@ describe("a lease", () => {
     assert.equal(rig.log.entries.length - before, 1);
   });
 
-  it("can be renewed for three seconds after a time without a leader", async () => {
+  for (const isRestarted of [false, true])
+    it(`gets its full TTL after ${isRestarted ? "a restart of all stores" : "a lost quorum"}, also under a later leader`, async () => {
+      const rig = await leased();
+      rig.log.elect(0);
+      await rig.time.advance(20_000);
+      if (isRestarted) for (const storeId of [1, 2, 3]) rig.rebuild(storeId);
+      rig.log.elect(1);
+      await rig.time.advance(6_500);
+      rig.log.elect(2);
+      assert.equal((await rig.at(4).must("LeaseTimeToLive", { id: 7n })).ttl, 3);
+      assert.deepEqual([await keysAfter(rig, 3_400), await keysAfter(rig, 800)], [2, 0]);
+    });
+
+  it("gets its full TTL from the next leader if the first one after an outage fails", async () => {
     const rig = await leased();
     rig.log.elect(0);
     await rig.time.advance(20_000);
+    rig.log.isHeld = true;
     rig.log.elect(1);
+    await rig.time.advance(1_000);
+    rig.log.elect(2);
+    rig.log.isHeld = false;
+    assert.deepEqual([await keysAfter(rig, 9_900), await keysAfter(rig, 800)], [2, 0]);
+  });
+
+  it("can be renewed for three seconds after an ordinary election", async () => {
+    const rig = await leased();
+    await rig.time.advance(9_500);
+    rig.log.elect(0);
+    await rig.time.advance(1_000);
+    rig.log.elect(2);
     assert.deepEqual([await keysAfter(rig, 2_900), await keysAfter(rig, 700)], [2, 0]);
   });
 

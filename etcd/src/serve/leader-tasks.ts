@@ -5,19 +5,16 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import { KeyspaceState as Phase, toBytes } from "@rhea/proto";
-import { CompactionRequest, LeaseRequest } from "@rhea/proto/etcd";
+import { CompactionRequest } from "@rhea/proto/etcd";
 import type { Group } from "../host.js";
 import { numberOf, type Action } from "../state/commands.js";
 import { needsSweep } from "../state/compaction.js";
 import type { KeyspaceState } from "../state/keyspace-state.js";
-import { STEP_KEYS, perform, type Work } from "../work.js";
+import { LeaseExpiry } from "./lease-expiry.js";
 import type { Proposals } from "./proposals.js";
 
-/** A new leader ends no lease for so long: while there was none, nobody could renew. */
-const GRACE_MS = 3_000;
 /** Concurrent sweeps when the proposal queue is full. They then delete twice as many rows as writes can add. */
 const SWEEPS_AT_ONCE = 4;
-const EXPIRIES_AT_ONCE = 256;
 /** How often auto-compaction runs per retention period. */
 const COMPACTIONS_PER_RETENTION = 10;
 
@@ -31,30 +28,25 @@ interface Dependencies {
 
 export class LeaderTasks {
   readonly #deps: Dependencies;
+  readonly #leases: LeaseExpiry;
   /** Samples of the revision over time, oldest first. Every replica records them, because it may become leader. */
   #samples: { readonly atMs: number; readonly revision: number }[] = [];
   /** The ID of the sampled keyspace, which may be deleted and recreated between two ticks. */
   #sampledId = 0;
-  #leading = { term: 0, sinceMs: 0 };
   #isSweeping = false;
-  #isExpiring = false;
 
-  constructor(deps: Dependencies) {
+  constructor(deps: Dependencies, nowMs: number) {
+    this.#leases = new LeaseExpiry(deps, (action, request) => this.#propose(action, request), nowMs);
     this.#deps = deps;
   }
 
   tick(nowMs: number): void {
-    const { state, group, tenant } = this.#deps;
+    const { state } = this.#deps;
     this.sweep();
+    this.#leases.tick(nowMs);
     if (state.record.state !== Phase.KEYSPACE_SERVING) return;
     if (this.#sampledId !== state.record.id) [this.#samples, this.#sampledId] = [[], state.record.id];
     this.#autoCompact(nowMs);
-    if (!group.isLeader) return;
-    if (this.#leading.term !== group.term) this.#leading = { term: group.term, sinceMs: nowMs };
-    const isInGrace = nowMs - this.#leading.sinceMs < GRACE_MS;
-    if (this.#isExpiring || group.now() < state.earliestLeaseEnd || isInGrace) return;
-    this.#isExpiring = true;
-    perform(tenant, this.#expire(), () => undefined, { lane: "leases" });
   }
 
   /** Proposes sweeps, if any are due and none is in flight. */
@@ -83,24 +75,6 @@ export class LeaderTasks {
     const { atMs, revision } = samples[0] ?? { atMs: nowMs, revision: 0 };
     if (group.isLeader && nowMs - atMs >= historyMs && revision > Math.max(1, state.record.compactedRevision))
       void this.#propose("compact", toBytes(CompactionRequest, { revision }));
-  }
-
-  *#expire(): Work<void> {
-    const { state, group } = this.#deps;
-    const now = group.now();
-    let [seen, expiries] = [0, [] as Promise<boolean>[]];
-    // Leases that are granted meanwhile lower it by themselves.
-    state.earliestLeaseEnd = Infinity;
-    for (const { id, endsAt } of state.leases.values()) {
-      state.earliestLeaseEnd = Math.min(state.earliestLeaseEnd, endsAt);
-      if (endsAt <= now) expiries.push(this.#propose("expireLease", toBytes(LeaseRequest, { id })));
-      if (expiries.length === EXPIRIES_AT_ONCE) {
-        yield Promise.all(expiries);
-        expiries = [];
-      } else if (++seen % STEP_KEYS === 0) yield;
-    }
-    yield Promise.all(expiries);
-    this.#isExpiring = false;
   }
 
   /** Resolves to false on failure. The next tick retries. */

@@ -100,7 +100,7 @@ export class Replica implements Watched {
     this.backlog.onCapacity = () => this.hub.wake();
     this.proposals = new Proposals(group, this.tenant, this.host.clock, new WriteWindow());
     this.urgent = new Proposals(group, this.tenant, this.host.clock);
-    this.#leaderTasks = new LeaderTasks(this);
+    this.#leaderTasks = new LeaderTasks(this, this.host.clock.monotonicMs());
     // Loading ends only once the entries committed meanwhile are applied.
     const onCaughtUp = () => this.#isClosed || group.setLoading(false);
     this.health = new ReplicaHealth({
@@ -346,6 +346,8 @@ export class Replica implements Watched {
       }
       // At once: the next command may create another keyspace of this name, or write what somebody may no longer see.
       if (state.record !== record) yield* this.#reauthorize(record);
+      if (state.record.compactedRevision === record.compactedRevision) continue;
+      for (const stream of this.streams) if (stream.preloadCompacted()) yield;
     }
     publish();
     this.isApplying = false;

@@ -18,6 +18,7 @@ export interface WatchFilter {
 export interface Page {
   /** Incomplete if `isTooLarge`. */
   readonly events: Reply;
+  readonly firstRevision: number;
   /** The revision of its last event. */
   readonly revision: number;
   readonly isFragment: boolean;
@@ -41,7 +42,7 @@ export function* pagesOf(
   host: Pick<Host, "heapLimitBytes">,
 ): Work<Page[]> {
   const pages: Page[] = [];
-  let [events, revision] = [Reply.onHeapOf(host), 0];
+  let [events, firstRevision, revision] = [Reply.onHeapOf(host), 0, 0];
   for (const [at, { version, previous }] of changes.entries()) {
     if (at % STEP_KEYS === STEP_KEYS - 1) yield;
     const isDeletion = version.count === 0;
@@ -51,13 +52,14 @@ export function* pagesOf(
     const isFragment = version.revision === revision;
     const isFull = events.size + event.size > PAGE.bytes || events.weight > PAGE.weight;
     if (events.size > 0 && isFull && (!isFragment || filter.takesFragments)) {
-      pages.push({ events, revision, isFragment });
+      pages.push({ events, firstRevision, revision, isFragment });
       events = Reply.onHeapOf(host);
     }
+    if (events.size === 0) firstRevision = version.revision;
     events.inline(11, event);
     revision = version.revision;
   }
-  if (events.size > 0) pages.push({ events, revision, isFragment: false });
+  if (events.size > 0) pages.push({ events, firstRevision, revision, isFragment: false });
   return pages;
 }
 

@@ -283,7 +283,7 @@ export class WatchHub {
       const events = yield* readOnce(page.events, (version) => this.#deps.state.read(version));
       return [{ ...page, events, isRead: true }];
     } catch (error) {
-      // That must end only the calls of these watchers.
+      // Each stream cancels its own watcher when it finds the values gone.
       if (error === ERRORS.overtaken) return pages;
       throw error;
     }

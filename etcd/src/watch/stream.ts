@@ -48,6 +48,21 @@ interface OwnWatcher extends Watcher {
   readonly startRevision: number;
   readonly wantsProgress: boolean;
   hadEvents: boolean;
+  /** It was cancelled because a queued response was compacted, so its later responses are dropped. */
+  isOvertaken: boolean;
+}
+
+/** A queued response for one watcher. */
+class WatcherReply extends Reply {
+  readonly watcher: OwnWatcher;
+  /** The revision of its first event, if it has any. */
+  readonly firstRevision: number;
+
+  constructor(watcher: OwnWatcher, firstRevision = Infinity) {
+    super();
+    this.watcher = watcher;
+    this.firstRevision = firstRevision;
+  }
 }
 
 /** Above this many unsent bytes, the stream's watchers become unsynced. */
@@ -85,6 +100,7 @@ export class WatchStream implements CallListener, Listener {
     this.#reservation = replica.tenant.budgets.requests.child();
     this.outbox = new Outbox(call, replica, true);
     this.outbox.onFlushed = () => (this.outbox.isOver ? this.#close() : this.#advance());
+    this.outbox.beforeSend = (reply) => (reply instanceof WatcherReply ? this.#unlessCompacted(reply) : reply);
     replica.streams.add(this);
   }
 
@@ -138,8 +154,10 @@ export class WatchStream implements CallListener, Listener {
   }
 
   deliver(watcher: OwnWatcher, pages: readonly Page[]): void {
-    for (const { events, revision, isFragment } of pages) {
-      const response = new Reply().field(1, this.#replica.header(revision)).raw(watcher.label);
+    for (const { events, firstRevision, revision, isFragment } of pages) {
+      const response = new WatcherReply(watcher, firstRevision)
+        .field(1, this.#replica.header(revision))
+        .raw(watcher.label);
       if (response.number(7, Number(isFragment)).raw(events).isTooLarge) {
         // Report it as a compaction, after which clients relist.
         const cancelReason = `rhea: revision ${revision} has too many events for one response: watch with fragments`;
@@ -156,6 +174,15 @@ export class WatchStream implements CallListener, Listener {
     this.#remove(watcher, { compactRevision: Math.max(1, this.#replica.state.record.compactedRevision) });
   }
 
+  /** Call it when the compacted revision rises, before rows are deleted: a partly sent response cannot be withdrawn. Returns whether there was one. */
+  preloadCompacted(): boolean {
+    const { current } = this.outbox;
+    const { compactedRevision } = this.#replica.state.record;
+    if (!(current instanceof WatcherReply) || current.firstRevision > compactedRevision) return false;
+    this.outbox.preload(compactedRevision);
+    return true;
+  }
+
   onProgress(revision: number): boolean {
     const isTold = (watcher: OwnWatcher) => this.#mayNotify(watcher, revision);
     if (this.#watchers.size === 0) this.#asked = undefined;
@@ -170,7 +197,7 @@ export class WatchStream implements CallListener, Listener {
       this.#owesPeriodic = false;
       for (const watcher of this.#watchers.values()) {
         if (watcher.wantsProgress && !watcher.hadEvents && isTold(watcher) && this.hasCapacity)
-          this.#send({ watchId: watcher.id }, revision);
+          this.#sendTo(watcher, {}, revision);
         watcher.hadEvents = false;
       }
     }
@@ -335,6 +362,7 @@ export class WatchStream implements CallListener, Listener {
       takesFragments: request.fragment,
       wantsProgress: request.progressNotify,
       hadEvents: false,
+      isOvertaken: false,
       isRemoved: false,
     };
     this.outbox.queue(this.#response({ watchId: id, created: true, isBookmark: isResumed }, revision));
@@ -349,7 +377,29 @@ export class WatchStream implements CallListener, Listener {
     if (watcher === undefined) return;
     this.#watchers.delete(watcher.id);
     this.#replica.hub.remove(watcher);
-    this.#send({ ...why, watchId: watcher.id, canceled: true });
+    this.#sendTo(watcher, { ...why, canceled: true });
+  }
+
+  /** Replaces a response whose values are gone by its watcher's cancellation. The stream's other watchers continue. */
+  #unlessCompacted(reply: WatcherReply): Reply | undefined {
+    const { watcher, firstRevision } = reply;
+    const { hub, state } = this.#replica;
+    const compactRevision = state.record.compactedRevision;
+    if (watcher.isOvertaken) return undefined;
+    if (firstRevision > compactRevision) return reply;
+    if (![...reply.versions()].some(({ isSwept }) => isSwept)) {
+      this.outbox.preload(compactRevision);
+      return reply;
+    }
+    watcher.isOvertaken = true;
+    if (!watcher.isRemoved) this.#watchers.delete(watcher.id);
+    hub.remove(watcher);
+    if (this.#asked !== undefined) hub.notifyProgress(this);
+    return this.#response({ watchId: watcher.id, canceled: true, compactRevision });
+  }
+
+  #sendTo(watcher: OwnWatcher, response: WatchResponseInit, revision?: number): void {
+    this.outbox.send(new WatcherReply(watcher).raw(this.#response({ ...response, watchId: watcher.id }, revision)));
   }
 
   #send(response: WatchResponseInit, revision?: number): void {

@@ -1,7 +1,6 @@
 /**
- * api: the RheaCluster, RheaStore and RheaKeyspace objects. Types, schemas and rules are generated from `crds/*.yaml`; here stands what a platform
- * without an API server needs beside them: reading a file, checking it as the API server would, filling in defaults. Called by the
- * process platform and by tools that check a file. It changes nothing and knows nothing of a running cluster.
+ * api: the custom resources. Types, schemas and CEL rules are generated from `crds/*.yaml`. This folder adds defaulting, and for local clusters, which
+ * have no API server, the parsing and validation of manifests. It knows nothing of a running cluster.
  */
 /** @public Released. */
 export { parseClusterFile } from "./cluster-file.js";

@@ -1,4 +1,4 @@
-/** What the operator tells its processes, on every platform. Pods get it as flags, local processes as YAML. */
+/** Derives the configuration of stores and PD members from the spec. Pods get it as flags, local processes as YAML. */
 import { Document } from "yaml";
 import { flagName } from "@rhea/common";
 import { CLUSTER_SETTINGS, type ClusterSettingName } from "@rhea/proto";
@@ -34,7 +34,7 @@ export function pdSettings(desired: DesiredCluster): ProcessSettings {
   const keyed = Object.entries(clusterSettings(desired)).map(([name, value]) => {
     const row = CLUSTER_SETTINGS[name as ClusterSettingName];
     const isNew = /^(learners|merge|locationLabels|isolationLevel)/.test(name);
-    // The plan sets the limit of splits by load before a region can have stayed hot.
+    // The plan sets the load-split threshold at run time, before any region could reach it.
     if ((isNew && value === row.default) || name === "loadSplitKeysPerSecond") return [row.key, undefined] as const;
     return [row.key, name === "locationLabels" ? desired.locationLabels : value] as const;
   });

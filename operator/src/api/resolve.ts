@@ -1,3 +1,4 @@
+/** Applies the defaults to a RheaCluster, which gives the desired state for the planner and the object builders. */
 import { defined } from "../defined.js";
 import type {
   AutoscaleSpec,
@@ -18,7 +19,7 @@ import type {
 } from "./gen/rhea-cluster.js";
 import { quantityBytes } from "./quantity.js";
 
-/** A volume of every process of one kind. */
+/** The volume that each store, or each PD member, gets. */
 export interface DesiredStorage {
   /** As the user wrote it, a Kubernetes quantity. */
   readonly size: string;
@@ -28,7 +29,7 @@ export interface DesiredStorage {
   readonly metadata?: MetadataSpec;
 }
 
-/** Where processes of one kind may run, and with what. */
+/** Scheduling and resources of the stores' or PD's pods. */
 export interface DesiredPod {
   readonly resources: {
     readonly requests: Readonly<Record<string, string>>;
@@ -61,7 +62,7 @@ export interface DesiredAutoscale {
   readonly cooldownMs: number;
   /** Stores added or removed by one change. */
   readonly maxStep: number;
-  /** Plan: says what it would do, and does nothing. */
+  /** Plan: only reports its decisions. */
   readonly mode: "Auto" | "Plan";
 }
 
@@ -105,7 +106,7 @@ export interface DesiredCluster {
   readonly regionMaxKeys: number;
   readonly loadSplitKeysPerSecond: number;
   readonly merge: Required<MergeSpec>;
-  /** Store labels that tell failure domains, widest first. */
+  /** Store labels that identify failure domains, widest first. */
   readonly locationLabels: readonly string[];
   /** One of them, or empty. */
   readonly isolationLevel: string;
@@ -116,7 +117,7 @@ export interface DesiredCluster {
   readonly raft: { readonly tickMs: number; readonly electionTicks: number; readonly heartbeatTicks: number };
   readonly operationLimit: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
-  /** Of mode Paused. `untilMs`: Unix time after which it counts as Reconcile; absent: until the user says so. */
+  /** For mode Paused. `untilMs`: Unix time at which the pause expires; absent: never. */
   readonly pause?: { readonly untilMs?: number; readonly reason: string };
   readonly suspend: boolean;
   readonly deletionPolicy: "Retain" | "Delete";
@@ -134,14 +135,14 @@ export interface DesiredCluster {
 
 const TOPOLOGY_KEYS = ["topology.kubernetes.io/zone", "kubernetes.io/hostname"] as const;
 const DAY_MS = 86_400_000;
-/** As a store has them by itself. */
+/** The store's own defaults. */
 export const DEFAULT_CHANGELOG = { keepSeconds: 3_600, maxBytes: 256 * 2 ** 20 } as const;
 const DEFAULT_MERGE = { maxBytes: 20 * 2 ** 20, maxKeys: 200_000, afterSeconds: 1_800, limit: 8 };
 const PD_REQUESTS = { cpu: "100m", memory: "128Mi" };
 const STORE_REQUESTS = { cpu: "100m", memory: "256Mi" };
 const STORAGE_SIZE = "10Gi";
 
-/** What the platform knows and the cluster does not say. */
+/** Defaults that come from the operator's configuration. */
 export interface ResolveOptions {
   /** Image of the operator, whose repository `spec.version` is a tag of. Absent on a platform without images. */
   readonly defaultImage?: string;
@@ -213,7 +214,7 @@ export function resolveCluster(
   };
 }
 
-/** The image with another tag: a digest names one image only, so it goes. */
+/** Replaces the default image's tag, and drops its digest. */
 function imageOf(version: string | undefined, defaultImage: string | undefined): string | undefined {
   if (version === undefined || defaultImage === undefined) return undefined;
   const withoutDigest = defaultImage.split("@", 1)[0] ?? "";

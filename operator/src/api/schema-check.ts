@@ -1,3 +1,4 @@
+/** Validates manifests against the CRDs' OpenAPI schemas with Ajv, for local clusters, and words the errors for users. */
 import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { BACKUP_KIND, RHEA_BACKUP_SCHEMA } from "./gen/rhea-backup.js";

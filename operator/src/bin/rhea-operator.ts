@@ -1,4 +1,4 @@
-/** rhea-operator: keeps the Rhea clusters of a Kubernetes as their RheaCluster objects describe them. See operator/README.md. */
+/** The entry point of `rhea-operator`, which reconciles Rhea's custom resources on Kubernetes. */
 import { hostname } from "node:os";
 import { RheaError, type LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";

@@ -1,6 +1,3 @@
-/**
- * The operator's door to the machine: local clusters of processes. Used by `npm start`, the smoke test and the benchmarks. Pure parts are
- * in the index of the package.
- */
+/** Runs clusters of local processes, for `npm start`, end-to-end tests and benchmarks. The package's main index has the pure parts. */
 export { pickPort, startLocalCluster } from "../platforms/process/index.js";
 export type { LocalCluster, LocalStatus, ProcessRow } from "../platforms/process/index.js";

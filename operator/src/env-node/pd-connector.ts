@@ -1,4 +1,4 @@
-/** Connections to PD with certificates that come as text: the network takes files, which it reads again when they change. */
+/** Connects the operator to a placement driver (PD) with credentials from a Secret. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import type { PdTarget } from "../platforms/kubernetes/index.js";
 
 const TIMEOUT_MS = 3_000;
 
-/** Makes the calls to a PD. Certificates lie in a directory of its own, for this user only, until they are closed. */
+/** Creates an admin client. The transport takes only files, so the PEM texts go into a private temporary directory until `close()`. */
 export function connectPd({ addresses, clusterId, dial, tls }: PdTarget): Admin {
   const directory = tls === undefined ? undefined : mkdtempSync(join(tmpdir(), "rhea-pd-"));
   const write = (name: string, text: string): string => {

@@ -1,4 +1,4 @@
-/** One call of the API: attempts, credentials, time budget. */
+/** Runs one Kubernetes API call with a deadline, retries with backoff, and a credential refresh after a 401. client-node does not retry. */
 import type { IncomingMessage } from "node:http";
 import { RheaError, type Environment } from "@rhea/common";
 import type { KubeEndpoint } from "./endpoint.js";
@@ -14,14 +14,14 @@ import {
 } from "./http.js";
 import { errorOfResponse, excerpt } from "./kube-error.js";
 
-/** Told after each attempt, for metrics. */
+/** Reported after each attempt, for metrics. */
 export interface RequestReport {
   /** get, list, watch, create, apply, patch, update, delete or log. */
   readonly verb: string;
   readonly method: string;
-  /** HTTP status; 0 when there was no answer. */
+  /** HTTP status; 0 if there was no response. */
   readonly status: number;
-  /** Until the head of the answer. */
+  /** Time to the response headers. */
   readonly seconds: number;
   /** Host and port of the API server. */
   readonly host: string;
@@ -36,8 +36,8 @@ export interface Call {
   readonly contentType?: string;
   readonly accept?: string;
   /**
-   * Which failures are tried again within the budget: `all` = 429, 5xx and broken connections (the call may be made twice without
-   * harm); `unapplied` = only what surely had no effect; `none` = the caller has its own rhythm.
+   * Which failures are retried. `all`: 429, 5xx and connection errors, for idempotent calls. `unapplied`: only those known to have had no effect.
+   * `none`: the caller retries.
    */
   readonly retry: "all" | "unapplied" | "none";
   /** Milliseconds for the whole call, attempts and waits included. */
@@ -52,7 +52,7 @@ export interface KubeClientOptions extends Pick<Environment, "clock" | "schedule
   readonly onRequest?: (report: RequestReport) => void;
   /** Called with each Warning header of the API server: deprecated fields, unknown fields. */
   readonly onWarning?: (warning: string) => void;
-  /** Bytes above which an answer is refused. Default 64 MiB. */
+  /** Larger responses are rejected. Default 64 MiB. */
   readonly maxResponseBytes?: number;
 }
 
@@ -64,7 +64,7 @@ export interface CallContext extends KubeClientOptions {
 const FIRST_BACKOFF_MS = 200;
 const MAX_BACKOFF_MS = 5_000;
 
-/** Makes a call and returns the text of its answer. Throws as the index of this folder lists. */
+/** Returns the response body. index.ts lists the errors. */
 export async function callText(context: CallContext, call: Call): Promise<string> {
   const scope = openScope(context.scheduler, call.timeoutMs, call.signal, `${call.method} ${call.path}`);
   try {
@@ -76,7 +76,7 @@ export async function callText(context: CallContext, call: Call): Promise<string
   }
 }
 
-/** Makes a call and returns its answer's JSON. Throws KUBE_API when it is none. */
+/** Returns the parsed response body. Throws KUBE_API if it is not JSON. */
 export async function callJson(context: CallContext, call: Call): Promise<unknown> {
   const text = await callText(context, call);
   try {
@@ -88,7 +88,7 @@ export async function callJson(context: CallContext, call: Call): Promise<unknow
   }
 }
 
-/** Opens a stream: the budget ends with the head of the answer, the caller's signal holds on. The caller closes the scope. */
+/** Opens a stream. The timeout ends with the response headers, while the caller's signal still applies. The caller closes the scope. */
 export async function openStream(
   context: CallContext,
   call: Call,
@@ -127,7 +127,7 @@ async function withAttempts<R>(
     }
     refresh = error.details.kube?.httpStatus === 401 && mayRefresh;
     if (refresh) {
-      // A token or plugin credential that ran out: once with new ones, whatever the verb, for a 401 has no effect.
+      // The credential may have expired. A 401 has no effect, so any verb can be retried once.
       mayRefresh = false;
       continue;
     }
@@ -143,7 +143,7 @@ function shouldRetry(call: Call, error: RheaError): boolean {
   if (call.retry === "none") return false;
   switch (error.code) {
     case "SERVER_BUSY":
-      return true; // turned away before it was looked at
+      return true; // rejected before it was processed
     case "UNAVAILABLE":
       return call.retry === "all" || error.details.maybeApplied !== true;
     case "KUBE_API":

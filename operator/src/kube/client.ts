@@ -1,4 +1,7 @@
-/** The JSON client of the Kubernetes API. */
+/**
+ * A Kubernetes API client that passes JSON through unchanged. client-node's clients serialize through generated models, which drop unknown fields: a
+ * newer or misspelt field of a user's podTemplate would vanish instead of reaching the API server's strict validation.
+ */
 import { RheaError } from "@rhea/common";
 import { callJson, callText, openStream, type Call, type CallContext, type KubeClientOptions } from "./call.js";
 import type { KubeEndpoint } from "./endpoint.js";
@@ -28,7 +31,7 @@ type Verb = keyof typeof METHODS;
 export interface CallOptions {
   /** Ends the call with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds for the whole call with its repetitions. Default 30,000. */
+  /** Milliseconds for the whole call, including retries. Default 30,000. */
   readonly timeoutMs?: number;
 }
 
@@ -44,7 +47,7 @@ export type ListOptions = CallOptions & Selection;
 /** A page of a list, or the whole. */
 export interface KubePage<T extends KubeObject> {
   readonly items: readonly T[];
-  /** From here a watch goes on. The same for all pages of a list. */
+  /** The version to watch from. The same for all pages of a list. */
   readonly resourceVersion: string;
 }
 
@@ -73,18 +76,17 @@ export interface DeleteOptions extends CallOptions {
 }
 
 /**
- * Reads and writes Kubernetes objects. Every call is bounded in time and size and throws RheaError (index.ts has the codes).
- * Reads, applies, patches and deletions are repeated within their time while the API server fails or is busy; creations
- * only when they surely had no effect.
+ * Reads and writes Kubernetes objects. Every call is bounded in time and size, and throws RheaError (index.ts has the codes). Calls are retried until
+ * their timeout, but a create only if it is known to have had no effect.
  */
 export interface KubeClient {
   /** Returns an object, or undefined where there is none. */
   find<T extends KubeObject>(resource: Resource<T>, key: ObjectKey, options?: CallOptions): Promise<T | undefined>;
-  /** Returns a whole list, read in pages; when they expire on the way, read again in one piece. */
+  /** Lists in pages. If the continue token expires, lists again without paging. */
   list<T extends KubeObject>(resource: Resource<T>, options?: ListOptions): Promise<KubePage<T>>;
   /**
-   * Yields events until the API server ends the watch. Throws when the connection breaks, when the watch is silent, when an event is
-   * malformed, and with what an ERROR event says. Never repeats by itself: that is the informer's part.
+   * Yields events until the API server ends the watch. Throws on a broken connection, an idle timeout, or a malformed or ERROR event. The informer
+   * retries.
    */
   watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>>;
   /** Creates an object. Throws ALREADY_EXISTS. */
@@ -108,7 +110,7 @@ export interface KubeClient {
   replace<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>, options?: CallOptions): Promise<T>;
   /** Deletes an object. `deleting`: it is still there, with finalizers or a grace period; `gone`: it is not, or never was. */
   delete(resource: Resource<KubeObject>, key: ObjectKey, options?: DeleteOptions): Promise<"deleting" | "gone">;
-  /** Returns the end of a pod's log. `previous`: of the run before. */
+  /** Returns the tail of a pod's log. `previous`: that of the previous container instance. */
   podLog(
     key: ObjectKey,
     options: CallOptions & {
@@ -117,7 +119,7 @@ export interface KubeClient {
       readonly container?: string | undefined;
     },
   ): Promise<string>;
-  /** Closes kept connections. Calls under way are the callers' to cancel. */
+  /** Closes keep-alive connections. Callers cancel their own calls. */
   close(): void;
 }
 

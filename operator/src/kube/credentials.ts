@@ -1,4 +1,4 @@
-/** Turns a kubeconfig's user into request headers and a client certificate. */
+/** Turns a kubeconfig's user into request headers and a client certificate. client-node would ignore `as-groups`, `as-uid` and `as-user-extra`. */
 import { existsSync } from "node:fs";
 import { KubeConfig } from "@kubernetes/client-node";
 import { RheaError } from "@rhea/common";

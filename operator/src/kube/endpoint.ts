@@ -1,4 +1,4 @@
-/** Where the API server is and how this process proves who it is. */
+/** The API server's address, with the credentials and HTTP agent for requests to it. */
 import type * as http from "node:http";
 import { isIP } from "node:net";
 import { checkServerIdentity } from "@rhea/common/env-node";
@@ -24,8 +24,8 @@ export interface KubeEndpoint {
   /** Namespace of the context, or of the pod's service account. Default `default`. */
   readonly namespace: string;
   /**
-   * Returns headers and agent for one request. Token files are read anew each time (projected tokens rotate). `refresh`: the last
-   * credentials were refused, so kubeconfig files are read again and credential plugins run again.
+   * Returns the headers and agent for one request. Token files are reread each time, because projected tokens rotate. After a 401, `refresh` also
+   * rereads the kubeconfig and reruns credential plugins.
    */
   connect(refresh?: boolean): Promise<KubeConnection>;
   close(): void;

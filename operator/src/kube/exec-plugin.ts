@@ -1,4 +1,7 @@
-/** Runs a credential plugin by the protocol client.authentication.k8s.io. */
+/**
+ * Runs a credential plugin by the protocol client.authentication.k8s.io. client-node's ExecAuth does not set KUBERNETES_EXEC_INFO, and captures stdin
+ * and stderr, so an interactive login cannot prompt.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { basename } from "node:path";

@@ -1,17 +1,17 @@
-/** One HTTP exchange with the API server: no retries, no meaning. */
+/** One cancellable HTTP request to the API server. call.ts adds retries and interprets the status. */
 import * as http from "node:http";
 import * as https from "node:https";
 import { RheaError, type Scheduler } from "@rhea/common";
 import type { KubeConnection } from "./endpoint.js";
 
-/** A signal that fires by the caller's wish or when time is up; its reason is the RheaError to throw. */
+/** Like a Go context: its signal aborts on cancellation or timeout, with the RheaError to throw as its reason. */
 export interface CallScope {
   readonly signal: AbortSignal;
-  /** Fires the signal with an error of the callee's. */
+  /** Aborts the signal with this error. */
   abort(error: RheaError): void;
   /** Ends the time limit; the caller's signal stays connected until {@link CallScope.close}. */
   stopTimer(): void;
-  /** Lets go of timer and caller's signal. */
+  /** Cancels the timer and detaches from the caller's signal. */
   close(): void;
 }
 
@@ -90,8 +90,8 @@ export interface HttpRequest {
 }
 
 /**
- * Sends a request and returns the answer once its head is there. When the signal fires later, the answer's stream is destroyed with
- * the signal's reason. Throws UNAVAILABLE when the connection fails (`details.maybeApplied` false if it was never made).
+ * Sends a request and resolves at the response headers. A later abort destroys the response stream. Throws UNAVAILABLE if the connection fails, with
+ * `details.maybeApplied` if the request may have been sent.
  */
 export function exchange(
   connection: KubeConnection,
@@ -139,7 +139,7 @@ export function exchange(
   });
 }
 
-/** Reads a whole answer. Throws KUBE_API over `maxBytes`, UNAVAILABLE when the connection breaks, else the signal's reason. */
+/** Reads the response body. Throws KUBE_API over `maxBytes`, UNAVAILABLE if the connection breaks, or the signal's reason. */
 export async function readBody(
   response: http.IncomingMessage,
   request: HttpRequest,

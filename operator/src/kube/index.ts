@@ -1,11 +1,12 @@
 /**
- * kube: the Kubernetes API, as much of it as an operator needs. Endpoint and credentials (by client-go's rules; client-node
- * provides only the port-forward and legacy auth providers), a JSON client, and informers. Called by the operator's Kubernetes platform,
- * by `runtime/` beside it and by `kubectl rhea`. It decides nothing: which object to write, and when, is the callers' part.
+ * kube: the Kubernetes API client and informers, for the operator and `kubectl rhea`. It has no reconcile logic.
+ *
+ * `@kubernetes/client-node` provides the object types, the port-forward protocol and legacy auth providers. Where a file replaces a part of it, the
+ * file's header says what version 1.4.0 lacks.
  *
  * Every call throws RheaError: KUBE_NOT_FOUND (404), KUBE_CONFLICT (409), ALREADY_EXISTS (409 on creation), KUBE_FORBIDDEN (401, 403),
- * KUBE_INVALID (400, 422: immutable fields, CEL rules), SERVER_BUSY (429), KUBE_API (5xx, 410, answers that make no sense), UNAVAILABLE
- * (connection), DEADLINE_EXCEEDED, CANCELLED. `details.kube` has status, reason and message of the answer.
+ * KUBE_INVALID (400, 422: immutable fields, CEL rules), SERVER_BUSY (429), KUBE_API (5xx, 410, malformed responses), UNAVAILABLE (connection),
+ * DEADLINE_EXCEEDED, CANCELLED. `details.kube` has the response's status, reason and message.
  */
 export { createKubeClient } from "./client.js";
 export type { CallOptions, KubeClient, KubePage, ListOptions, WatchOptions } from "./client.js";

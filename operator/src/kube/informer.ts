@@ -1,4 +1,7 @@
-/** A cache of one kind of object, kept by a list and a watch. */
+/**
+ * A list-and-watch cache of one kind, like client-go's informer. client-node's ListWatch stops at any error other than 410, reconnects without backoff,
+ * and cannot be made to relist, which expectations need. This one also runs on the simulator's clock.
+ */
 import { RheaError, type Clock, type Logger, type Rng, type Scheduler } from "@rhea/common";
 import type { KubeClient, KubePage, Selection } from "./client.js";
 import { delay } from "./http.js";
@@ -11,13 +14,13 @@ const FIRST_BACKOFF_MS = 800;
 const MAX_BACKOFF_MS = 30_000;
 /** A watch that ends sooner than this without an event counts as a failure: an API server or proxy that closes at once. */
 const SHORT_WATCH_MS = 1_000;
-/** After so many watches in a row that brought nothing, the version from which they start is no longer trusted. */
+/** Consecutive failures after which the resource version is no longer trusted. */
 const FAILURES_BEFORE_RELIST = 3;
-/** A watch that is silent for this long is cut and begun again. Bookmarks come about once a minute. */
+/** An idle watch is restarted after this long. Bookmarks come about once a minute. */
 const IDLE_TIMEOUT_MS = 180_000;
 const MIN_WATCH_SECONDS = 300;
 
-/** A change of the cache, told after it was made. */
+/** A change that has been applied to the cache. */
 export interface Change<T extends KubeObject> {
   readonly kind: "added" | "updated" | "deleted";
   /** `namespace/name`, or `name`. */
@@ -36,7 +39,7 @@ export interface InformerCounters {
   readonly events: number;
 }
 
-/** What reconciling reads. */
+/** The read side, for reconcilers. */
 export interface InformerView<T extends KubeObject> {
   readonly resource: Resource<T>;
   /** Objects by `namespace/name` (`name` for cluster-wide kinds). Never changed in place: an update is a new object. */
@@ -45,7 +48,7 @@ export interface InformerView<T extends KubeObject> {
   readonly resourceVersion: string;
   /** Whether a first whole list is in the store. */
   readonly hasSynced: boolean;
-  /** Lists anew, though the watch may be well; resolves when a list that began after this call is in the store. Rejects when the informer closes. */
+  /** Forces a relist. Resolves once a list started after this call is in the store; rejects if the informer closes. */
   relist(): Promise<void>;
 }
 
@@ -66,10 +69,9 @@ export interface InformerOptions<T extends KubeObject> extends Selection {
 }
 
 /**
- * A running cache. It lists the newest state, then watches from there. A watch that ends is begun again from the last version seen,
- * without a list; a failing one after a back-off of 0.8..30 s with jitter. It lists again when the version is gone (410), when a watch fell
- * silent, and when three watches in a row brought nothing. What vanished between two lists is told as deleted; what is gone and back under
- * another uid, as deleted and added.
+ * Lists, then watches. An ended watch resumes from the last resource version, after a jittered backoff of 0.8..30 s if it failed. It relists after a
+ * 410, an idle timeout or three consecutive failures. An object missing from a relist is reported as deleted, and one with a new uid as deleted and
+ * added.
  */
 export class Informer<T extends KubeObject> implements InformerView<T> {
   readonly resource: Resource<T>;
@@ -81,7 +83,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   #hasSynced = false;
   #resourceVersion = "";
   #consecutiveFailures = 0;
-  /** Cuts the watch or the wait under way, so that the loop looks again. */
+  /** Aborts the current watch or backoff. */
   #interrupt = new AbortController();
   #wantsRelist = true;
   #syncWaiters: Waiter[] = [];
@@ -180,7 +182,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   }
 
   async #list(): Promise<void> {
-    // Wishes that come while the list is on its way are for the next one.
+    // A relist requested during this list needs another one.
     const served = this.#relistWaiters;
     this.#relistWaiters = [];
     this.#wantsRelist = false;
@@ -231,7 +233,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
   async #listAndWatch(): Promise<void> {
     try {
       if (this.#wantsRelist) await this.#list();
-      // Counted from the watch alone: a list that goes well does not show that watches do.
+      // Only a successful watch resets the failure count: lists may work while watches fail.
       await this.#watch();
       this.#consecutiveFailures = 0;
     } catch (thrown) {
@@ -239,7 +241,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       const error = RheaError.from(thrown);
       this.#counters.failures += 1;
       this.#consecutiveFailures += 1;
-      // A watch would replay what minutes of silence hid, and listeners would act on each state that is long past.
+      // After an idle timeout, resuming would replay minutes of stale states to the listeners.
       const wasSilent = error.code === "DEADLINE_EXCEEDED";
       if (isGone(error) || wasSilent || this.#consecutiveFailures % FAILURES_BEFORE_RELIST === 0)
         this.#wantsRelist = true;
@@ -265,7 +267,7 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
     try {
       await delay(this.#options.scheduler, waitMs, this.#interrupt.signal);
     } catch {
-      // closed, or a relist was asked for: the loop looks
+      // Interrupted by close() or relist(), which the loop handles.
     }
   }
 

@@ -1,4 +1,4 @@
-/** What the API server's refusals mean. */
+/** Maps the Kubernetes API server's error responses to RheaErrors. */
 import { RheaError, type ErrorCode } from "@rhea/common";
 
 /** The parts of a `Status` object that are read. */
@@ -9,7 +9,7 @@ interface StatusBody {
   readonly details?: { readonly retryAfterSeconds?: unknown } | null;
 }
 
-/** Builds the error of an answer that is not 2xx. `body` is its text, a Status object or anything else; `what` names the request. */
+/** Builds the error for a non-2xx response. `body` may be a Status object or any text; `what` names the request. */
 export function errorOfResponse(
   what: string,
   httpStatus: number,
@@ -73,13 +73,13 @@ function parseStatus(body: string): StatusBody {
   }
 }
 
-/** Cuts a text for an error message. */
+/** Truncates a text for an error message. */
 export function excerpt(text: string): string {
   const line = text.replace(/\s+/g, " ").trim();
   return line.length <= 120 ? line : `${line.slice(0, 120)}… (${text.length} characters)`;
 }
 
-/** Whether the version asked for is no longer kept: HTTP 410, or an ERROR event that says so. */
+/** Whether the requested resource version has been compacted: HTTP 410, or the equivalent ERROR event. */
 export function isGone(error: unknown): boolean {
   const kube = error instanceof RheaError ? error.details.kube : undefined;
   return kube !== undefined && (kube.httpStatus === 410 || kube.reason === "Expired" || kube.reason === "Gone");

@@ -12,7 +12,7 @@ interface Tunnel {
   on?(event: "close" | "error", listener: () => void): void;
 }
 
-/** Joins a stream with a port of a pod. Resolves once the tunnel stands; `close` ends both sides. */
+/** Connects a stream to a pod's port. Resolves once the tunnel is open; `close` ends both sides. */
 type PortForwarder = (
   namespace: string,
   pod: string,
@@ -55,7 +55,7 @@ export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
   };
 }
 
-/** Gives a tunnel that comes too late back at once. client-node has no time limit of its own. */
+/** Adds the timeout that client-node lacks. A tunnel that opens too late is closed. */
 async function withinTime(opening: Promise<unknown>): Promise<Tunnel> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {

@@ -1,4 +1,7 @@
-/** Events of a watch: one JSON document a line, over chunks that know nothing of lines or characters. */
+/**
+ * Parses the newline-delimited JSON of a Kubernetes watch. client-node's Watch silently skips a line that it cannot parse, which would leave a cache
+ * stale, and has neither an idle timeout nor a size limit.
+ */
 import { RheaError } from "@rhea/common";
 import { errorOfEvent, excerpt } from "./kube-error.js";
 import type { KubeObject } from "./objects.js";

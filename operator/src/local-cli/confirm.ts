@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline/promises";
 import type { Readable, Writable } from "node:stream";
 
-/** Asks a question on a terminal. Only a written yes is one: Ctrl-C and Ctrl-D are a no. */
+/** Prompts for confirmation. Anything but y or yes declines, including Ctrl-C and Ctrl-D. */
 export async function confirm(question: string, input: Readable, output: Writable): Promise<boolean> {
   const terminal = createInterface({ input, output, terminal: true });
   try {

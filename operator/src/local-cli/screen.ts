@@ -4,22 +4,22 @@ const SHOWN_EVENTS = 6;
 const FALLBACK_COLUMNS = 120;
 const FALLBACK_ROWS = 50;
 
-/** Where a running cluster shows itself. */
+/** The terminal output of `rhea` while it runs a local cluster. */
 export interface Screen {
   /** Whether lines are redrawn in place: a terminal. */
   readonly isLive: boolean;
   /** Characters that fit in a line now. */
   columns(): number;
-  /** Tells of something that happened, with the time. */
+  /** Shows an event with a timestamp. */
   event(line: string): void;
   /** Shows lines instead of those drawn before. */
   draw(lines: readonly string[]): void;
   print(lines: readonly string[]): void;
-  /** Leaves what is drawn and goes on below it. */
+  /** Stops redrawing, and leaves the last frame on the screen. */
   close(): void;
 }
 
-/** Makes the screen: on a terminal a picture with the latest events below it, elsewhere one plain line per event. */
+/** On a terminal, redraws the status with the latest events below it. Otherwise prints one line per event. */
 export function createScreen(output: WriteStream): Screen {
   const isLive = output.isTTY;
   // A terminal that does not tell its size says 0.
@@ -59,7 +59,7 @@ export function createScreen(output: WriteStream): Screen {
   };
 }
 
-/** Cuts a line that would wrap: the picture is redrawn by counting its rows. */
+/** Truncates a line that would wrap, because redrawing counts rows. */
 function fit(line: string, columns: number): string {
   return line.length <= columns ? line : `${line.slice(0, columns - 1)}…`;
 }

@@ -1,3 +1,4 @@
+/** The planner's output: actions for a platform to execute, and the work that is blocked. */
 import type { clusterSettings } from "../api/index.js";
 import type { Host, PdConfig } from "./observed.js";
 
@@ -9,35 +10,32 @@ export interface StorePlacement {
   readonly hosts?: readonly Host[];
 }
 
-/** What an action does. Executors switch over it; every kind may be repeated without harm. */
+/** What an action does. Every kind is idempotent. */
 export type Step =
-  /** Starts a PD member that exists, with its own directory. `isFirst`: none has ever served, or nothing is left of all that have: it begins PD. */
+  /** Starts an existing PD member on its own directory. `isFirst`: it bootstraps PD, because no member has served or all have lost their data. */
   | { readonly kind: "startPd"; readonly name: string; readonly isFirst: boolean }
-  /** Makes the record of a new PD member and starts it; unless it is the first it joins those that are there. */
+  /** Creates and starts a PD member. Unless it is the first, it joins the existing members. */
   | { readonly kind: "addPd"; readonly name: string; readonly ordinal: number; readonly isFirst: boolean }
-  /** Takes a member out of PD's group. */
+  /** Removes a member from PD's raft group. */
   | { readonly kind: "removePdMember"; readonly name: string }
-  /** Deletes the record and the directory of a PD member that is out of PD's group. */
+  /** Deletes the record and directory of a removed PD member. */
   | { readonly kind: "deletePd"; readonly name: string }
   | { readonly kind: "transferPdLeader"; readonly toName: string }
-  /** Keeps leaders off a store for `ttlMs`; renewed while it is needed, so that nothing is left behind. */
+  /** Keeps raft leaders off a store for `ttlMs`. The lease is renewed while needed, so it expires if the operator stops. */
   | { readonly kind: "evictLeaders"; readonly name: string; readonly storeId: number; readonly ttlMs: number }
   | { readonly kind: "releaseLeaders"; readonly name: string; readonly storeId: number }
-  /** Makes the record of a new store and starts it. */
+  /** Creates and starts a store. */
   | { readonly kind: "addStore"; readonly name: string; readonly ordinal: number; readonly placement?: StorePlacement }
   /** Starts the process of a store that exists, with its own directory and never with a new one. */
   | { readonly kind: "startStore"; readonly name: string; readonly placement?: StorePlacement }
   | { readonly kind: "stopProcess"; readonly name: string }
-  /** Stops in order and starts again. */
+  /** Stops gracefully and starts again. */
   | { readonly kind: "restartProcess"; readonly name: string }
   | { readonly kind: "drainStore"; readonly name: string; readonly storeId: number }
   | { readonly kind: "cancelDrain"; readonly name: string; readonly storeId: number }
-  /** Makes the store a tombstone in PD. `force`: it is dead and nothing is left on it. */
+  /** Marks the store as a tombstone in PD. `force`: the store is dead and has no peers left. */
   | { readonly kind: "removeStore"; readonly name: string; readonly storeId: number; readonly force: boolean }
-  /**
-   * Deletes the record, the directory and the log of a store that is a tombstone or never registered; what is left of its process goes
-   * first, by force where its host is lost.
-   */
+  /** Deletes the process, record and data of a store that is a tombstone or never registered. On a lost host the process is force-deleted. */
   | { readonly kind: "deleteStore"; readonly name: string }
   /** Asks PD for the operation replace-peer with origin `operator`. */
   | {
@@ -51,37 +49,37 @@ export type Step =
   | { readonly kind: "reportDiskLost"; readonly name: string; readonly storeId: number }
   | { readonly kind: "setClusterConfig"; readonly config: PdConfig & ReturnType<typeof clusterSettings> };
 
-/** One step of the plan with everything a person needs to agree to it. */
+/** A step with the explanation that `status.plan` shows to users. */
 export type Action = Step & {
   /** Why it is done. */
   readonly reason: string;
-  /** The counted facts that make it safe. */
+  /** The evidence that it is safe, such as a quorum count. */
   readonly proof: string;
-  /** How it is taken back. */
+  /** How to revert it. */
   readonly undo: string;
 };
 
-/** Something that the plan would do and does not, or that it cannot mend. */
+/** An action that has to wait, or a problem that the operator cannot fix. */
 export interface Blocked {
   /** A store, a region or the cluster, as users call it. */
   readonly object: string;
-  /** Why, with counted facts and the fix; no running times, so that it is the same while nothing changes. */
+  /** The cause and the fix. Contains no elapsed times, which would cause a status write on every reconcile. */
   readonly reason: string;
-  /** Resolves as what is under way goes on: nobody needs to do anything. Default false. */
+  /** Resolves by itself, without the user. Default false. */
   readonly isWaiting?: boolean;
-  /** When it is tried again, where that is known: on the clock of `now`, the same at every look until then. */
+  /** Monotonic time of the next retry, if known. Stable across reconciles. */
   readonly nextTryMs?: number;
-  /** A write that the platform refused: what was asked for does not hold yet, though all processes serve. */
+  /** The API server rejected a write, so the spec is not fully applied even if all processes serve. */
   readonly isRefusedWrite?: boolean;
 }
 
-/** Actions and what is held back; parts of a plan are joined with {@link joinParts}. */
+/** One concern's contribution to the plan. See {@link joinParts}. */
 export interface PlanPart {
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
 }
 
-/** Nothing to do and nothing held back. */
+/** The empty part. Callers compare with it by identity. */
 export const NOTHING: PlanPart = { actions: [], blocked: [] };
 
 /** Joins parts in order. */
@@ -97,12 +95,12 @@ export function act(action: Action): PlanPart {
   return { actions: [action], blocked: [] };
 }
 
-/** A part that only says what is held back. */
+/** A part with one blocked entry and no action. */
 export function blocked(object: string, reason: string, more: Partial<Blocked> = {}): PlanPart {
   return { actions: [], blocked: [{ object, reason, ...more }] };
 }
 
-/** Names an action in one short phrase for people. */
+/** Describes an action for the status, events and logs. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case "startPd":

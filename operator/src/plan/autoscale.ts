@@ -1,3 +1,4 @@
+/** The autoscaler: the part of the plan that chooses the number of stores. */
 import type { DesiredAutoscale, DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
 import { isMember, type Context } from "./store-health.js";
@@ -8,7 +9,7 @@ import { LOW_RATIO, evaluatePressure } from "./pressure.js";
 /** How many stores are wanted now, and why. */
 export interface Scaling {
   readonly wanted: number;
-  /** With autoscaling: to be handed back at the next look. */
+  /** With autoscaling: the state for the next reconcile. */
   readonly state?: AutoscaleState & { readonly wanted: number };
   readonly regionsPerStore?: number;
   readonly message?: string;
@@ -17,10 +18,11 @@ export interface Scaling {
 }
 
 /**
- * Decides the wanted number of stores: `stores.replicas`, or with `stores.autoscale` what the regions need. It begins with the stores that are
- * there and changes by steps: out when there are more regions per store than the target; in when, for `scaleInDelaySeconds` without a break, fewer
- * stores would have at most 80 % of the target. Queueing delay or memory above its target for `scaleOutDelaySeconds` adds one store.
- * It stands aside while anything is unhealthy or under way.
+ * Returns `stores.replicas`, or with `stores.autoscale` a number that follows the load, in steps from the current one.
+ *
+ * It scales out when regions per store exceed the target, or by one store when queueing delay or memory has exceeded its target for
+ * `scaleOutDelaySeconds`. It scales in when fewer stores would have stayed within 80 % of the targets for `scaleInDelaySeconds`. It does nothing while
+ * the cluster is unhealthy or changing.
  */
 export function decideScaling(context: Context): Scaling {
   const { desired, view, observed, now } = context;
@@ -81,7 +83,7 @@ export function decideScaling(context: Context): Scaling {
   return change(fewer, `the remaining stores have at most ${LOW_RATIO * 100} % of the target`);
 }
 
-/** The number that holds until it is changed here: that of the last look, else the stores that are there, else `stores.replicas`; within the limits. */
+/** The previous decision, else the current number of stores, else `stores.replicas`; clamped to the limits. */
 function wantedBefore({ observed, stores, desired }: Context, { minReplicas, maxReplicas }: DesiredAutoscale): number {
   const present = stores.filter((store) => isMember(store) || store.health.kind === "dead").length;
   const wanted = observed.autoscale?.wanted ?? (isNew(observed) || present === 0 ? desired.storeReplicas : present);
@@ -104,7 +106,7 @@ function fewerStores(
   return Math.min(before, Math.max(enough, before - maxStep, minReplicas, regionReplicas));
 }
 
-/** Why the load cannot be judged now, or must not be answered. */
+/** Why autoscaling is on hold, if it is. */
 function blockerOf({ stores, view }: Context, wanted: number): string | undefined {
   const degraded = (view?.regions ?? []).filter(({ isFullyReplicated }) => !isFullyReplicated).length;
   const unhealthy = stores.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);

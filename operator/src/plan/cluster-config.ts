@@ -4,12 +4,12 @@ import { NOTHING, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdUser } from "./observed.js";
 
-/** Gives PD the settings that the spec asks for. */
+/** Plans an update of PD's dynamic configuration, including users, if it differs from the spec. */
 export function planClusterConfig({ view, desired }: Context): PlanPart {
   if (view === undefined) return NOTHING;
   const wanted = { ...clusterSettings(desired), logLevel: desired.logLevel };
-  const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // untold, every process logs at info
-  // A setting that PD does not know yet would be sent again and again.
+  const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
+  // Skip settings that this version of PD lacks, or every reconcile would send them again.
   const keys = (Object.keys(wanted) as (keyof typeof wanted)[]).filter((key) => known[key] !== undefined);
   // Grants must not wait for an upgrade that only the weights need.
   const dropsWeights =
@@ -48,7 +48,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
   };
 }
 
-/** Names in a reason at most: it has to fit an event. */
+/** Limits the names in a reason, which has to fit into an Event. */
 const SHOWN_USERS = 5;
 
 function userChanges(known: readonly PdUser[], wanted: readonly PdUser[]): readonly string[] {

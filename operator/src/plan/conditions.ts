@@ -1,22 +1,22 @@
 import type { Condition } from "../api/gen/rhea-cluster.js";
 import { describeStep, type Action, type Blocked } from "./action.js";
 
-/** A condition without its time: the platform keeps the time since when each holds. */
+/** A condition without `lastTransitionTime`, which the platform adds. */
 export type TimelessCondition = Omit<Condition, "lastTransitionTime">;
 
 export interface Facts {
   readonly generation: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
   readonly isSuspended: boolean;
-  /** It is deleted, and stays for the guests of its PD. */
+  /** The cluster is being deleted, but other clusters still use its PD. */
   readonly isDeleted: boolean;
   readonly hasView: boolean;
   readonly regions: { readonly total: number; readonly underReplicated: number; readonly noQuorum: number } | undefined;
   /** PD's records were rebuilt, and there may be regions that it does not know. */
   readonly isPartial: boolean;
-  /** Whether PD's voters that answer are a majority; undefined while PD does not answer. */
+  /** Whether a majority of PD's voters is healthy; undefined while PD is unreachable. */
   readonly isPdHealthy: boolean | undefined;
-  /** Everything is as wanted and nothing is about to be done. */
+  /** The cluster matches the spec, and no action is planned. */
   readonly isSettled: boolean;
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
@@ -25,9 +25,8 @@ export interface Facts {
 }
 
 /**
- * Makes the conditions. Ready, Reconciling and Stalled are those of kstatus: Reconciling while something is on its way, Stalled when only a person
- * can help. Available: every region serves. QuorumHealthy: every region and PD have a quorum. Blocked: something waits for a person, or for
- * its next try.
+ * Computes a RheaCluster's conditions. Ready, Reconciling and Stalled follow kstatus: Stalled means that the user must intervene. Available: every
+ * region serves. QuorumHealthy: every region and PD have a quorum. Blocked: something waits for the user or for a retry.
  */
 export function makeConditions(facts: Facts): readonly TimelessCondition[] {
   const { generation, mode, isSuspended, regions, actions, counts } = facts;
@@ -43,7 +42,7 @@ export function makeConditions(facts: Facts): readonly TimelessCondition[] {
   const stuck = held.filter(({ nextTryMs }) => nextTryMs === undefined);
   const isStalled = !isReady && actions.length === 0 && stuck.length > 0;
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
-  // What is not known may not serve: then the known can only show that something is wrong, and never that all is well.
+  // An incomplete list of regions can prove a condition false, but never true.
   const known = (holds: boolean | undefined) => (holds === true && facts.isPartial ? undefined : holds);
   const isAvailable = known(regions && regions.total > 0 && regions.noQuorum === 0);
   const hasQuorum = known(regions && facts.isPdHealthy !== false && regions.noQuorum === 0);
@@ -77,7 +76,7 @@ function readyReason({ isSuspended, isDeleted, hasView, mode }: Facts, isReady: 
   return mode === "Paused" ? "Paused" : "NotSettled";
 }
 
-/** Says in one line what is held back and why. */
+/** Formats a blocked entry as one line. */
 export function describeBlocked({ object, reason }: Blocked): string {
   return `${object}: ${reason}`;
 }

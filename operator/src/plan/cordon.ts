@@ -5,8 +5,8 @@ import { LEASE_MS, RENEW_BELOW_MS } from "./rollout.js";
 import { isRegistered } from "./victim.js";
 
 /**
- * Keeps leaders off stores whose host is cordoned, before somebody drains it: under a lease that is renewed while it is cordoned and then ends by
- * itself. One more store at a time, when the ones before lead nothing any more; and never the last store that can lead.
+ * Evicts raft leaders from stores on cordoned nodes, ahead of a node drain. The eviction lease is renewed while the node is cordoned. Stores are handled
+ * one at a time, and the last store that can lead is never evicted.
  */
 export function planCordons({ view, stores }: Context): PlanPart {
   if (view === undefined) return NOTHING;
@@ -16,7 +16,7 @@ export function planCordons({ view, stores }: Context): PlanPart {
   if (canLead.length === 0) return NOTHING;
   const held = cordoned.filter(({ pd }) => pd.evictLeadersMsLeft > 0);
   const isLeaving = held.some(({ pd }) => pd.leaderCount > 0);
-  // A rollout takes a lease of its own; it must find another store that can lead.
+  // A rollout also evicts leaders, so it needs one more store that can lead.
   const isRollingOut = stores.some(({ record }) => outdatedOf(record.process) !== undefined);
   const isEnough = canLead.length > (isRollingOut ? 1 : 0);
   const next = cordoned.find(({ pd }) => pd.evictLeadersMsLeft === 0);

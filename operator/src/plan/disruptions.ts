@@ -2,16 +2,16 @@ import { isResponsive, isMember, type Context } from "./store-health.js";
 import { isPodUnready, passesReadiness } from "./member-state.js";
 import type { MemberRecord } from "./observed.js";
 
-/** How many processes must go on when somebody drains hosts: for a PodDisruptionBudget. */
+/** The `minAvailable` values of the cluster's PodDisruptionBudgets. */
 export interface Disruptions {
   readonly storesMinAvailable: number;
   readonly pdMinAvailable: number;
 }
 
 /**
- * Computes what may be taken away: as many stores as every region can lose now and keep its quorum, and PD members down to their quorum. A healthy
- * cluster always lets one go, a cluster of one too, so that draining a host is never stuck. While PD does not answer, nothing more may go,
- * unless there is but one. What does not answer is added where Kubernetes counts it as healthy: it takes the pods of a dead node for ready for some 40 s.
+ * Allows as many evictions as every region, and PD, can survive with a quorum. A healthy cluster always allows one, even with a single replica, so that
+ * node drains do not hang. While PD is unreachable none is allowed, except of a sole store or member. Unresponsive pods that are still Ready raise the
+ * minimum, because Kubernetes takes about 40 s to notice a dead node.
  */
 export function computeDisruptions({ view, stores, pds }: Context): Disruptions {
   return { storesMinAvailable: storesMinAvailable({ view, stores }), pdMinAvailable: pdMinAvailable({ view, pds }) };

@@ -13,19 +13,19 @@ import type { PdView, StoreRecord } from "./observed.js";
 import { deleteUnregistered } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from "./victim.js";
 
-/** What happens to drains, and how many stores come back by it. */
+/** The planned changes to drains. A drain makes PD move all of a store's replicas to other stores. */
 export interface Drains {
   readonly part: PlanPart;
-  /** Drains that are cancelled: that many stores fewer have to be made. */
+  /** Number of cancelled drains. Each saves creating a store. */
   readonly returning: number;
 }
 
 /**
- * Looks after drains that are under way, and begins those of stores that must leave. Ours are taken back when more stores are wanted, and when
- * another store could go with at most half the regions to move: then the mark of a store that had to leave is gone, or a dead store came back
- * after its spare had been made. Somebody else's through PD are left alone. Of any that has ended PD is told to remove the store.
+ * Starts drains of stores that must be replaced, and removes drained stores from PD. A scale-in drain is cancelled if more stores are desired again, or
+ * if another store has at most half as many regions to move, as when a dead store returns after its replacement was created. Drains that a user started
+ * through PD are never cancelled.
  *
- * @param missing members that are wanted and not there; negative if there are too many
+ * @param missing desired minus present stores; negative if there are too many
  */
 export function planDrains(context: Context, view: PdView, missing: number): Drains {
   const draining = context.stores.filter(isRegistered).filter(({ health }) => health.kind === "draining");
@@ -49,7 +49,7 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
   return { part: part.actions.length + part.blocked.length === 0 ? NOTHING : part, returning: wantedBack.length };
 }
 
-/** Takes a drain back where another store would go with much less to move. It halves what is to move, so it cannot go back and forth. */
+/** Cancels a drain if another store is much cheaper to remove. Each switch halves the regions to move, so it cannot oscillate. */
 function switchVictim(store: RegisteredStore, context: Context): PlanPart {
   const { health, pd } = store;
   if (health.kind !== "draining" || !health.isRunning || pd.regionCount === 0) return NOTHING;
@@ -66,7 +66,7 @@ function cancel({ record: { name }, pd }: RegisteredStore, reason: string, undo:
   return act({ kind: "cancelDrain", name, storeId: pd.storeId, reason, proof, undo });
 }
 
-/** Removes from PD what has drained, unless PD has a doubt that nothing is left there. */
+/** Removes a drained store from PD, once both the store's and the regions' records show it as empty. */
 function removeDrained({ record, pd }: RegisteredStore, view: PdView): PlanPart {
   if (pd.regionCount > 0 || pd.drainBlocked !== "") return NOTHING;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;

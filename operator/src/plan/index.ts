@@ -1,8 +1,7 @@
 /**
- * plan: the operator's decisions, pure. `plan(observed, desired, now)` is called by every platform in its loop (observe, plan,
- * execute); it does no I/O, keeps no state and never waits. `judge` and `judge-pd` say what each store and PD member is; then each concern
- * decides alone: `pd-members`, `processes`, `cluster-config`, `replacement`, `scale` (with `drains`, `victim`), `rollout` (with
- * `pd-rollout`), `cordon`, `autoscale`, `disruptions`; `status` and `conditions` tell. `simulation` is a cluster on paper for the tests.
+ * plan: all of the operator's decisions, as a pure function. Each platform (Kubernetes or local processes) calls `plan(observed, desired, now)` once per
+ * reconcile and executes the result. `store-health` and `pd-health` classify each store and each member of the placement driver (PD). Every other
+ * concern, such as scaling, replacement or rollout, then plans independently in its own file. `status` and `conditions` report the outcome.
  */
 export { plan } from "./plan.js";
 export type { Plan } from "./plan.js";

@@ -1,9 +1,10 @@
+/** The planner's copy of PD's isolation rule: no two voters of a region may share a failure domain at `regions.isolationLevel`. */
 import { labelNames } from "@rhea/proto";
 import { NOTHING, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdConfig, PdStore } from "./observed.js";
 
-/** Whether PD's isolation level allows a voter on `store` beside voters on `others`. PD decides; this only keeps the plan from asking in vain. */
+/** Whether the rule allows a voter on `store`, given voters on `others`. PD enforces it; this only avoids requests that PD would reject. */
 export function isIsolated(store: PdStore, others: readonly PdStore[], config: PdConfig): boolean {
   const { isolationLevel: level = "", locationLabels = "" } = config;
   if (level === "") return true;
@@ -18,7 +19,7 @@ export function isIsolated(store: PdStore, others: readonly PdStore[], config: P
   return store.labels[level] !== undefined && others.every(isApart);
 }
 
-/** The stores without which there would be fewer domains than a region has voters: the drain of such a one would never end. */
+/** The stores without which there would be fewer domains than a region has voters. Draining one would never finish. */
 export function soleInDomain(stores: readonly PdStore[], config: PdConfig): readonly PdStore[] {
   if ((config.isolationLevel ?? "") === "") return [];
   const domains: PdStore[] = [];

@@ -1,3 +1,4 @@
+/** The part of the plan that reports a lost quorum of regions or PD, and protects volumes after a forced recovery. */
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isTransient, type Context, type ClassifiedStore } from "./store-health.js";
 import { hostLossOf } from "./member-state.js";

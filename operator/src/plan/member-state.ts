@@ -1,13 +1,14 @@
+/** Predicates and status messages about a member (a store or a PD member), shared by the parts of the plan. */
 import type { MemberRecord, PdView, ProcessState } from "./observed.js";
 
-/** A process may take this long to be heard by PD before it counts as silent. */
+/** Time for a started process to contact PD before it counts as silent. */
 export const START_GRACE_MS = 20_000;
-/** An answer of PD younger than this was asked for at this look, or at the one before. */
+/** A view of PD younger than this was polled in this reconcile or the previous one. */
 export const JUST_POLLED_MS = 1_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 
-/** In words, what of its settings is not as wanted. */
+/** Describes the settings in which the process differs from the spec, if any. */
 export function outdatedOf(process: ProcessState): string | undefined {
   return "outdated" in process ? process.outdated : undefined;
 }
@@ -50,7 +51,7 @@ export function failureOf({ process }: MemberRecord, deadAfterMs: number, now: n
   return `it ${cause}has been failing for more than ${seconds(deadAfterMs)}`;
 }
 
-/** Whether a process had certainly ended, or had not begun, when PD was asked. */
+/** Whether the process was certainly not running when PD was polled. */
 export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number): boolean {
   switch (process.kind) {
     case "exited":
@@ -58,7 +59,7 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
     case "pending":
       return process.sinceMs <= now - ageMs;
     case "stopped":
-      return ageMs < JUST_POLLED_MS; // it was seen to be stopped at this look, and PD was asked at this look
+      return ageMs < JUST_POLLED_MS; // the stop time is unknown, so the view must be new
     case "running":
     case "stopping":
       return false;

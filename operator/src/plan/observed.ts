@@ -1,11 +1,11 @@
-/** What the plan looks at: the platform's own records joined with PD's view. Plain values; who reads them off is the platform. */
+/** The planner's input: the platform's records of processes and volumes, and the view polled from the placement driver (PD). Plain data. */
 import type { ClusterConfig, ClusterSettingName } from "@rhea/proto";
 
 /** The process of a store or of a PD member, as the platform sees it. Times are on the clock of `now`. */
 export type ProcessState =
   /** Not running, and nothing is wrong with that: never started, or stopped on purpose. On Kubernetes: no pod. */
   | { readonly kind: "stopped" }
-  /** It exists and has not begun to run. `why` is one sentence that ends in what to do about it; it has no running times in it. */
+  /** Created, but not running yet. `why` gives the cause and the fix, without elapsed times. */
   | {
       readonly kind: "pending";
       readonly sinceMs: number;
@@ -16,9 +16,9 @@ export type ProcessState =
   | {
       readonly kind: "running";
       readonly sinceMs: number;
-      /** In words, what of its settings differs from what is wanted now and takes a restart; absent if nothing does. */
+      /** Describes the changed settings that require a restart, if any. */
       readonly outdated?: string;
-      /** Since when it has been failing again and again; absent once a run has lasted. */
+      /** Start of its crash loop; absent once it has run stably. */
       readonly failingSinceMs?: number;
       /** What its own readiness check says; absent where there is none. */
       readonly isReady?: boolean;
@@ -37,13 +37,13 @@ export type ProcessState =
       /** Present if it was killed for lack of memory: a phrase that follows "ran" and names the limit. */
       readonly oomKill?: string;
       readonly atMs: number;
-      /** Ends in a row without a run that lasted; >= 1. */
+      /** Consecutive exits without a stable run; >= 1. */
       readonly failures: number;
       /** Since when it has been failing. */
       readonly failingSinceMs: number;
       /** As for a running process: what it would be started with differs from what is wanted. */
       readonly outdated?: string;
-      /** The platform itself starts it again (a kubelet): the plan only replaces it where its settings are outdated. Default false. */
+      /** The kubelet restarts it, so the plan intervenes only if its settings are outdated. Default false. */
       readonly restartsByItself?: boolean;
     };
 
@@ -52,9 +52,9 @@ export interface Host {
   readonly name: string;
   /** `gone`: it does not exist any more. */
   readonly state: "ready" | "notReady" | "gone";
-  /** Since when it is in this state, where that is known. Without it a PD member there is never taken for dead. */
+  /** When it entered this state, if known. Without it, a lost host never makes a PD member dead. */
   readonly sinceMs?: number;
-  /** Closed for new processes; those on it are about to be moved away. */
+  /** Unschedulable, usually ahead of a node drain. */
   readonly isCordoned: boolean;
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -65,14 +65,14 @@ export interface SchedulableHost {
   readonly readySinceMs: number;
 }
 
-/** A store or a PD member as the platform keeps it: a name that is never used again, a process, a directory. */
+/** The platform's record of a store or PD member. Names are never reused. */
 export interface MemberRecord {
   readonly name: string;
   readonly ordinal: number;
   /** Whether it has ever served: from then on an empty directory is a lost disk. */
   readonly initialised: boolean;
   readonly process: ProcessState;
-  /** Its disk. `terminating`: it is there until the process ends, and then never again. */
+  /** Its data directory or volume. `terminating`: it is deleted as soon as the process exits. */
   readonly directory: "present" | "missing" | "terminating";
   /** Where it runs, or, without a running process, where its volume is tied to. Absent where neither is known, or where there is only one machine. */
   readonly host?: Host;
@@ -82,7 +82,7 @@ export interface MemberRecord {
   readonly version?: string;
 }
 
-/** A store as the platform keeps it. */
+/** The platform's record of a store. */
 export interface StoreRecord extends MemberRecord {
   /** Whether the operator (and not somebody else through PD) asked PD to drain it, for whatever reason. */
   readonly drainedByOperator: boolean;
@@ -92,15 +92,15 @@ export interface StoreRecord extends MemberRecord {
   readonly outdatedStorage?: string;
   /** The user wants it to be the first to go at a scale-in. */
   readonly removeFirst: boolean;
-  /** Its disk was made by this very operator, empty. Absent: it may hold data that PD does not know of. */
+  /** The operator created its volume empty. Otherwise it may hold data that PD does not know of. */
   readonly isMadeEmpty?: boolean;
   /** When its record was made; absent where that is not known. */
   readonly createdMs?: number;
 }
 
-/** A PD member as the platform keeps it. */
+/** The platform's record of a PD member. */
 export interface PdRecord extends MemberRecord {
-  /** Its process was started to join members that are there, not to begin PD. Says nothing once it has served. */
+  /** It was started to join existing members, not to bootstrap PD. Irrelevant once it has served. */
   readonly joins?: boolean;
 }
 
@@ -122,9 +122,9 @@ export interface PdStore {
   readonly storeId: number;
   readonly name: string;
   readonly state: "up" | "disconnected" | "down" | "draining" | "tombstone";
-  /** Since PD's present leader began, for a store that it has not heard yet. */
+  /** Counts from the election of PD's leader if that has had no heartbeat yet. */
   readonly heartbeatMsAgo: number;
-  /** PD's present leader hears it: a new leader knows of a silent store only when that has been silent for long. */
+  /** It is connected to PD's current leader. After an election, this shows a failure sooner than `heartbeatMsAgo`. */
   readonly isConnected: boolean;
   /** Peers on it, by PD's map. */
   readonly regionCount: number;
@@ -138,11 +138,11 @@ export interface PdStore {
   readonly usedBytes: number;
   /** Absent if the store has not reported yet, or it or PD runs an earlier version. */
   readonly pressure?: PdPressure;
-  /** What is left of the lease by which leaders are kept off it; 0 if there is none. */
+  /** Remaining time of its leader eviction lease; 0 if there is none. */
   readonly evictLeadersMsLeft: number;
   /** Who asked for the drain: operator or user; empty if it does not drain. */
   readonly drainOrigin: string;
-  /** Where it stands, as PD places replicas by: zone, rack, host. */
+  /** Location labels for replica placement: zone, rack, host. */
   readonly labels: Readonly<Record<string, string>>;
 }
 
@@ -153,7 +153,7 @@ export interface PdMember {
   readonly name: string;
   readonly isLeader: boolean;
   readonly isVoter: boolean;
-  /** The leader has heard of it within seconds. */
+  /** The leader has had a message from it in the last few seconds. */
   readonly isHealthy: boolean;
   /** Time since the present leader last heard from it. Absent: an earlier version does not say. */
   readonly silentMs?: number;
@@ -190,7 +190,7 @@ export interface PdOperation {
   readonly reason: string;
 }
 
-/** A region whose replicas differ while no quorum of them agrees. */
+/** A region whose replicas have diverged, with no quorum in agreement. */
 export interface PdDispute {
   readonly regionId: number;
   readonly message: string;
@@ -213,7 +213,7 @@ export interface PdUser {
   readonly grants: readonly { readonly prefix: string; readonly access: string }[];
 }
 
-/** One complete answer of PD. */
+/** The result of one poll of PD. */
 export interface PdView {
   readonly ageMs: number;
   readonly isBootstrapped: boolean;
@@ -223,7 +223,7 @@ export interface PdView {
   readonly restoreGate?: "closed" | "manual";
   /** The point of the last restore, if that finished. */
   readonly restoredFrom?: string;
-  /** PD has lost its records, and what showed it: it says who its members are and nothing else. */
+  /** The evidence that PD has lost its data. The view then lists only PD's members. */
   readonly recordsLost?: string;
   /** PD's records were rebuilt, and not every key range has been reported by a leader yet: there may be regions that are not in the list. */
   readonly isPartial?: true;
@@ -238,7 +238,7 @@ export interface PdView {
   readonly operations: readonly PdOperation[];
 }
 
-/** What is kept of autoscaling between two looks. Times are on the clock of `now`. */
+/** The autoscaler's state between reconciles. Times are on the clock of `now`. */
 export interface AutoscaleState {
   /** Since when queueing delay or memory has called for another store, without a break. */
   readonly highSinceMs?: number;
@@ -246,7 +246,7 @@ export interface AutoscaleState {
   readonly lowSinceMs?: number;
   /** When the number of stores was changed last. */
   readonly lastScaleMs?: number;
-  /** The number of stores wanted at the last look. Absent: the stores there are count. */
+  /** The previous decision. Absent: the current number of stores. */
   readonly wanted?: number;
 }
 
@@ -259,7 +259,7 @@ export interface SpreadAttempt {
   readonly count: number;
 }
 
-/** Everything that {@link plan} looks at. */
+/** The observed state that {@link plan} compares with the spec. */
 export interface Observed {
   readonly pds: readonly PdRecord[];
   readonly stores: readonly StoreRecord[];
@@ -271,16 +271,16 @@ export interface Observed {
   readonly nextPdOrdinal: number;
   /** Absent when PD has not answered since the operator started. */
   readonly view: PdView | undefined;
-  /** What kept PD from answering when it was asked last, as `CODE: message`; the same text while the same keeps it. Absent while it answers. */
+  /** The error of the last poll, as `CODE: message`, with stable text while the cause persists. Absent if it succeeded. */
   readonly pdError?: string;
-  /** Of a guest, which has no members of PD: the cluster whose PD it uses. `obstacle` follows that name in a sentence, and ends in what to do. */
+  /** Set for a guest cluster, which uses the PD of this host cluster. `obstacle` says why it cannot, as a phrase that follows the host's name. */
   readonly host?: { readonly name: string; readonly obstacle?: string };
-  /** The clusters that need this one's PD now; absent: none. A host that is deleted is planned as a suspended one. */
+  /** Set for a host cluster: the guests that need its PD now. A deleted host is planned like a suspended one. */
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
-  /** What {@link Plan.autoscale} said at the last look. */
+  /** The previous plan's `autoscale`. */
   readonly autoscale?: AutoscaleState;
   /** The previous plan's `spread`. */
   readonly spread?: SpreadAttempt;
-  /** Unix time of this look in ms, for times that users wrote; everything else is on the clock of `now`. */
+  /** Unix time of the observation in ms, for timestamps in the spec. All other times are on the clock of `now`. */
   readonly wallMs: number;
 }

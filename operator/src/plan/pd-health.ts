@@ -1,23 +1,24 @@
+/** Classifies the health of each placement driver (PD) member for the planner, from the platform's record and the PD leader's view. */
 import type { DesiredCluster } from "../api/resolve.js";
 import { START_GRACE_MS, describeProcessState, diskLossOf, failureOf, hostLossOf, outdatedOf } from "./member-state.js";
 import type { PdMember, PdRecord, PdView } from "./observed.js";
 
-/** What a PD member is, all facts taken together. `why` never has a running time in it. */
+/** The health of a PD member. `why` goes into the status, so it contains no elapsed times. */
 export type PdHealth =
   /** A healthy voter. */
   | { readonly kind: "live" }
-  /** Runs, and is no healthy voter yet: it starts, or it joins as a learner. Also: nobody can tell, because PD does not answer. */
+  /** Running, but still starting or catching up as a learner. Also used while PD is unreachable. */
   | { readonly kind: "starting" }
-  /** Was a voter before, runs, and the leader does not hear it. */
+  /** A running voter that the leader cannot reach. */
   | { readonly kind: "silent"; readonly why: string }
   | { readonly kind: "pending"; readonly why: string }
   | { readonly kind: "down"; readonly why: string }
   /** Will not come back by itself. */
   | { readonly kind: "dead"; readonly isDiskLost: boolean; readonly why: string }
-  /** Has been taken out of PD's group. */
+  /** Removed from PD's raft group. */
   | { readonly kind: "removed" };
 
-/** A PD member with everything known of it. */
+/** A PD member's record, its entry in PD, and the health derived from them. */
 export interface ClassifiedPd {
   readonly record: PdRecord;
   /** PD's entry of it; absent if it has not joined, was removed, or PD's view is missing or stale. */
@@ -25,17 +26,17 @@ export interface ClassifiedPd {
   readonly health: PdHealth;
 }
 
-/** PD's leader calls a member healthy for 3 s after its last word, and Kubernetes tells start times in whole seconds. */
+/** PD's leader reports a member as healthy for 3 s after its last message, and Kubernetes rounds start times to seconds. */
 const EARLIER_RUN_MS = 4_000;
 
-/** Whether what PD says of a member may still be about its run before a restart. */
+/** Whether the health that PD reports for a member may date from before its restart. */
 export function isHealthStale({ process }: PdRecord, { ageMs }: PdView, now: number): boolean {
   if (process.kind !== "running") return false;
-  // Its own readiness check is the better proof: the age of a run that was not watched rests on two wall clocks.
+  // Prefer the readiness probe: a start time reported by the kubelet is subject to clock skew.
   return process.isReady === undefined ? now - ageMs - process.sinceMs < EARLIER_RUN_MS : !process.isReady;
 }
 
-/** Takes PD's word back for followers that are known not to serve: they have ended, or are not ready. */
+/** Overrides PD's view for followers that have exited or fail their readiness probe. */
 export function markUnreadyFollowers(view: PdView, records: readonly PdRecord[]): PdView {
   const isUnready = (record: PdRecord): boolean =>
     record.process.kind !== "running" || record.process.isReady === false;
@@ -78,7 +79,7 @@ function classifyPd(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const isHostLostForLong = host?.sinceMs !== undefined && now - host.sinceMs >= deadAfterMs;
   const hostLoss = isHostLostForLong ? hostLossOf(record) : undefined;
-  // Those times come from the clocks of Kubernetes, which may differ from ours by minutes. PD measures this one itself.
+  // Kubernetes' timestamps may be skewed by minutes, so also require the silence that PD itself measured.
   const isSilentForLong = member?.isHealthy !== true && (member?.silentMs ?? Infinity) >= deadAfterMs;
   if (hasLeader && !initialised && hostLoss !== undefined && isSilentForLong) {
     return { kind: "dead", isDiskLost: false, why: `${hostLoss}, and it has never served` };
@@ -106,7 +107,7 @@ export function isGone({ record }: Pick<ClassifiedPd, "record">): boolean {
   return hasEnded && directory === "missing" && diskLossOf(record) !== undefined;
 }
 
-/** The arithmetic of PD's group: a change is safe while the voters that answer are a majority before and after it. */
+/** Quorum counts of PD's raft group. A membership change is safe if a majority is healthy before and after it. */
 export interface PdQuorum {
   readonly voters: number;
   readonly healthy: number;
@@ -115,7 +116,7 @@ export interface PdQuorum {
   readonly text: string;
 }
 
-/** Counts PD's voters, without those of `without` if they are given up. */
+/** Counts PD's voters, as if those in `without` were removed. */
 export function pdQuorum(view: PdView, without: readonly string[] = []): PdQuorum {
   const voters = view.members.filter(({ isVoter, name }) => isVoter && !without.includes(name));
   const healthy = voters.filter(({ isHealthy }) => isHealthy).length;

@@ -7,15 +7,16 @@ import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeTerminating } from "./volumes.js";
 
 /**
- * Keeps PD at `pd.replicas` members, one change at a time. A member whose disk is lost, or that is lost with its host, is taken out while a quorum
- * is proven without it, its data are deleted, and a new one under a new name joins; for one whose volume is being deleted the new one joins first. Up: one joins when all that are there are healthy voters.
- * Down: one that does not lead goes. The very first member begins the group; no other ever does.
+ * Plans membership changes of PD's raft group, one at a time, towards `pd.replicas`.
+ *
+ * A dead member is removed if a quorum remains, and replaced under a new name. If a member's volume is being deleted, its replacement joins first.
+ * Scale-out waits until all members are healthy voters, and scale-in removes a follower. Only the first member bootstraps the group.
  */
 export function planPdMembers(context: Context): PlanPart {
   const { pds, view, desired } = context;
   if (pds.length === 0) return addMember(context, true, "the cluster needs a placement driver", "there is none");
   if (view === undefined) {
-    // It does no harm: stores that hold data tell it that it knows nothing, and it waits for a person.
+    // An empty PD is safe: it detects the loss when stores with data connect, and waits for `pd rebuild`.
     const proof = "nothing is left to restore, and the stores keep serving their data";
     const reason = "the placement driver's data is gone on all members";
     if (pds.every(isGone)) return addMember(context, true, reason, proof);
@@ -26,7 +27,7 @@ export function planPdMembers(context: Context): PlanPart {
     const joiner = pds.find(({ record }) => joins(record));
     if (joiner === undefined || pds.some((pd) => pd !== joiner && !isGone(pd)))
       return joinParts(...pds.map((pd) => reportDataLoss(pd, context)));
-    // It would wait for ever for those that it was to join. Once it has stopped, it is started as the one that begins.
+    // The members that it was to join are gone. Stop it, so that it restarts as the bootstrap member.
     const { name, process } = joiner.record;
     return process.kind === "stopping"
       ? NOTHING
@@ -45,17 +46,17 @@ export function planPdMembers(context: Context): PlanPart {
   return members.length > desired.pdReplicas ? shrink(context, view, members) : NOTHING;
 }
 
-/** Whether a process that has never served waits for members to join. */
+/** Whether a member that has never served is trying to join the others. */
 function joins({ initialised, process, joins: isJoiner }: PdRecord): boolean {
   return !initialised && isJoiner === true && process.kind !== "stopped";
 }
 
-/** What is left of PD may still be restored: then nothing needs to be learned anew, so a person decides. */
+/** Reports that PD's quorum of disks is lost. The user decides, because restoring them would avoid a rebuild. */
 function reportDataLoss({ record, health }: ClassifiedPd, context: Context): PlanPart {
   const { pds } = context;
   if (health.kind !== "dead" || !health.isDiskLost) return NOTHING;
   const isLost = (pd: ClassifiedPd) => pd.health.kind === "dead" && pd.health.isDiskLost;
-  if (pds.filter(isLost).length * 2 < pds.length) return NOTHING; // the others only have to answer again
+  if (pds.filter(isLost).length * 2 < pds.length) return NOTHING; // the others can still form a quorum
   const others = pds.length - 1;
   const second = others === 0 ? "it has no second member" : `its ${others} other members have no quorum`;
   return blocked(
@@ -66,7 +67,7 @@ function reportDataLoss({ record, health }: ClassifiedPd, context: Context): Pla
   );
 }
 
-/** Deletes what is left of a member that is out of the group. */
+/** Stops a removed member, then deletes its data. */
 function deleteRemovedMember({ record, health, member }: ClassifiedPd, { pds, now }: Context, view: PdView): PlanPart {
   if (health.kind !== "removed" || member !== undefined || view.ageMs >= JUST_POLLED_MS) return NOTHING; // it may have joined since
   const { name, process } = record;
@@ -102,7 +103,7 @@ function replaceMember({ record, health, member }: ClassifiedPd, context: Contex
   });
 }
 
-/** One whose volume is being deleted serves until it stops: another joins first, and then it goes. */
+/** Replaces a member whose volume is being deleted. It still serves, so the new member joins before it is removed. */
 function replaceTerminating(
   terminating: ClassifiedPd,
   context: Context,
@@ -153,7 +154,7 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Class
   const { record, member, health } = victim;
   const { name, process } = record;
   if (member === undefined) {
-    // It has not joined. Once it has stopped it cannot join any more, and when PD was asked after that, it is deleted.
+    // It has not joined. Stop it, and delete it once a later poll confirms that it did not join meanwhile.
     const proof = "PD does not list it";
     const undo = "raise pd.replicas: another one joins";
     if (process.kind === "running") return act({ kind: "stopProcess", name, reason: goal, proof, undo });
@@ -173,7 +174,7 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Class
   });
 }
 
-/** Takes out members that PD counts and that are nowhere any more: one that joined while it was being deleted. */
+/** Removes a member that PD lists but the platform does not, such as one that joined while being deleted. */
 function removeOrphans({ pds }: Context, view: PdView): PlanPart {
   const orphan = view.members.find(
     ({ name, isHealthy }) => !isHealthy && !pds.some(({ record }) => record.name === name),
@@ -202,7 +203,7 @@ function addMember({ desired, observed, view }: Context, isFirst: boolean, reaso
   return act({ kind: "addPd", name: `${prefix}${ordinal}`, ordinal, isFirst, reason, proof, undo });
 }
 
-/** What has not joined or does not serve goes first; the leader stays. */
+/** Scale-in order: members that have not joined, then unhealthy ones, then followers. */
 function rank({ member, health }: ClassifiedPd): number {
   if (member === undefined) return 0;
   if (health.kind !== "live") return 1;

@@ -11,7 +11,7 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   const kept = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");
   const outdated = kept.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
   if (outdated.length === 0) return NOTHING;
-  // Membership first: two of three members could not miss one.
+  // Finish membership changes first: a group of two cannot tolerate a restart.
   if (view === undefined || kept.length !== desired.pdReplicas) return waitForPd(outdated);
   const running = outdated.filter(({ record }) => record.process.kind === "running");
   const next = running.sort((a, b) => rank(a) - rank(b) || a.record.ordinal - b.record.ordinal)[0];
@@ -50,13 +50,13 @@ export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
   });
 }
 
-/** Stores wait until PD is through. */
+/** Blocks the stores' rollout until PD's has finished. */
 function waitForPd(outdated: readonly ClassifiedPd[]): PlanPart {
   const names = outdated.map(({ record }) => record.name).join(", ");
   return blocked("cluster", `changed settings reach the stores after ${names}`, { isWaiting: true });
 }
 
-/** What serves least goes first, the leader last. */
+/** Restart order: unhealthy members, followers, the leader. */
 function rank({ member, health }: ClassifiedPd): number {
   if (health.kind !== "live") return 0;
   return member?.isLeader === true ? 2 : 1;

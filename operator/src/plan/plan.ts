@@ -21,27 +21,27 @@ import { planForGuests, waitForHost } from "./shared-pd.js";
 import { makeStatus, type PlannedStatus } from "./status.js";
 import { keepVolumes } from "./volumes.js";
 
-/** What to do now, what is held back, and how things stand. */
+/** The actions to take now, the blocked work, and the cluster's status. */
 export interface Plan {
   /** Actions are executed in Reconcile alone. A pause that is over counts as Reconcile. */
   readonly mode: DesiredCluster["mode"];
-  /** To be executed in this order. One that fails is left to the next look. */
+  /** Executed in order. A failed action is left to the next reconcile. */
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   readonly status: PlannedStatus;
   /** What a PodDisruptionBudget may be set to without a loss of quorum. */
   readonly disruptions: Disruptions;
-  /** Present with autoscaling: to be handed back in {@link Observed.autoscale} at the next look. */
+  /** With autoscaling: state for the next reconcile's {@link Observed.autoscale}. */
   readonly autoscale?: AutoscaleState & { readonly wanted: number };
-  /** To be handed back in {@link Observed.spread}. */
+  /** State for the next reconcile's {@link Observed.spread}. */
   readonly spread?: SpreadAttempt;
   readonly colocation?: Colocation;
 }
 
 /**
- * Decides what brings the observed cluster one step nearer to the desired one. Pure: the same input gives the same plan, and the plan
- * of a settled cluster is empty. Nothing touches regions or stores while PD's view is missing or stale; processes are kept running all
- * the same, because a store's own identity guards it.
+ * Computes the next step from the observed towards the desired cluster. Every platform calls it once per reconcile. It is pure, and a converged cluster
+ * gets an empty plan. Regions and store membership are not changed while the view of the placement driver (PD) is missing or stale. Processes are still
+ * restarted, which is safe because each verifies the identity on its disk.
  *
  * @param now milliseconds on the monotonic clock that `observed` uses
  */
@@ -89,7 +89,7 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
   );
 }
 
-/** What no region is known to need may be needed by one that is not known. */
+/** Blocks changes to stores while PD's list of regions is incomplete: an unlisted region may need any of them. */
 function waitForRegions(context: Context): PlanPart {
   return blocked(
     "stores",
@@ -107,7 +107,7 @@ function changeStores(context: Context, { wanted, cause }: Scaling, spread: Spre
   );
 }
 
-/** Leaves out what another part makes pointless: what is deleted is not started, and every process is touched once. */
+/** Keeps at most one start, stop or restart per process, and none for a member that is being deleted. */
 function dropRedundantActions({ actions, blocked: held }: PlanPart): PlanPart {
   const touched = new Set<string>();
   const deleted = new Set(
@@ -129,7 +129,7 @@ function dropRedundantActions({ actions, blocked: held }: PlanPart): PlanPart {
   return { actions: kept, blocked: held };
 }
 
-/** A pause ends by itself. */
+/** The effective mode: a pause expires at `untilMs`. */
 function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluster["mode"] {
   return mode === "Paused" && pause?.untilMs !== undefined && wallMs >= pause.untilMs ? "Reconcile" : mode;
 }
@@ -156,7 +156,7 @@ function checkPdView(context: Context): PlanPart {
   return blocked(object, `PD is not responding${why}: regions and stores are left unchanged until it does`);
 }
 
-/** Reports regions whose replicas differ where nobody can say which are right. */
+/** Reports regions whose replicas have diverged with no quorum in agreement. */
 function checkDivergence({ view }: Context): PlanPart {
   const advice =
     "no quorum agrees, so none is replaced: see rheactl verify, then remove the wrong one with rheactl remove-peer";

@@ -1,3 +1,4 @@
+/** The part of the plan that starts, stops and restarts the processes of stores and PD members. */
 import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context, ClassifiedStore } from "./store-health.js";
 import { isGone, type ClassifiedPd } from "./pd-health.js";
@@ -15,7 +16,7 @@ import { isFresh, quorumOf, regionsThatNeed } from "./region-quorum.js";
 const BACKOFF_FIRST_MS = 1_000;
 const BACKOFF_MAX_MS = 30_000;
 
-/** Starts what should run, stops what should not. Needs no view of PD: an identity guards each process. */
+/** Keeps processes running. Starting one needs no view of PD, because it verifies the identity on its disk. */
 export function planProcesses(context: Context): PlanPart {
   const isFirst = context.pds.every((pd) => !pd.record.initialised || isGone(pd));
   return joinParts(
@@ -25,7 +26,7 @@ export function planProcesses(context: Context): PlanPart {
   );
 }
 
-/** Stores go first, so that they can hand their regions over while PD listens; then PD, its leader last. */
+/** Plans `spec.suspend`. Stores stop first, while PD is still up for their leader transfers, then PD's followers, then its leader. */
 export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   const active = (record: MemberRecord) => record.process.kind !== "stopped" && record.process.kind !== "stopping";
   const isLeader = ({ record }: ClassifiedPd) =>
@@ -51,7 +52,7 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
 }
 
 function keepPdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
-  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return NOTHING; // the membership's business
+  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return NOTHING; // see planPdMembers
   return start(record, now, {
     kind: "startPd",
     name: record.name,
@@ -74,7 +75,7 @@ function keepStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
     return stopLostStore(store, health.why, context);
   }
   if (diskLossOf(record) !== undefined) return NOTHING;
-  // What PD alone has as lost is started: if its disk is the right one after all, its identity proves it, and PD takes the loss back.
+  // A store whose disk only PD considers lost is started: if its identity is intact, PD clears the mark.
   return start(record, context.now, {
     kind: "startStore",
     name,
@@ -84,12 +85,12 @@ function keepStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
   });
 }
 
-/** Ends the run of a store whose disk is said to be lost, once it is proven that no region needs what it still has. */
+/** Stops a running store whose disk is marked lost, once every region has a quorum without it. */
 function stopLostStore(store: ClassifiedStore, why: string, context: Context): PlanPart {
   const { record, pd } = store;
   const { name } = record;
   const isThere = diskLossOf(record) === undefined;
-  // PD takes a loss back when it hears a new run: this one is on its way, or began before PD was told.
+  // PD clears the mark when the restarted store connects, so wait for its first heartbeat.
   if (isThere && !hasHeartbeatSinceStart(store, context)) return NOTHING;
   const { view } = context;
   const unsure = (view?.regions ?? []).filter(
@@ -114,7 +115,7 @@ function hasHeartbeatSinceStart({ record: { process }, pd }: ClassifiedStore, { 
   return now - pd.heartbeatMsAgo - view.ageMs >= process.sinceMs;
 }
 
-/** Starts what does not run, where the platform does not do so by itself, or says what that waits for. */
+/** Starts a process with backoff, unless the kubelet does that, or reports why it cannot start. */
 function start(record: MemberRecord, now: number, action: PlanPart["actions"][number]): PlanPart {
   const { name, process, directory, initialised } = record;
   if (process.kind === "running") return reportRunning(record, now);
@@ -152,10 +153,8 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
 }
 
 /**
- * Restarts what runs and has not been heard of for long, or cannot be because its settings are outdated. One at a time, the one that is unheard for
- * longest first: when many are silent it may be the way to PD that is broken, and then they serve all the same, but not if all of them stop.
- * Never one that a region may be serving with and cannot spare. Not on a lost host: nobody there would do it, and the process would be gone when the host
- * is back.
+ * Restarts a running store that has long sent no heartbeat; sooner if its settings are outdated. Only one restarts at a time, and never one that a
+ * quorum may depend on, because stores that are merely partitioned from PD still serve. Stores on lost hosts are skipped, since no kubelet would act.
  */
 function restartSilent(context: Context): PlanPart {
   const { stores, now, desired, view } = context;
@@ -170,7 +169,7 @@ function restartSilent(context: Context): PlanPart {
     const { process } = record;
     if (process.kind !== "running" || health.kind !== "silent" || hostLossOf(record) !== undefined) return [];
     if (record.directory === "terminating") return []; // its volume would go with it
-    if (pd?.isConnected === true) return []; // it is back: its report is on its way
+    if (pd?.isConnected === true) return []; // it has reconnected, and a heartbeat is due
     const silentMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
     const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), silentMs);
     const limitMs = outdatedOf(process) === undefined ? desired.deadAfterMs : START_GRACE_MS;
@@ -195,7 +194,7 @@ function restartSilent(context: Context): PlanPart {
   });
 }
 
-/** When a process is started again: at once after the first end; then 1, 2, 4 ... 30 s after the end. */
+/** Restart backoff: none after the first exit, then 1, 2, 4 ... 30 s. */
 function nextTryOf(process: ProcessState): number {
   if (process.kind !== "exited" || process.failures <= 1) return 0;
   return process.atMs + Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(process.failures - 2, 10));

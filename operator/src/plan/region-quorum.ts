@@ -1,21 +1,22 @@
+/** Quorum checks that the planner makes before it stops a store or changes a region's membership. */
 import { isResponsive, type Context, type ClassifiedStore } from "./store-health.js";
 import { hostLossOf, passesReadiness } from "./member-state.js";
 import type { PdRegion, PdView } from "./observed.js";
 
-/** A leader reports all its regions every 30 s; older than this is not proof of anything. */
+/** Leaders report every region to PD every 30 s. An older report is not trusted. */
 export const REPORT_FRESH_MS = 45_000;
 
-/** Whether PD has heard of a region lately. */
+/** Whether the region's last report is recent. */
 export function isFresh({ reportedMsAgo }: PdRegion, { ageMs }: PdView): boolean {
   return reportedMsAgo + ageMs <= REPORT_FRESH_MS;
 }
 
-/** Learners beyond those that PD keeps; negative: so many are missing. */
+/** Actual minus desired learners. */
 export function spareLearners({ peers, wantedLearners }: PdRegion): number {
   return peers.filter(({ isVoter }) => !isVoter).length - wantedLearners;
 }
 
-/** The arithmetic of a region's quorum, without the peers of `without` if it is given up. */
+/** Checks a region's quorum, counting the peer on `without` as down. */
 export function quorumOf(
   { stores }: Context,
   region: PdRegion,
@@ -36,8 +37,8 @@ export function quorumOf(
 }
 
 /**
- * The regions that may lose their quorum if a store stops that PD does not hear. PD's word is no help here: it has all peers of such a store as
- * down, and the store may lead them. So whatever passes its readiness check counts as serving; where there is no such check, silence means that it hangs.
+ * The regions that may lose their quorum if a silent store stops. PD shows all its peers as down, even if it is only partitioned from PD and still leads
+ * them. So a store that passes its readiness probe counts as serving; without a probe it is assumed to hang.
  */
 export function regionsThatNeed({ view, stores }: Context, store: ClassifiedStore): readonly PdRegion[] {
   if (!passesReadiness(store)) return [];
@@ -53,7 +54,7 @@ export function regionsThatNeed({ view, stores }: Context, store: ClassifiedStor
   });
 }
 
-/** Whether nothing but its way to PD seems to be broken. */
+/** Whether the store seems healthy except for its connection to PD. */
 function isPartitionedFromPd(store: ClassifiedStore): boolean {
   return store.health.kind === "silent" && passesReadiness(store) && hostLossOf(store.record) === undefined;
 }

@@ -11,9 +11,8 @@ import { compareSortKeys, isRegistered, type RegisteredStore } from "./victim.js
 const RETRY_AFTER_MS = 5_000;
 
 /**
- * Heals what dead stores leave behind: PD learns of a lost disk, each region's dead peer is replaced by one on a live store through
- * PD's replace-peer, and a dead store with nothing left on it becomes a tombstone and is deleted. New stores are the business of
- * {@link planScale}: a dead store does not count as a member.
+ * Plans the failover of dead stores: reports lost disks to PD, moves each dead peer to a live store with PD's replace-peer operation, and removes a dead
+ * store once it is empty. {@link planScale} creates the new stores, because a dead store does not count as a member.
  */
 export function planReplacement(context: Context): PlanPart {
   const { view } = context;
@@ -21,7 +20,7 @@ export function planReplacement(context: Context): PlanPart {
   const { taken, left } = deadStores(context);
   const limit = `and not replaced: failover.maxReplacements is ${context.desired.maxReplacements}`;
   return joinParts(
-    // Also of those that wait for their turn: a restarted store waits for their word until PD has them as lost.
+    // Include stores beyond the limit: a restarted store's stale-disk check waits for them until PD marks them lost.
     ...[...taken, ...(context.desired.maxReplacements === 0 ? [] : left)].map((store) => reportLoss(store)),
     replacePeers(context, view, taken),
     ...taken.map((store) => removeDeadStore(store, context, view)),
@@ -33,8 +32,8 @@ export function planReplacement(context: Context): PlanPart {
 }
 
 /**
- * The dead stores that may be under replacement now, and those beyond `failover.maxReplacements`: what has begun goes on, then come lost disks.
- * Empty ones do not count.
+ * Splits dead stores into those replaced now (`taken`) and those beyond `failover.maxReplacements` (`left`). Replacements in progress come first, then
+ * lost disks.
  */
 export function deadStores({ stores, desired, view }: Context): {
   readonly taken: readonly ClassifiedStore[];
@@ -52,7 +51,7 @@ export function deadStores({ stores, desired, view }: Context): {
     .filter(({ health }) => health.kind === "dead")
     .sort((a, b) => compareSortKeys(sortKeyOf(a), sortKeyOf(b)));
   if (desired.maxReplacements === 0) return { taken: [], left: dead };
-  // One that holds nothing needs no repair, and must not stand in the way of one: most likely it was to be a replacement itself.
+  // An empty store, usually a failed replacement, needs no repair and does not count towards the limit.
   const empty = dead.filter(holdsNothing);
   const full = dead.filter((store) => !holdsNothing(store));
   return {
@@ -101,7 +100,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       held.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
       continue;
     }
-    // A learner waits for no store: PD removes it, and adds another where and when it can.
+    // A learner needs no target: PD removes it, and adds another when it can.
     const target = lost.isVoter ? targetFor(context, view, region, lost.peerId, planned) : undefined;
     if (target === undefined && lost.isVoter) {
       const live = context.stores.filter(({ health }) => health.kind === "live").length;
@@ -113,7 +112,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       });
       continue;
     }
-    if (budget <= 0) continue; // others run; the next look takes this one
+    if (budget <= 0) continue; // left to a later reconcile
     budget--;
     if (target !== undefined) planned.set(target.pd.storeId, (planned.get(target.pd.storeId) ?? 0) + 1);
     actions.push({
@@ -153,8 +152,9 @@ function unsafeReason(context: Context, view: PdView, region: PdRegion): { reado
 }
 
 /**
- * The live store without a voter of the region, of those that the isolation level allows: one with a learner of it, which has the data already, but last of all one with a pinned learner; not on a cordoned host if there is another,
- * in the domains with the fewest voters of it, with the fewest regions, those planned just now included.
+ * Chooses the store for a replacement voter, among live stores that have no voter of the region and satisfy the isolation level. In order, it prefers:
+ * one with a learner, which already has the data (but a pinned learner comes last); an uncordoned host; the failure domains with the fewest of the
+ * region's voters; the fewest regions, including planned moves.
  */
 function targetFor(
   { stores, desired }: Context,
@@ -191,7 +191,7 @@ function isSameDomain({ host: a }: MemberRecord, { host: b }: MemberRecord, topo
   return domain !== undefined && domain === b?.labels[topologyKey];
 }
 
-/** Turns a dead store that nothing is left on into a tombstone; one that PD never knew is simply deleted. */
+/** Marks an empty dead store as a tombstone, or deletes it if it never registered. */
 function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView): PlanPart {
   const { record, pd, health } = store;
   if (health.kind !== "dead") return NOTHING;
@@ -214,7 +214,7 @@ function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView)
   });
 }
 
-/** Says what to do with a store that PD does not know, and whose disk may hold data all the same: it was restored, perhaps. */
+/** Blocks the deletion of a store that PD does not know but whose volume may hold data, for example from a restore. */
 export function keepUnknown({ record, pd }: ClassifiedStore): PlanPart {
   const { name, initialised, isMadeEmpty, directory } = record;
   if (pd !== undefined || initialised || isMadeEmpty === true || directory === "missing") return NOTHING;
@@ -223,10 +223,10 @@ export function keepUnknown({ record, pd }: ClassifiedStore): PlanPart {
   return blocked(name, reason);
 }
 
-/** On a wiped volume a tombstone's process registers as a new store, so only an answer of PD from after its end counts. */
+/** Requires a poll of PD after the process exited: on a wiped volume, it could have registered as a new store. */
 function deleteRemoved({ record, pd }: ClassifiedStore, view: PdView, now: number): PlanPart {
   const { process } = record;
-  const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // on a lost host it would stop for ever
+  const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // a lost host never confirms the stop
   if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }

@@ -6,19 +6,20 @@ import { spareLearners } from "./region-quorum.js";
 import { planPdRollout } from "./pd-rollout.js";
 import { isRegistered, type RegisteredStore } from "./victim.js";
 
-/** The lease under which a store leads nothing while it is restarted. */
+/** Duration of the lease with which PD keeps leaders off a restarting store. */
 export const LEASE_MS = 60_000;
 /** A lease with less left than this is renewed. */
 export const RENEW_BELOW_MS = 20_000;
-/** A store is restarted with leaders still on it when they have not left for this long. */
+/** After this long, a store is restarted even if it still has leaders. */
 const LEADER_EVICTION_TIMEOUT_MS = 30_000;
-/** A lease on a store whose run is younger than this is the rollout's own. */
+/** A lease on a store that started this recently is attributed to the rollout. */
 const RECENT_RUN_MS = 600_000;
 
 /**
- * Restarts what runs with outdated settings: what does not serve anyway first, at once; then PD; then one store at a time: its leaders leave under a
- * lease, it restarts, PD hears it and every region is at full health, the lease is released, the next. Nothing of it is remembered: where a
- * rollout stands is read off leases, settings and health, so that it goes on after the operator, and a change of mind converges.
+ * Plans a rolling restart of processes with outdated settings: first those that are down anyway, then PD, then one store at a time. For each store it
+ * evicts the leaders under a lease, restarts it, waits for full replication, and releases the lease.
+ *
+ * Progress is derived from leases, settings and health, so a rollout survives an operator restart and converges if the spec changes again.
  */
 export function planRollout(context: Context): PlanPart {
   const broken = restartBroken(context);
@@ -27,7 +28,7 @@ export function planRollout(context: Context): PlanPart {
   return joinParts(broken, rollStores(context));
 }
 
-/** Restarts, with the settings of now, what has others and does not run with them: nobody's quorum counts it. */
+/** Restarts pending or crashing processes with outdated settings at once, since no quorum depends on them. */
 function restartBroken({ stores, pds }: Context): PlanPart {
   const kept = [
     ...pds.filter(({ health }) => health.kind === "pending" || health.kind === "down" || health.kind === "dead"),
@@ -64,7 +65,7 @@ function rollStores(context: Context): PlanPart {
   };
   const underWay = members.filter(isUnderWay);
   const outdated = members.filter(isOutdated);
-  // All others would wait for it, and it may wait for the new settings: more memory, say.
+  // A store with down peers goes first: it blocks all others, and may need the new settings (such as more memory) to recover.
   const next = outdated.find((store) => store.health.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
   const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;
   if (current === undefined) return NOTHING;
@@ -178,7 +179,7 @@ function reportStall({ record: { name }, health }: RegisteredStore, remaining: n
   }
 }
 
-/** Why a store must not be restarted now: something is below full health because of others. */
+/** Why the store must not restart now: another store is unhealthy, or regions are degraded for reasons other than this store. */
 function blockerOf({ stores }: Context, view: PdView, current: RegisteredStore): string | undefined {
   const others = stores.filter(
     ({ record, health }) => record.name !== current.record.name && health.kind !== "removed",
@@ -215,7 +216,7 @@ function hasDegradedRegion({ regions }: PdView, { pd }: RegisteredStore): boolea
   );
 }
 
-/** Whether somebody is at work on what stands in the way. */
+/** Whether the store is healthy, or should become so or be removed without intervention. */
 function isProgressing({ health }: Context["stores"][number]): boolean {
   return health.kind === "starting" || health.kind === "draining" || health.kind === "live";
 }

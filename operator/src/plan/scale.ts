@@ -35,12 +35,12 @@ export function planScale(
   const why = cause === undefined ? "" : `; ${cause}`;
   const goal = extra?.reason ?? `${wanted} stores desired, ${members.length} present${why}`;
   if (view === undefined) {
-    // Without PD's view stores are only made where there cannot be a view: before the cluster's first start. A guest's would be turned away.
+    // Without a view of PD, add stores only to bootstrap a new cluster. A cluster on another's PD must be admitted first.
     const isNew =
       observed.host === undefined && [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
     return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : NOTHING;
   }
-  // A store of which only the record is left goes before all else: it would be started on a new volume while anything is waited for.
+  // Finish deleting stores that have only a record left, or they would be started on a new volume during any wait below.
   const recordOnly = members.filter(
     (store) => store.record.process.kind === "stopped" && neverRegistered(store, context),
   );
@@ -65,7 +65,7 @@ function isEmpty({ record, pd }: ClassifiedStore, { view, now }: Context): boole
 function scaleOut(context: Context, members: readonly ClassifiedStore[], missing: number, goal: string): PlanPart {
   const { view, desired } = context;
   const { taken, left } = deadStores(context);
-  // The dead that are left alone say so themselves, and keep their places; but what is replaced now needs somewhere to go.
+  // Dead stores beyond failover.maxReplacements get no successor, but repairs in progress need enough target stores.
   const neededForRepair =
     taken.length > 0 ? Math.min(desired.regionReplicas, members.length + missing) - members.length : 0;
   const allowed = Math.max(missing - left.length, neededForRepair);
@@ -119,7 +119,7 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   }
   const live = members.filter(isServing).length;
   const known = members.filter(isRegistered);
-  // Where no store that serves may go, one that does not still may. It also goes before one that learners need.
+  // If all serving stores are needed for voters and learners, choose among those that do not serve.
   const idle =
     live - 1 < desired.regionReplicas + desired.regionLearners ? known.filter((store) => !isServing(store)) : [];
   const victim = chooseVictim(idle.length > 0 ? idle : known, context);

@@ -1,3 +1,4 @@
+/** Planning for a shared placement driver (PD): a host cluster runs it, and guest clusters use it in place of their own. */
 import { blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { Observed } from "./observed.js";
@@ -5,7 +6,7 @@ import { planPdMembers } from "./pd-members.js";
 import { planPdRollout } from "./pd-rollout.js";
 import { planProcesses, planSuspend } from "./processes.js";
 
-/** A host that is suspended or deleted while others use its PD: its stores stop, and PD is looked after as ever. */
+/** Plans a suspended or deleted host that still has guests: its stores stop, and its PD is reconciled as usual. */
 export function planForGuests(context: Context, { names, isHostDeleted }: NonNullable<Observed["guests"]>): PlanPart {
   const guests = names.join(", ");
   const why = isHostDeleted
@@ -26,7 +27,7 @@ export function planForGuests(context: Context, { names, isHostDeleted }: NonNul
   );
 }
 
-/** Says why a guest has no answer of PD. */
+/** Reports why a guest has no view of PD. */
 export function waitForHost({ name, obstacle }: NonNullable<Observed["host"]>, pdError: string | undefined): PlanPart {
   if (obstacle !== undefined) return blocked("pd", `RheaCluster ${name}, whose PD this cluster uses, ${obstacle}`);
   const why = pdError === undefined ? "" : ` (${pdError})`;

@@ -25,7 +25,7 @@ export interface SpreadDecision {
   readonly extra?: { readonly ordinal: number; readonly reason: string; readonly hosts: readonly Host[] };
   /** An extra store that timed out. Its restriction may keep it pending forever, so it cannot stand in for any other store. */
   readonly abandoned?: ClassifiedStore;
-  /** To be handed back in `Observed.spread`. */
+  /** State for the next reconcile's `Observed.spread`. */
   readonly attempt: SpreadAttempt | undefined;
 }
 
@@ -155,14 +155,14 @@ function describe(stores: readonly ClassifiedStore[], target: Host): string {
     : `${namesOn(shared).join(" and ")} share host ${shared.name}, and ${target.name} has none: one is replaced`;
 }
 
-/** Nothing else is wrong or under way. */
+/** Whether all stores and regions are healthy, with no replacement or rollout in progress. */
 function isSteady({ stores, view }: Context): boolean {
   const isFine = (store: ClassifiedStore) =>
     isServing(store) && !store.isLeaving && outdatedOf(store.record.process) === undefined;
   return stores.every(isFine) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
 }
 
-/** The isolation level keeps a voter missing, since the replacement stands beside another store: there is no calm until a store stands elsewhere. */
+/** Whether the isolation level blocks a repair. The cluster then stays degraded until a store runs in another failure domain. */
 function lacksDomain({ stores, view }: Context): boolean {
   const isStuck = view?.regions.some(({ isolationProblem = "" }) => isolationProblem !== "") === true;
   return isStuck && stores.every((store) => isServing(store) || store.health.kind === "dead");

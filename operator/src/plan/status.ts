@@ -10,8 +10,8 @@ import { earlierOomKill, outdatedOf } from "./member-state.js";
 import { spareLearners } from "./region-quorum.js";
 
 /**
- * The status that a plan computes. The platform adds what only it knows: times of conditions and of what is blocked, ids, endpoints,
- * certificates. Nothing in it changes while the cluster stays as it is.
+ * The part of a RheaCluster's status that the planner computes. It is stable while the cluster is. The platform adds timestamps, ids, endpoints and
+ * certificates.
  */
 export interface PlannedStatus {
   readonly observedGeneration: number;
@@ -27,7 +27,7 @@ export interface PlannedStatus {
   readonly plan: readonly PlannedAction[];
   /** Added by the platform. */
   readonly backup?: NonNullable<RheaClusterStatus["backup"]>;
-  /** What the processes run; absent while it is not the same everywhere. */
+  /** The image of all processes; absent while they differ. */
   readonly image?: string;
   readonly autoscale?: { readonly wantedStores: number; readonly regionsPerStore?: number; readonly message: string };
 }
@@ -92,7 +92,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
   const outdated = [...stores, ...pds].filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   // Keeping leaders off a store moves no data and stops nothing.
   const acting = part.actions.filter(({ kind }) => kind !== "evictLeaders" && kind !== "releaseLeaders");
-  const isConfigured = planClusterConfig(context) === NOTHING; // a paused cluster has no action that would tell
+  const isConfigured = planClusterConfig(context) === NOTHING; // a paused cluster's plan has no actions to check
   const leaving = stores.length - members.length;
   const wantedPds = context.observed.host === undefined ? desired.pdReplicas : 0;
   const isComplete =

@@ -1,3 +1,4 @@
+/** Classifies the health of each store, from the platform's record and the placement driver's (PD's) view, and builds the planner's context. */
 import type { DesiredCluster } from "../api/resolve.js";
 import { markUnreadyFollowers, classifyPds, type ClassifiedPd } from "./pd-health.js";
 import {
@@ -11,18 +12,18 @@ import {
 } from "./member-state.js";
 import type { Observed, PdRecord, PdStore, PdView, StoreRecord } from "./observed.js";
 
-/** An answer of PD older than this is not acted upon. */
+/** An older view of PD is not acted on. */
 const VIEW_FRESH_MS = 5_000;
 
-/** What a store is, all facts taken together. `why` never has a running time in it. */
+/** The health of a store. `why` goes into the status, so it contains no elapsed times. */
 export type StoreHealth =
-  /** Serves: its process runs and PD has heard this run of it. */
+  /** Running, and PD has had a heartbeat since it started. */
   | { readonly kind: "live" }
-  /** Runs; PD has not heard this run yet. */
+  /** Running, with no heartbeat yet. */
   | { readonly kind: "starting" }
-  /** Runs; PD has lost it. */
+  /** Running, but its heartbeats do not reach PD. */
   | { readonly kind: "silent"; readonly why: string }
-  /** Exists and cannot begin to run; waits for what `why` says. Never replaced by another. */
+  /** Created, but unable to start. A pending store is never replaced. */
   | { readonly kind: "pending"; readonly why: string }
   /** Does not run now and will be started. */
   | { readonly kind: "down"; readonly why: string }
@@ -33,13 +34,13 @@ export type StoreHealth =
   /** A tombstone in PD. */
   | { readonly kind: "removed" };
 
-/** A store with everything known of it. */
+/** A store's record, its entry in PD, and the health derived from them. */
 export interface ClassifiedStore {
   readonly record: StoreRecord;
   /** Absent if it has not registered, or if PD's view is missing or stale. */
   readonly pd: PdStore | undefined;
   readonly health: StoreHealth;
-  /** Whether it is this store's turn to be drained and replaced, because the user marked it, its volume is being deleted, or its storage class changed. */
+  /** Selected to be drained and replaced now, because the user marked it, its volume is being deleted, or its storage class changed. */
   readonly isLeaving: boolean;
 }
 
@@ -54,7 +55,7 @@ export interface Context {
   readonly pds: readonly ClassifiedPd[];
 }
 
-/** Judges every store and every PD member. */
+/** Classifies every store and PD member. `plan` calls it once per reconcile. */
 export function makeContext(observed: Observed, desired: DesiredCluster, now: number): Context {
   const view =
     observed.view !== undefined && isCurrent(observed.view, observed)
@@ -72,7 +73,7 @@ export function makeContext(observed: Observed, desired: DesiredCluster, now: nu
   return { observed, desired, now, view, stores, pds: classifyPds(observed.pds, view, desired, now) };
 }
 
-/** Whether an answer of PD is young, from a PD that has its records, and was not given by a PD that has no quorum of running members any more. */
+/** Whether a view is recent, and comes from a PD that has its data and still has a quorum of running members. */
 function isCurrent(view: PdView, observed: Observed): boolean {
   const { ageMs, members, recordsLost } = view;
   const { pds } = observed;
@@ -83,8 +84,8 @@ function isCurrent(view: PdView, observed: Observed): boolean {
 }
 
 /**
- * Whether the answer is from the first member, begun anew on an emptied volume beside the real PD: it knows no region although stores have served,
- * and not the members whose data are still there. Believed, it would have those deleted.
+ * Detects a view from a member that bootstrapped a second, empty PD on a wiped volume: it has no regions although stores have served, and omits members
+ * that still have data. Acting on it would delete those members.
  */
 function isReinitialized({ isBootstrapped, members }: PdView, { pds, stores }: Observed): boolean {
   if (isBootstrapped || !stores.some(({ initialised }) => initialised)) return false;
@@ -108,12 +109,12 @@ export function isMember({ health, isLeaving }: ClassifiedStore): boolean {
   }
 }
 
-/** Whether the store certainly serves: PD may not have noticed yet that its host is lost, or have a leader that has not heard it yet. */
+/** Stricter than `live`: PD may not have noticed a lost host yet, or may have a new leader that the store has not connected to. */
 export function isServing(store: ClassifiedStore): boolean {
   return store.health.kind === "live" && isConnectedToPd(store);
 }
 
-/** Whether a peer on this store answers. */
+/** Whether the store's peers count towards a quorum. */
 export function isResponsive(store: ClassifiedStore): boolean {
   const { health } = store;
   return isServing(store) || (health.kind === "draining" && health.isRunning && isConnectedToPd(store));
@@ -123,7 +124,7 @@ function isConnectedToPd({ record, pd }: ClassifiedStore): boolean {
   return hostLossOf(record) === undefined && pd?.isConnected === true;
 }
 
-/** Whether what it is now will be something else within seconds without anybody's doing: nothing is decided by it. */
+/** Whether the store's health should change by itself within seconds, so that decisions should wait. */
 export function isTransient({ health, record }: ClassifiedStore): boolean {
   const { process } = record;
   if (health.kind === "starting") return true;
@@ -133,15 +134,12 @@ export function isTransient({ health, record }: ClassifiedStore): boolean {
   return process.kind === "stopped" || (process.kind === "exited" && process.failures <= 1);
 }
 
-/** Whether the store was marked by its user, or its volume goes as soon as it stops: its data must move elsewhere. */
+/** Whether the store must be drained: the user asked for it, or its volume is being deleted. */
 export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): boolean {
   return wantsDrain || (initialised && directory === "terminating");
 }
 
-/**
- * Whether there is certainly nothing on the store: its disk was made empty, and PD, which is not new itself, has never known it. Its process had ended,
- * or had not begun, before PD was asked, so it cannot have registered since.
- */
+/** Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it has not run since PD was polled. */
 export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
   if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.isMadeEmpty !== true)
     return false;
@@ -151,7 +149,7 @@ export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: 
   return process.kind === "pending" && process.sinceMs <= now - view.ageMs;
 }
 
-/** Whether the store of this name has left. A tombstone alone does not say so: on a wiped volume its process may have registered anew. */
+/** Whether the store of this name was removed. A tombstone is not enough: on a wiped volume, the process may have registered under a new id. */
 export function hasLeft(view: PdView | undefined, name: string): boolean {
   return view !== undefined && pdStoreOf(view, name)?.state === "tombstone";
 }
@@ -163,8 +161,8 @@ function pdStoreOf(view: PdView, name: string): PdStore | undefined {
 }
 
 /**
- * Those that leave now. Together with the dead they are at most `failover.maxReplacements` (at least one), because for each of them a
- * further store is made; those on their way go on first. The others count as members until their turn comes.
+ * Selects the stores to replace now, those already draining first. Each needs a new store, so together with dead stores they are limited to
+ * `failover.maxReplacements` (at least one). The others count as members until they are selected.
  */
 function leavingNames(
   stores: readonly Omit<ClassifiedStore, "isLeaving">[],
@@ -192,7 +190,7 @@ function leavingNames(
 interface Facts {
   readonly pd: PdStore | undefined;
   readonly view: PdView | undefined;
-  /** Some store still runs with the settings of before. */
+  /** Some store still runs with outdated settings. */
   readonly isRollingOut: boolean;
 }
 
@@ -207,7 +205,7 @@ function classifyStore(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const { process } = record;
   const silentMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
-  // What fails with new settings while others run with the old ones is the rollout's business: a spare would fail like it.
+  // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash too.
   const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
   const cause = hostLossOf(record) ?? failure;
   if (silentMs >= deadAfterMs && cause !== undefined) {

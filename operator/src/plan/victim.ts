@@ -11,9 +11,9 @@ export function isRegistered(store: ClassifiedStore): store is RegisteredStore {
 }
 
 /**
- * Chooses the store that goes first when there are too many: not one that the isolation level needs; from the fullest domain, by each topology key in turn; then what does not run; does
- * not serve; is marked `removeFirst`; has the fewest regions; stands on a cordoned host; is the youngest. When a dead store came back after
- * a spare took over some of its regions, it is the fewest regions that decide which of the two goes, so that the least data moves.
+ * Chooses the store to remove in a scale-in. In order, it prefers one that: the isolation level does not need; is in the fullest failure domain, by each
+ * topology key; is not running; is not serving; is marked `removeFirst`; has the fewest regions, so that the least data moves; is on a cordoned host; is
+ * the newest.
  */
 export function chooseVictim(
   members: readonly RegisteredStore[],
@@ -46,17 +46,14 @@ export function chooseVictim(
   return facts.sort((a, b) => compareSortKeys(a.order, b.order))[0]?.store;
 }
 
-/** Says in words why this one. */
+/** Explains the choice, for the action's reason. */
 export function describeVictim({ record, pd, health }: RegisteredStore): string {
   if (health.kind !== "live") return `${record.name} is not serving`;
   const mark = record.removeFirst ? " is marked for removal first and" : "";
   return `${record.name}${mark} has ${pd.regionCount} regions`;
 }
 
-/**
- * Counts, for each topology key, the stores in the domain of a host. Where the domains of a key are even, or no label is known, it is 0: the
- * key has nothing to say.
- */
+/** Returns a host's skew for each topology key: how many more stores its domain has than the emptiest one. 0 without the label. */
 function skewsOf(
   stores: readonly ClassifiedStore[],
   topologyKeys: readonly string[],
@@ -81,7 +78,7 @@ function domainOf(host: Host | undefined, key: string): string | undefined {
   return host?.labels[key];
 }
 
-/** Compares two orders of the same length: the first difference decides. */
+/** Compares two tuples of equal length lexicographically. */
 export function compareSortKeys(a: readonly number[], b: readonly number[]): number {
   for (const [index, value] of a.entries()) {
     const difference = value - (b[index] ?? 0);

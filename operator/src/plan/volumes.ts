@@ -2,14 +2,14 @@ import { blocked, joinParts, act, type Action, type PlanPart } from "./action.js
 import type { Context } from "./store-health.js";
 import type { MemberRecord } from "./observed.js";
 
-/** Whether a member's data last only as long as its process: its volume is being deleted, and waits for nothing else. */
+/** Whether a member's volume is being deleted, so that its data lasts only until the process exits. */
 export function isVolumeTerminating({ initialised, directory, process }: MemberRecord): boolean {
   return directory === "terminating" && (initialised || process.kind === "running");
 }
 
 /**
- * Holds back every stop and restart that would destroy data: a volume that is being deleted goes as soon as nothing uses it any more. Whoever is a
- * tombstone, or out of PD's group, may go.
+ * The plan's last safety filter: blocks stops and restarts of members whose volume is being deleted, because Kubernetes deletes it once it is unused.
+ * Members already removed from the cluster may stop.
  */
 export function keepVolumes(context: Context, { actions, blocked: held }: PlanPart): PlanPart {
   return joinParts(...actions.map((action) => keepVolume(context, action)), { actions: [], blocked: held });

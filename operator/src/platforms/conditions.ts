@@ -9,7 +9,7 @@ export function isReady(
   return status?.conditions?.some((condition) => condition.type === "Ready" && condition.status === "True") === true;
 }
 
-/** Gives conditions the time since when they hold: `now`, unless they held `before`. */
+/** Adds `lastTransitionTime`: that of `before` if the status is unchanged, else `now`. */
 export function withTimes(
   conditions: Plan["status"]["conditions"],
   before: readonly Condition[],

@@ -1,4 +1,4 @@
-/** The plan's actions that are calls to PD: the same on every platform. Each may be repeated. */
+/** Executes the plan's actions that are calls to the placement driver (PD), for both platforms. All are idempotent. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import type { Action } from "../plan/index.js";
@@ -25,7 +25,7 @@ export function isPdAction(action: Action): action is PdAction {
   return KINDS.some((kind) => kind === action.kind);
 }
 
-/** @throws {RheaError} what PD answered */
+/** @throws {RheaError} PD's error */
 export function executeOnPd(pd: Admin, action: PdAction): Promise<unknown> {
   switch (action.kind) {
     case "removePdMember":

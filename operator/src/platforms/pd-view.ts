@@ -31,8 +31,8 @@ const NO_RECORDS = [[], { routes: [], health: [] }, []] as const;
 export type PdReads = Pick<Admin, "clusterInfo" | "stores" | "regions" | "operations">;
 
 /**
- * Reads all that the plan wants to know from PD. `ageMs` is 0: the caller adds what passes. A PD that has lost its records is asked for its members
- * alone.
+ * Polls the placement driver (PD) for the planner's view of members, stores, regions and operations. The caller keeps `ageMs` up to date. If PD has lost
+ * its data, only its members are read.
  */
 export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdView> {
   const options = { timeoutMs };
@@ -42,7 +42,7 @@ export async function readPdView(admin: PdReads, timeoutMs: number): Promise<PdV
     ? NO_RECORDS
     : Promise.all([
         admin.stores({ ...options, includeTombstones: true }),
-        info.bootstrapped ? readRegions(admin, timeoutMs) : { routes: [], health: [] }, // there is none to wait for
+        info.bootstrapped ? readRegions(admin, timeoutMs) : { routes: [], health: [] }, // no region exists yet
         admin.operations({ ...options, includeFinished: true, limit: OPERATIONS }),
       ]));
   const health = new Map(regions.health.map((entry) => [entry.regionId, entry]));
@@ -88,7 +88,7 @@ async function readRegions(
   let startKey: Uint8Array | undefined;
   for (;;) {
     const page = await admin.regions({ timeoutMs, withHealth: true, startKey, limit: REGION_PAGE });
-    // The first region of a page may have taken in the last ones of the page before: they must not count twice.
+    // A merge between two pages can make the first region cover the end of the previous page. Drop those duplicates.
     const first = page.routes[0]?.region?.startKey;
     const isTakenIn = ({ region }: RegionRoute) => first && region && Buffer.compare(region.startKey, first) >= 0;
     routes.length = routes.findLastIndex((route) => !isTakenIn(route)) + 1;

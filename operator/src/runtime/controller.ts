@@ -14,10 +14,7 @@ export interface ControllerOptions {
   /** For logs and metrics: `rheacluster`. */
   readonly name: string;
   readonly queue: WorkQueue;
-  /**
-   * Brings what `key` names closer to what is wanted, and says when to look again; else it comes again when something changes. `signal` fires
-   * when the controller closes.
-   */
+  /** Reconciles one object. Without `requeueAfterMs`, it runs again only after a change. `signal` aborts when the controller closes. */
   readonly reconcile: (key: string, signal: AbortSignal) => Promise<{ readonly requeueAfterMs?: number }>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -26,10 +23,7 @@ export interface ControllerOptions {
   readonly metrics?: { reconciled(controller: string, outcome: ReconcileOutcome, seconds: number): void } | undefined;
 }
 
-/**
- * Makes a controller. A reconcile that fails is logged once and comes again after the queue's back-off, or after the error's
- * `retryAfterMs` where that is longer; one that goes well ends the back-off of its key.
- */
+/** Creates a controller. A failed reconcile is logged and requeued after the error's `retryAfterMs`, or else with backoff. Success resets the backoff. */
 export function createController(options: ControllerOptions): Controller {
   const { name, queue, clock, logger } = options;
   const closing = new AbortController();
@@ -43,9 +37,9 @@ export function createController(options: ControllerOptions): Controller {
       queue.addAfter(key, requeueAfterMs);
       return "requeue_after";
     } catch (thrown) {
-      if (closing.signal.aborted) return "success"; // cut off by us: no failure, and nobody waits for the key
+      if (closing.signal.aborted) return "success"; // cancelled by close()
       const error = RheaError.from(thrown);
-      // A conflict says that the cache was old: the next look is right.
+      // A conflict only means that the cache was stale.
       logger.log(error.code === "KUBE_CONFLICT" ? "info" : "error", "reconcile failed", {
         controller: name,
         key,

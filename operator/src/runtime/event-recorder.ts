@@ -12,7 +12,7 @@ const MAX_SERIES = 1_000;
 const MAX_PENDING = 1_000;
 const MAX_NOTE = 1_024;
 
-/** Something worth telling about an object. */
+/** An event to record. */
 export interface EventInput {
   /** The object it is about; needs apiVersion, kind and metadata. */
   readonly regarding: KubeObject;
@@ -21,7 +21,7 @@ export interface EventInput {
   readonly reason: string;
   /** What the controller did, one word in CamelCase: `CreateStore`. */
   readonly action: string;
-  /** A sentence for people; cut at 1,024 characters. */
+  /** A human-readable message, truncated to 1,024 characters. */
   readonly note: string;
 }
 
@@ -33,7 +33,7 @@ export interface EventRecorderOptions extends Pick<Environment, "clock" | "sched
   readonly instance: string;
 }
 
-/** The same event, over time. */
+/** Repetitions of one event, as in EventSeries. */
 interface Series {
   /** Undefined until the event was created. */
   name: string | undefined;
@@ -109,7 +109,7 @@ export class EventRecorder {
     while (this.#writing !== undefined) await this.#writing;
   }
 
-  /** Writes what waits, counts too, and stops. */
+  /** Flushes pending events and counts, and stops. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const series of this.#allSeries.values()) this.#flushCount(series);
@@ -199,7 +199,7 @@ export class EventRecorder {
         });
         return;
       } catch (error) {
-        // Events live for an hour; one that ended begins anew.
+        // Events expire after an hour, so create it again.
         if (!isKubeNotFound(error)) throw error;
       }
     }

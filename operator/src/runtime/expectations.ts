@@ -1,11 +1,11 @@
-/** What this process wrote and its caches have not shown yet. */
+/** Read-your-writes for informer caches, like the ReplicaSet controller's expectations. */
 import { RheaError, type Clock, type Logger } from "@rhea/common";
 import { objectKey, type InformerView, type KubeObject, type Resource } from "../kube/index.js";
 
 const TIMEOUT_MS = 10_000;
 const RECHECK_MS = 500;
 
-/** Whether a reconcile may trust the caches. `waiting`: look again when something changes, at the latest after `retryAfterMs`. */
+/** Whether a reconcile may trust the caches. `waiting`: requeue after `retryAfterMs`, unless a change comes first. */
 export type CacheState =
   { readonly kind: "satisfied" } | { readonly kind: "waiting"; readonly what: string; readonly retryAfterMs: number };
 
@@ -18,8 +18,8 @@ interface Write {
 }
 
 /**
- * Remembers own writes, by the key that is reconciled. A reconcile that runs on a cache from before its own last write would do that
- * write again, or take an object that it just made for missing: it asks here first and waits.
+ * Tracks the operator's writes by reconcile key until the caches reflect them. A reconcile checks `satisfied` first: on an older cache it would repeat a
+ * write, or miss an object that it just created.
  */
 export class Expectations {
   readonly #clock: Clock;
@@ -41,8 +41,8 @@ export class Expectations {
   }
 
   /**
-   * Compares the writes of `key` with the caches. A write that a cache has not shown within 10 s makes that cache list anew; a
-   * list that began after the write settles it, whatever became of the object.
+   * Checks the writes of `key` against the caches. A write that is not observed within 10 s forces a relist, which satisfies it whatever became of the
+   * object.
    */
   satisfied(key: string, views: readonly InformerView<KubeObject>[]): CacheState {
     const own = this.#writes.get(key);

@@ -1,8 +1,7 @@
-/** The pages that the kubelet and Prometheus ask for. */
+/** The operator's HTTP endpoints for kubelet probes and Prometheus. */
 import { startStatusServer, withDualStack, type StatusPage } from "@rhea/common/env-node";
 import type { Registry } from "prom-client";
 
-/** What the pages show. */
 export interface HealthServerOptions {
   /** `host:port`; port 0 takes a free one. As in Go, 0.0.0.0 includes IPv6. */
   readonly address: string;

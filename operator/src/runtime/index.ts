@@ -1,8 +1,6 @@
 /**
- * runtime: what every controller needs around its reconcile. Keys come from informers into a work queue; a controller's workers take them
- * one at a time per key; only the elected leader starts controllers; expectations keep a reconcile from acting on a cache that is older
- * than its own writes; events and metrics tell what happened. Called by the operator's main and its Kubernetes platform. It knows nothing
- * of Rhea's objects.
+ * runtime: a small equivalent of controller-runtime, with work queue, workers, leader election, expectations, event recorder and metrics. client-node
+ * has none of these. The Kubernetes platform builds its controllers from it. It knows nothing of Rhea's resources.
  */
 export { createController } from "./controller.js";
 export { EventRecorder, type EventInput } from "./event-recorder.js";

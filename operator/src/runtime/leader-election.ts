@@ -20,14 +20,14 @@ export interface LeaderElectionOptions extends Pick<Environment, "clock" | "sche
   readonly identity: string;
   /** Called when this process starts to lead. Must not throw. */
   readonly onStartedLeading: () => void;
-  /** Called when it ceases to lead. The lease is given back on close only after this has resolved, so that no two lead. */
+  /** Called when leadership ends. `close()` releases the lease only after this resolves, so that leaders never overlap. */
   readonly onStoppedLeading: () => Promise<void> | void;
   readonly metrics?: { leads(name: string, isLeader: boolean): void } | undefined;
 }
 
 /**
- * A candidate. A lease of another is taken over when its record has not changed for its duration by *this* process's monotonic
- * clock; times in the record are never compared, so clocks may differ. After losing, it stands again.
+ * A candidate. It takes over a lease whose record has not changed for its duration on the local monotonic clock, so clock skew does not matter. After
+ * losing the lease, it campaigns again.
  */
 export class LeaderElection {
   readonly #options: LeaderElectionOptions;
@@ -38,7 +38,7 @@ export class LeaderElection {
   #observed: { readonly lease: Lease; readonly record: string; readonly atMs: number } | undefined;
   /** Set while leading. */
   #leadership: { renewedAtMs: number; deadline: TimerHandle } | undefined;
-  /** The end of the last reign: a new one waits for it. */
+  /** The last `onStoppedLeading` call, which must finish before leading again. */
   #stopped: Promise<void> = Promise.resolve();
 
   constructor(options: LeaderElectionOptions) {
@@ -61,7 +61,7 @@ export class LeaderElection {
     );
   }
 
-  /** Ceases to lead, gives the lease back and stops. */
+  /** Stops leading and releases the lease. */
   async close(): Promise<void> {
     const wasLeading = this.#leadership !== undefined;
     this.#lifetime.abort();
@@ -100,11 +100,11 @@ export class LeaderElection {
     return this.#options.clock.monotonicMs() < sinceMs + (lease.spec?.leaseDurationSeconds ?? 0) * 1000;
   }
 
-  /** Takes or renews the lease. Returns whether it is ours; throws when the API server cannot be asked or another was faster. */
+  /** Returns whether this process holds the lease. Throws on an API error or a conflict. */
   async #acquireOrRenew(timeoutMs: number): Promise<boolean> {
     const { client } = this.#options;
     const call = { timeoutMs, signal: this.#lifetime.signal };
-    // The leader's own record is renewed as it was last written; a conflict makes it look first the next time.
+    // The leader renews from its cached record, and reads it again only after a failure.
     if (this.#leadership === undefined || this.#observed === undefined) {
       const found = await client.find(RESOURCES.leases, this.#key, call);
       if (found === undefined) {
@@ -163,7 +163,7 @@ export class LeaderElection {
 
   async #attempt(): Promise<void> {
     const { clock, logger } = this.#options;
-    // What was renewed counts from the moment the request left: the record can be older than its answer.
+    // The renewal counts from the request, since the write may precede the response by any time.
     const startedAt = clock.monotonicMs();
     try {
       // A try that hangs must not use up the whole deadline: there is time for a second one.
@@ -198,11 +198,11 @@ export class LeaderElection {
     }
   }
 
-  /** Gives the lease back, so that a successor need not wait. Only our own record is touched (resource version). */
+  /** Releases the lease if this process still holds it, so that a successor need not wait. */
   async #release(): Promise<void> {
     const { client, identity, clock, logger } = this.#options;
     try {
-      // Read anew: the last renewal may have been made although its answer was cut off.
+      // Reread it: the last renewal may have been applied although its response was lost.
       const lease = await client.find(RESOURCES.leases, this.#key, { timeoutMs: RETRY_PERIOD_MS });
       if (lease?.spec?.holderIdentity !== identity) return;
       const now = microTime(clock.wallMs());

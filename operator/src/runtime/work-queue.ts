@@ -12,8 +12,8 @@ export interface WorkQueueOptions {
 }
 
 /**
- * Keys that wait for work. A key waits at most once; a key that is added while it is worked on waits again when that work is done.
- * Invariant: a key is worked on by one taker at a time.
+ * A deduplicating queue. A key that is added while it is being processed is queued again afterwards.
+ * Invariant: at most one worker processes a key at a time.
  */
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
@@ -66,7 +66,7 @@ export class WorkQueue {
     this.addAfter(key, Math.min(MAX_DELAY_MS, BASE_DELAY_MS * 2 ** Math.min(count, 30)));
   }
 
-  /** Ends the back-off of a key: its work went well. */
+  /** Resets a key's backoff. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
@@ -97,7 +97,7 @@ export class WorkQueue {
     return this.#waiting.length;
   }
 
-  /** Drops all keys and delays and wakes the takers. */
+  /** Drops all keys and delays, and wakes the idle workers. */
   close(): void {
     this.#isClosed = true;
     for (const { timer } of this.#delays.values()) timer.cancel();

@@ -1,4 +1,4 @@
-/** What a cluster and its parts are called, and how their objects are marked. The names are a contract with users: see docs/internals/operator.md. */
+/** The names, labels and annotations of a cluster's Kubernetes objects. Users rely on them: see docs/internals/operator.md. */
 import { RAFT_PORT_OFFSET } from "@rhea/common";
 import { createHash } from "node:crypto";
 import { API_VERSION, KIND } from "../api/index.js";
@@ -10,11 +10,11 @@ export interface ClusterIdentity {
   readonly namespace: string;
   /** metadata.uid of the RheaCluster. */
   readonly uid: string;
-  /** What all its processes say and ask for when they meet: see platforms/kubernetes/cluster-id.ts. */
+  /** Processes check it on every connection. See platforms/kubernetes/cluster-id.ts. */
   readonly clusterId: number;
   /** Clusters of which its volumes are copies; absent: none. */
   readonly copyOf?: readonly number[];
-  /** Name of the cluster whose PD it uses; absent: it has its own. */
+  /** Set for a guest cluster: the name of the host cluster whose PD it uses. */
   readonly pdCluster?: string;
 }
 
@@ -41,7 +41,7 @@ export const MANAGER = "rhea-operator";
 export const CLUSTER_LABEL = "rheakv.io/cluster";
 /** Label with the name of the store or PD member that an object belongs to. */
 export const MEMBER_LABEL = "rheakv.io/store";
-/** Label of everything that the operator keeps. */
+/** Label of every object that the operator manages. */
 export const MANAGED_BY = "app.kubernetes.io/managed-by";
 /** Label that tells stores and PD members apart. */
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
@@ -59,9 +59,9 @@ export const DEFAULT_CLASS = "(default)";
 export const LOG_VOLUME_ANNOTATION = "rheakv.io/log-volume";
 /** Annotation of volume claims: the cluster whose data they hold. On a RheaCluster a user names the id that it is to begin with. */
 export const CLUSTER_ID_ANNOTATION = "rheakv.io/cluster-id";
-/** Annotation of the services: the lowest ordinal that was never given out. */
+/** Annotation of Services: the lowest ordinal that was never assigned. */
 export const NEXT_ORDINAL_ANNOTATION = "rheakv.io/next-ordinal";
-/** Annotation of volume claims: `namespace/name` of the cluster that has them. Claims never move: one that names another place is a copy. */
+/** Annotation of volume claims: the cluster's `namespace/name`. Claims never move, so one with another value is a copy. */
 export const CLUSTER_KEY_ANNOTATION = "rheakv.io/cluster-place";
 /** Annotation of volume claims, and of a RheaCluster whose volumes were copied by hand: ids of the clusters that they are copies of, with commas between. */
 const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
@@ -69,7 +69,7 @@ const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
 /** Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can change while the pod lives. */
 export const INITIAL_STATE_ANNOTATION = "rheakv.io/initial-state";
-/** Annotation of pods: what the user had asked for when the pod was made (JSON of text to text). */
+/** Annotation of pods: the user's settings that the pod was created with, as JSON. See intent.ts. */
 export const INTENT_ANNOTATION = "rheakv.io/intent";
 
 /** Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1. */
@@ -203,12 +203,12 @@ export function labelsOf(cluster: Named, component?: Component | "backup", membe
 
 type OwnerReferences = NonNullable<ObjectMeta["ownerReferences"]>;
 
-/** Returns the reference by which an object goes when its cluster goes. It blocks nothing. */
+/** The controller reference for garbage collection. It does not block the owner's deletion. */
 export function ownedBy(cluster: Pick<ClusterIdentity, "name" | "uid">): OwnerReferences {
   return [{ apiVersion: API_VERSION, kind: KIND, name: cluster.name, uid: cluster.uid, controller: true }];
 }
 
-/** Returns the metadata of an object that goes with its cluster. */
+/** Returns the metadata of an object that the cluster owns. */
 export function metadataOf(
   cluster: ClusterIdentity,
   name: string,

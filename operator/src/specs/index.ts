@@ -1,7 +1,4 @@
-/**
- * specs: the Kubernetes objects of a cluster, built. Pure: a RheaCluster with its defaults goes in, an object comes out; the same input
- * gives the same object. Called by platforms/kubernetes, which decides when to write them. Nothing here reads what is there.
- */
+/** specs: pure builders of a cluster's Kubernetes objects, from the defaulted RheaCluster. `platforms/kubernetes` decides when to write them. */
 export {
   CLUSTER_ID_ANNOTATION,
   CLUSTER_LABEL,

@@ -1,15 +1,12 @@
-/** What of a pod follows the user's wishes: the only ground on which a running process is restarted. */
+/** Detects outdated pods. Each pod records its intent, the spec fields whose change needs a restart, much like a pod-template-hash. */
 import { asTexts, restartSettings, type PodTemplate, type RheaCluster, type RheaClusterSpec } from "../api/index.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
-/**
- * What a user asked for, as text by key; empty where the user said nothing. It holds the wish and never what the operator makes of it, so
- * another version of the operator, with other defaults, restarts nothing.
- */
+/** The user's settings as text; empty where unset. Defaults are not included, so an operator upgrade that changes them restarts nothing. */
 export type Intent = Readonly<Record<string, string>>;
 
 /**
- * Reads off what a change of would take a restart.
+ * Extracts the fields whose change restarts the component's pods.
  *
  * @param image the image that the user asked for; absent: any image will do
  */
@@ -52,12 +49,10 @@ export function hasSameTemplate(one: Intent, other: Intent): boolean {
 }
 
 /**
- * Says in words what differs between what a pod was made for and what is wanted now; undefined if nothing does. A key that an older
- * operator did not write down counts as one that the user had not set.
+ * Describes how a pod's intent differs from the desired one, if it does. A key that an older operator did not record counts as unset.
  *
  * @param made undefined if the annotation is gone: then only the image is compared
- * @param image what the pod's container runs. It counts only where nothing was written down: a webhook may have put a mirror's name or a digest in the
- *   place of what was wanted
+ * @param image the container's image; only a fallback, because a webhook may have substituted a mirror or a digest
  */
 export function describeDifference(made: Intent | undefined, image: string, wanted: Intent): string | undefined {
   const before: Intent = made === undefined ? { ...wanted, image } : { image, ...made };
@@ -84,7 +79,7 @@ function shown(text: string | undefined): string {
   return text === undefined || text === "" ? "default" : text;
 }
 
-/** Text of a value with the keys of maps in order; empty for nothing and for what is empty. */
+/** Canonical JSON with sorted keys; the empty string for an absent or empty value. */
 function textOf(value: unknown): string {
   if (value === undefined) return "";
   const text = JSON.stringify(sorted(value));

@@ -6,8 +6,8 @@ import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } f
 const DNS_PORTS = [53, 5353];
 
 /**
- * Builds the policy of a cluster's pods. In: its own pods alone at raft's ports, clients and the operator at the ports of PD and the stores,
- * everybody at the status ports (probes, metrics; they change nothing). Out: to its own pods, and to DNS. A guest's stores reach their host's PD.
+ * Builds a cluster's NetworkPolicy. Ingress: its own pods on the raft ports, clients and the operator on the gRPC ports, and anyone on the read-only
+ * status ports. Egress: its own pods, DNS, and the PD of another cluster if it uses that.
  *
  * @param clientNamespaceLabels labels of the namespaces whose pods are clients; absent: all namespaces
  * @param guests names of the clusters that use this one's PD

@@ -1,14 +1,15 @@
+/** Builds the pod of a placement driver (PD) member. */
 import { pdSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import { memberAddress, serviceAddress } from "./identity.js";
 import { PLUGINS_DIRECTORY, buildPod, type PodInput } from "./pod.js";
 
 export interface PdPodInput extends PodInput {
-  /** No member has ever served: this one begins the cluster. */
+  /** This member bootstraps PD instead of joining. */
   readonly isFirst: boolean;
-  /** Stores or members have served before: if it begins PD, then as one whose records are lost. */
+  /** Some store or member has served, so a PD that bootstraps now starts with its data marked as lost. */
   readonly hasServed: boolean;
-  /** It has served: on an empty volume it must stop instead of beginning anew. */
+  /** This member has served, so on an empty volume it must exit instead of reinitializing. */
   readonly isInitialised: boolean;
   /** The spec has `restoreFrom`. */
   readonly awaitsRestore?: boolean;
@@ -16,7 +17,7 @@ export interface PdPodInput extends PodInput {
   readonly others: readonly string[];
 }
 
-/** Whether the PD member in this pod was told of others to join; else it begins PD. */
+/** Whether the pod's member was started to join others, not to bootstrap PD. */
 export function joinsOthers(pod: Pod): boolean {
   return (
     pod.spec?.containers.find(({ name }) => name === "pd")?.args?.some((arg) => arg.startsWith("--join=")) === true

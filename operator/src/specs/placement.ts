@@ -11,7 +11,7 @@ type Affinity = NonNullable<PodSpec["affinity"]>;
 
 const HOSTNAME = "kubernetes.io/hostname";
 
-/** Spreading is a wish. A lost node does not evict: whether it comes back in time, and what then, is the plan's question. */
+/** Spreading is preferred, not required. Pods tolerate a lost node indefinitely, because the planner decides when to fail over. */
 export function placement(cluster: ClusterIdentity, component: Component, desiredPod: DesiredPod): Partial<PodSpec> {
   const tolerateForever = (key: string) => ({ key, operator: "Exists", effect: "NoExecute" });
   return {

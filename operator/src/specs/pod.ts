@@ -23,9 +23,9 @@ import { mergeTemplate, type BuiltPod, type Container, type PodSpec } from "./po
 
 /** User and group of the image. */
 const USER = 65532;
-/** SIGTERM makes a process hand its leaders over; after this it is killed. */
+/** Time for leader transfers after SIGTERM. */
 const GRACE_SECONDS = 30;
-/** Recovery of a large log takes long; the process answers all the while. */
+/** Replaying a large log takes long. */
 const STARTUP_SECONDS = 600;
 
 /** The security context of every container. */
@@ -82,7 +82,7 @@ interface PodOptions extends PodInput {
   readonly plugins?: string | undefined;
   /** Of a PD member: a cluster that it bootstraps waits for a restore. */
   readonly awaitsRestore?: boolean | undefined;
-  /** Of a PD member: the one setting that is no flag. */
+  /** Of a PD member: what an empty volume means. Passed through an annotation, so that it can change without a new pod. */
   readonly initialState?: "new" | "existing" | "lost";
 }
 

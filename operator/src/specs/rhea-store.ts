@@ -1,7 +1,7 @@
 import { API_VERSION, STORE_KIND } from "../api/index.js";
 import { metadataOf, type ClusterIdentity } from "./identity.js";
 
-/** Builds the parts of a RheaStore that the operator says; `drain` and `removeFirst` belong to users and are never in it. */
+/** Builds the operator-owned fields of a RheaStore. `drain` and `removeFirst` belong to users. */
 export function buildRheaStore(cluster: ClusterIdentity, name: string, ordinal: number) {
   return {
     apiVersion: API_VERSION,

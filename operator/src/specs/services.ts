@@ -13,10 +13,9 @@ import {
 import { withUserMetadata } from "./user-metadata.js";
 
 /**
- * Builds the headless service that gives the pods of a component their names. Pods that are not ready have names too: PD members must find
- * each other to become ready, and a store that recovers is told so by its peers.
+ * Builds a component's headless Service. It publishes unready pods too, because members must reach each other to become ready.
  *
- * @param nextOrdinal remembered as an annotation: ordinals are never given out twice
+ * @param nextOrdinal persisted as an annotation, so that ordinals are never reused
  */
 export function buildService(
   cluster: ClusterIdentity,

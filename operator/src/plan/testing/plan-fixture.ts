@@ -182,7 +182,7 @@ export function actionsOf(seen: Observed, desired: DesiredCluster = wanted()): r
   return plan(seen, desired, NOW).actions.map(describeStep);
 }
 
-/** What is held back, one line each. */
+/** The blocked entries, one line each. */
 export function blockedOf(seen: Observed, desired: DesiredCluster = wanted()): string {
   return plan(seen, desired, NOW)
     .blocked.map(({ object, reason }) => `${object}: ${reason}`)

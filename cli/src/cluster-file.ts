@@ -46,14 +46,14 @@ function readClusterFile(path: string): FoundCluster | undefined {
   try {
     bytes = readFileSync(path);
   } catch {
-    return undefined; // not here; whoever needs it names where else to look
+    return undefined; // the caller tries other locations
   }
   const content = parseJson(decodeText(bytes, path), path);
   refuseCopy(content, path);
   return toCluster(content, path);
 }
 
-/** In a copy of a data directory the file still leads to the original: what is meant for one must not reach the other. */
+/** In a copied data directory, cluster.json still points to the original, which must not get the copy's commands. */
 function refuseCopy({ dataDir }: ClusterFile, path: string): void {
   const original = typeof dataDir === "string" ? directoryAt(dataDir) : undefined;
   if (original === undefined || original === directoryAt(dirname(path))) return;
@@ -120,7 +120,7 @@ function readTls(tls: unknown, path: string): { tls?: TlsFiles } {
   throw new RheaError("INVALID_CONFIG", `${path}: "tls" needs "caFile", "certFile" and "keyFile"`);
 }
 
-/** Flags and variables, mixed as the user likes; none of them: what the cluster file says. */
+/** TLS files from flags or environment variables. Without any, the cluster file's apply. */
 function givenTls(search: ClusterSearch): { tls?: TlsFiles } {
   const { RHEA_CA_FILE, RHEA_CERT_FILE, RHEA_KEY_FILE } = search.env;
   const from = (flag: string | undefined, variable: string | undefined): string | undefined => {

@@ -8,7 +8,7 @@ import { checkRepeatedFlags, expandPaths } from "./flag-rules.js";
 import { warn } from "./notes.js";
 import { OUTPUT_FORMATS, renderRecord, type OutputFormat } from "./output.js";
 
-/** Thrown to end with this exit code and no message: that of a program which has spoken for itself. */
+/** Thrown to exit with this code and no message, for example with a child process's code. */
 export class ExitStatus extends Error {
   readonly code: number;
 

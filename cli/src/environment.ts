@@ -1,4 +1,4 @@
-/** What `rheactl` takes from outside, so that tests run it whole without a process, a terminal or a cluster. */
+/** The injected dependencies of `rheactl`, so that tests can run it without a process, a terminal or a cluster. */
 import type { Readable, Writable } from "node:stream";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { TlsFiles } from "@rhea/common";
@@ -9,7 +9,7 @@ export interface Target {
   readonly pd: readonly string[];
   /** Stores that are asked for routes while PD does not answer. */
   readonly stores: readonly string[];
-  /** The cluster to insist on; absent: whichever answers there. */
+  /** The expected cluster id; absent: any. */
   readonly clusterId?: number | undefined;
   /** What secures the connections; absent: plain text. */
   readonly tls?: TlsFiles | undefined;
@@ -52,14 +52,14 @@ export interface CliEnvironment {
   /** The `kubectl rhea` command that the user ran, for advice that repeats it. */
   readonly commandLine?: readonly string[];
   connect(target: Target): Promise<RheaClient>;
-  /** Makes a client with connections of its own, where `connect` lends the same one to all. */
+  /** Creates a client with its own connections, for environments where `connect` returns a shared one. */
   connectAnother?(target: Target): Promise<RheaClient>;
   connectAdmin(target: Target): Promise<Admin>;
   /** As {@link Target.dial}, for connections that a command makes itself. */
   readonly dial?: Target["dial"];
-  /** Loads the commands that look into a stopped store's directory; absent: there are none here. */
+  /** Loads the commands that inspect a stopped store's directory; absent: they are unavailable. */
   offline?(): Promise<typeof OfflineCommands>;
-  /** Milliseconds of a clock that never goes back. */
+  /** Monotonic milliseconds. */
   now(): number;
   /** Resolves early on `signal`. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;

@@ -1,4 +1,4 @@
-/** What commands say on standard error beside their results: warnings and progress. With `-o json` or `yaml` these are records, as errors are. */
+/** Warnings and progress on standard error. With `-o json` or `yaml` they are structured records, as errors are. */
 import type { Writable } from "node:stream";
 import { durationText, renderRecord, type OutputFormat } from "./output.js";
 
@@ -30,14 +30,14 @@ function note({ cli, output }: Reporting, kind: "warning" | "progress", message:
   cli.stderr.write(`${output === "table" ? message : renderRecord(output, { [kind]: { message, ...fields } })}\n`);
 }
 
-/** Says something that does not end the command. `fields` repeat parts of the message for programs. */
+/** Prints a warning. `fields` repeat parts of the message for structured output. */
 export function warn(context: Reporting, message: string, fields?: Fields): void {
   note(context, "warning", message, fields);
 }
 
 /** The progress of long work. */
 export interface Progress {
-  /** Cheap: call it as often as you like, it prints only now and then. */
+  /** Rate-limited, so it can be called often. */
   show(message: string): void;
   /** As {@link warn}, without running into the progress line. */
   warn(message: string, fields?: Fields): void;

@@ -5,7 +5,7 @@ import type { CliEnvironment, Target } from "./environment.js";
 import { standardOutput } from "./standard-output.js";
 import { onInterrupt, openScreen } from "./terminal.js";
 
-/** Where the stores' addresses are kept for times without PD; empty: nowhere. Through a tunnel they come from Kubernetes. */
+/** Where store addresses are cached for PD outages; empty disables the cache. With a tunnel, they come from Kubernetes. */
 function cacheDirOf({ dial }: Target): string {
   const { RHEA_CACHE_DIR, XDG_CACHE_HOME = "", HOME = "" } = process.env;
   if (dial !== undefined) return "";
@@ -14,7 +14,7 @@ function cacheDirOf({ dial }: Target): string {
   return HOME === "" ? "" : join(HOME, ".cache", "rhea");
 }
 
-/** The environment of this process. From now on it ends when nobody reads its output. */
+/** The real environment of `rheactl` and `kubectl rhea`. After this call, a closed standard output ends the process. */
 export function processEnvironment(isTerminal: boolean): CliEnvironment {
   // A terminal that has gone must not keep a command from cleaning up.
   process.stderr.on("error", () => undefined);

@@ -412,7 +412,7 @@ function exitCodes(): string {
 
 /** Runs one command line (without the program's own name) and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], cli: CliEnvironment): Promise<number> {
-  // Node puts this character in the place of bytes that it cannot read: another key than was meant.
+  // Node replaces invalid UTF-8 with U+FFFD, which would address the wrong key.
   if (!args.some((argument) => argument.includes("\u{fffd}"))) return runProgram(buildProgram(cli), args, cli);
   const advice = "give such keys and values in base64 (import --base64, put --base64)";
   return fail(cli, new RheaError("INVALID_ARGUMENT", `an argument is not UTF-8 text: ${advice}`), args);

@@ -1,7 +1,7 @@
 /** The counts of heartbeats as rates per second. Pure. */
 import type { RegionHealth, StoreInfo } from "@rhea/client";
 
-/** A region with traffic is reported about every 5 s, an idle one seldom: the counts of an older report are not the present. */
+/** A busy region reports about every 5 s, and an idle one rarely. An older report counts as no traffic. */
 const FRESH_MS = 8_000;
 
 const COUNTS = ["keysWritten", "keysRead", "bytesWritten", "bytesRead"] as const;
@@ -16,7 +16,7 @@ function ratesOf(counts: Partial<Rates> | null | undefined, intervalMs: number, 
   return ratesBy((name) => (intervalMs > 0 && ageMs <= FRESH_MS ? ((counts?.[name] ?? 0) * 1_000) / intervalMs : 0));
 }
 
-/** Zero for a store that is away. */
+/** Zero for a disconnected store. */
 export function storeRates({ stats, connected, lastHeartbeatMsAgo }: StoreInfo): Rates {
   return ratesOf(stats, stats === null || !connected ? 0 : stats.intervalEnd - stats.intervalStart, lastHeartbeatMsAgo);
 }

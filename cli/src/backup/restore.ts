@@ -108,7 +108,7 @@ async function showAndApply({ context, flags, progress, dependencies }: RestoreR
   const { cli } = context;
   const { dryRun = false, yes = false } = flags;
   const { scope } = plan.request;
-  // Comparing reads everything once more, so it is done only for somebody who decides by it.
+  // The preview reads everything once more, so it is computed only for a dry run or a prompt.
   const needsPreview = dryRun || (!yes && cli.isTerminal && plan.target.conflict !== undefined);
   const preview = needsPreview ? await previewOf(context, dependencies, plan) : undefined;
   const text = planText(plan, preview, Date.now());

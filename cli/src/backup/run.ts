@@ -11,7 +11,7 @@ import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.
 import { writeResultFile } from "./result-file.js";
 import { RUNTIME, openSource } from "./run-source.js";
 
-/** How long an interrupted backup may take to unpin its cut. */
+/** How long an interrupted backup may take to unpin its consistent cut (a cluster-wide consistent snapshot). */
 const STOP_GRACE_MS = 1_000;
 const KEEP_ALIVE_MS = 3_600_000;
 /** Stores stop tracking changes when they see no agent for a few minutes. */

@@ -7,7 +7,7 @@ import { createValues, keepCalling } from "../load/index.js";
 import { renderReport, reportOf, BenchStats } from "./report.js";
 import { keyChooser, kindAt, workloadOf, type BenchOptions, type CallKind, type Workload } from "./workload.js";
 
-/** Writes at a time while the keys are filled, and their bytes: stores take large writes one by one, and each deadline runs from the start. */
+/** Limits on in-flight writes while preloading. Stores take large writes one by one, and each write's deadline runs while it waits. */
 const FILL_CALLS = 256;
 const FILL_BYTES = 1 << 20;
 
@@ -74,7 +74,7 @@ async function fill(calls: Calls, { keys, valueBytes }: Workload, scratch: Scrat
   if (failure !== undefined) throw failure;
 }
 
-/** Returns the seconds that it took. Faults that may pass are counted; any other ends the run, once all calls have ended. */
+/** Runs the load and returns its duration in seconds. Transient errors are counted. Any other ends the run, once in-flight calls have finished. */
 async function measure(calls: Calls, workload: Workload, scratch: Scratch, stats: BenchStats): Promise<number> {
   const { mix, loadModel, seconds, maxOpen } = workload;
   const nextKey = keyChooser(workload.distribution, workload.keys, Math.random);

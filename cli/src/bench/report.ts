@@ -1,4 +1,4 @@
-/** What `bench` has measured, for programs and for people. Pure. */
+/** Collects the results of `rheactl bench`, and renders them as JSON or text. */
 import type { ErrorCode, RheaError } from "@rhea/common";
 import { Latencies } from "../load/index.js";
 import { renderTable } from "../output.js";

@@ -1,4 +1,4 @@
-/** What `bench` asks of the cluster: its options, and the choice of calls and keys. Pure. */
+/** The workload of `rheactl bench`: its options, and the choice of calls and keys. Pure. */
 import { RheaError } from "@rhea/common";
 import { numberWithin, wholeNumber } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
@@ -9,9 +9,9 @@ export const CALL_KINDS = ["put", "get", "scan"] as const;
 export type CallKind = (typeof CALL_KINDS)[number];
 export type Distribution = "uniform" | "zipfian" | "sequential";
 
-/** A slip of the finger must not fill a cluster that holds real data. */
+/** A typo must not fill a cluster that holds real data. */
 const MAX_DATA_BYTES = 4 * 2 ** 30;
-/** Calls without an answer, and the bytes that they may carry or bring. */
+/** Limits on in-flight calls and their request or response bytes. */
 const MAX_OPEN_CALLS = 16_384;
 const MAX_OPEN_BYTES = 512 * 2 ** 20;
 /** The skew of YCSB. */

@@ -1,9 +1,8 @@
 /**
- * Every kind of call at random on a few keys, judged in rounds so that memory and search stay bounded however long it runs.
+ * The workload of `rheactl check`: random calls on a few keys, checked for linearizability in rounds so that memory and search stay bounded.
  *
- * A round ends when none of its calls is under way. Each key is then read once more and its history is judged. The next history of the key
- * begins with what that read found, so a write that is lost between two rounds is noticed. A write without an answer may take effect at any
- * later time, in a history that would not know of it: the next round then takes new keys.
+ * A round ends with no call in flight. Each key is then read and its history checked. That read starts the key's next history, so a write lost between
+ * rounds is detected. A write with an unknown outcome may take effect at any later time, so the next round then uses new keys.
  */
 import type { RheaError } from "@rhea/common";
 import { Mix, type Called, type MixCaller, type MixClient } from "@rhea/history";
@@ -11,7 +10,7 @@ import { isTransient } from "../commands/context.js";
 import type { Scratch } from "../commands/scratch.js";
 import type { CliEnvironment } from "../environment.js";
 
-/** With as many keys as calls under way, calls often meet on a key, but seldom so many that the search explodes. */
+/** With one key per in-flight call, conflicts are frequent but the search stays small. */
 const CALLS_PER_CLIENT = 2;
 const OPERATIONS_PER_KEY = 250;
 /** Each doubles the worst case of the search, so a round ends early at this many. */
@@ -45,12 +44,12 @@ export interface CheckResult {
   readonly verdict: "linearizable" | "violation" | "undecided";
   /** Why it is not `linearizable`, or empty. */
   readonly reason: string;
-  /** Lines for a person: the operations that no order explains. */
+  /** The operations that cannot be linearized, as text. */
   readonly witness: readonly string[];
   readonly operations: Readonly<Counts>;
 }
 
-/** Works until the time is over, a violation is found, or it is interrupted. Throws an error that will not pass, such as PERMISSION_DENIED. */
+/** Runs until the time is up, a violation or an interrupt. Throws on a permanent error, such as PERMISSION_DENIED. */
 export async function runRounds(options: RoundsOptions): Promise<CheckResult> {
   const rounds = new Rounds(options);
   try {
@@ -98,7 +97,7 @@ class Rounds {
     return { verdict: "linearizable", reason: "", witness: [], operations };
   }
 
-  /** They have a namespace of their own, so they do not go with the keys. Locks go with their leases. */
+  /** Sequences have their own namespace, so deleting the keys leaves them. Locks expire with their leases. */
   async removeSequences(): Promise<void> {
     if (this.#counts.writes + this.#counts.unknown === 0) return;
     const { clients, scratch } = this.#options;
@@ -152,7 +151,7 @@ class Rounds {
     else this.#failure ??= error;
   }
 
-  /** Asks until the cluster answers, or the run is over: what it holds after an outage is what matters most. */
+  /** Retries the final read until it succeeds or the run ends: the state after an outage matters most. */
   async #readBack(mix: Mix): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       const called = await mix.readBack(this.#callers[attempt % this.#callers.length] as MixCaller);

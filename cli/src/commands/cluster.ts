@@ -82,7 +82,7 @@ function restoreText({ restore, restoredFrom }: ClusterInfoResponse): [string, s
   return [["restore", `${state}: clients are refused until rheactl restore has finished`]];
 }
 
-/** Says that PD's records are lost, or not whole yet, and what to do. */
+/** Reports that PD's data is lost or only partly rebuilt, with the next step. */
 function recordsText(loss: ClusterInfoResponse["loss"]): [string, string][] {
   if (loss === null || loss.whole) return [];
   const text = `lost: ${loss.evidence}: run rheactl pd rebuild; the stores keep serving`;
@@ -236,7 +236,7 @@ function regionJson(route: RegionRoute, health: RegionHealth | undefined): objec
   };
 }
 
-/** An operation for programs. */
+/** An operation as JSON. */
 export function operationJson(operation: Operation): unknown {
   return {
     ...operation,
@@ -257,7 +257,7 @@ export function operationJson(operation: Operation): unknown {
 /** Headers of {@link operationRow}. */
 export const OPERATION_HEADERS = ["ID", "REGION", "KIND", "ORIGIN", "STATE", "STEP", "AGE", "REASON"];
 
-/** An operation for people. */
+/** An operation as a table row. */
 export function operationRow(operation: Operation): (string | number)[] {
   const step = operation.steps[operation.currentStep];
   const position = `${Math.min(operation.currentStep + 1, operation.steps.length)}/${operation.steps.length}`;

@@ -1,4 +1,4 @@
-/** What a command works with. */
+/** The context that every `rheactl` command receives, with shared functions for output, prompts and argument parsing. */
 import { createInterface } from "node:readline";
 import { RheaError, invisibleHint } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
@@ -21,7 +21,7 @@ export interface CommandContext {
   admin(): Promise<Admin>;
 }
 
-/** Makes an action of a command, which gets the context, then its arguments, then its options. */
+/** Wraps a command as a commander action. The command gets the context, then its arguments, then its options. */
 export type Runner = <A extends unknown[]>(
   command: (context: CommandContext, ...args: A) => Promise<void>,
 ) => (...args: A) => Promise<void>;
@@ -63,7 +63,7 @@ export async function ask({ stderr, stdin }: CliEnvironment, question: string): 
   }
 }
 
-/** Runs work that Ctrl-C does not end but asks to stop, through `stop`. */
+/** Runs `work` with Ctrl-C aborting `stop` instead of ending the process. */
 export async function interruptible<T>(cli: CliEnvironment, work: (stop: AbortController) => Promise<T>): Promise<T> {
   const stop = new AbortController();
   const release = cli.onInterrupt?.(() => stop.abort());
@@ -74,7 +74,7 @@ export async function interruptible<T>(cli: CliEnvironment, work: (stop: AbortCo
   }
 }
 
-/** Whether an error comes from a fault that may pass, so that long work goes on after it. */
+/** Whether a long-running command should continue after this error. */
 export function isTransient({ code, retryable }: RheaError): boolean {
   return retryable || code === "DEADLINE_EXCEEDED" || code === "SESSION_EXPIRED";
 }

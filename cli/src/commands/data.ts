@@ -17,7 +17,7 @@ interface WriteOptions extends BytesOptions {
   readonly ttl?: string;
 }
 
-/** A unit is a must: other stores take a bare number for seconds, our other flags for ms. */
+/** A unit is required: other databases read a bare TTL as seconds, and other rheactl flags as ms. */
 function ttlMsOf({ ttl }: WriteOptions): number | undefined {
   return ttl === undefined ? undefined : durationMs(ttl, "--ttl");
 }
@@ -161,7 +161,7 @@ export async function del(context: CommandContext, keys: readonly string[], opti
   if (isRange === keys.length > 0) {
     throw new RheaError("INVALID_ARGUMENT", "del: specify either keys or a range (--prefix, or --start and --end)");
   }
-  // An unset shell variable looks so, and would widen the range to an end of the keyspace.
+  // An empty bound usually comes from an unset shell variable, and would make the range unbounded.
   if (start?.length === 0 || options.end === "") {
     const all = "to delete all keys: del --end m, then del --start m";
     throw new RheaError("INVALID_ARGUMENT", `del: --prefix, --start and --end must not be empty; ${all}`);

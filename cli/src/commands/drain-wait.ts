@@ -6,12 +6,12 @@ import { isTransient, type CommandContext } from "./context.js";
 
 const POLL_MS = 500;
 
-/** Follows a drain until the store is empty, also while PD is away. Throws OPERATION_REFUSED if the drain is cancelled. */
+/** Polls until the store is empty, even through a PD outage. Throws OPERATION_REFUSED if the drain is cancelled. */
 export async function waitUntilDrained(context: CommandContext, storeId: number): Promise<StoreInfo> {
   const admin = await context.admin();
   const progress = startProgress(context);
   let blocker = "";
-  // Said once, and also without progress: a wait that cannot end must not be silent.
+  // Warn once per cause, even with progress off, so that a stuck wait is never silent.
   const reportBlocker = (next: string): void => {
     if (next !== "" && next !== blocker) progress.warn(`store ${storeId}: still waiting: ${next}`);
     blocker = next;

@@ -1,10 +1,13 @@
-/** `end-wait STORE`: lets the regions of one store take part though nobody can say that its disk is the newest. Needs no PD where STORE is an address. */
+/**
+ * `end-wait STORE`: overrides the stale-disk check, in which a restarted store waits for PD or its peers to confirm that its disk was not rolled back.
+ * Needs no PD if STORE is an address.
+ */
 import { RheaError } from "@rhea/common";
 import { warn } from "../notes.js";
 import { ask, print, wholeNumber, type CommandContext } from "./context.js";
 import { storeAddressOf } from "./resolve-store.js";
 
-/** Shows what waits, has the store's id typed, and ends the wait. */
+/** Shows how many regions wait, and asks for the store's id as confirmation. */
 export async function endWait(
   context: CommandContext,
   store: string,

@@ -1,4 +1,4 @@
-/** `pd clusters`: the clusters that share this cluster's PD. */
+/** `pd clusters`: manages guest clusters, which use this cluster's placement driver (PD) in place of their own. */
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { RheaError, decodeText } from "@rhea/common";

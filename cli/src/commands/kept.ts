@@ -1,4 +1,4 @@
-/** `kept`: what stores keep of replicas that ended on them, and the way back. */
+/** `rheactl kept`: lists, exports, extends and drops retained data, which a store holds for a while after its replica of a region was removed. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type { KeptRange, StoreKept } from "@rhea/client";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";

@@ -1,10 +1,10 @@
-/** `pd rebuild`: the records of a PD that has lost them, learned from the stores. Shows what they know, asks, and does it. */
+/** `pd rebuild`: rebuilds the placement driver's lost metadata from the stores' reports, after a preview and confirmation. */
 import { RheaError } from "@rhea/common";
 import type { PdSurvey, SurveyedStore } from "@rhea/client";
 import { keyText, renderTable, write } from "../output.js";
 import { ask, print, type CommandContext } from "./context.js";
 
-/** Stores connect again within about this long after a start of PD: an incomplete picture is looked at again until then. */
+/** Stores reconnect within about this long after PD starts, so an incomplete preview is polled until then. */
 const SETTLE_MS = 10_000;
 const POLL_MS = 500;
 const OLDER_DISKS = [
@@ -55,7 +55,7 @@ async function settledSurvey(context: CommandContext): Promise<PdSurvey> {
   }
 }
 
-/** What may still come, in words. */
+/** Describes the stores and key ranges that have not reported yet. */
 function missingParts({ gaps, stores, regionCount }: PdSurvey): string[] {
   const silent = stores.filter(({ heard }) => !heard).map(nameOf);
   return [

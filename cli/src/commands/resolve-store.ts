@@ -1,4 +1,4 @@
-/** Stores as people name them: by id, by name, or by `host:port`, which needs no PD. */
+/** Resolves a command's STORE argument: an id, a name, or `host:port`, which needs no PD. */
 import { RheaError } from "@rhea/common";
 import type { Admin } from "@rhea/client";
 import { wholeNumber, type CommandContext } from "./context.js";
@@ -29,7 +29,7 @@ export async function storeAddressOf(context: CommandContext, store: string): Pr
 
 async function knownStore(context: CommandContext, text: string, advice: string): Promise<KnownStore> {
   const admin = await context.admin();
-  // A store that began anew has the name of its lost self, which is listed until its last peer is replaced.
+  // A reinitialized store shares its name with its lost predecessor, which is listed until its last peer is replaced.
   const lostLast = (await admin.stores()).toSorted((a, b) => Number(a.diskLost) - Number(b.diskLost));
   for (const { store } of lostLast)
     if (store !== null && (store.name === text || String(store.storeId) === text)) return store;

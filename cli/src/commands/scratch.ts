@@ -4,7 +4,7 @@ import { RheaError } from "@rhea/common";
 import { startProgress, type Progress } from "../notes.js";
 import { interruptible, type CommandContext } from "./context.js";
 
-/** What the work is given. */
+/** The temporary key range of one run. */
 export interface Scratch {
   /** Every key of the work begins with it. No key did before. */
   readonly prefix: string;
@@ -51,7 +51,7 @@ export async function withScratch<Result>(
       await client.deleteRange(prefix, end);
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
-      // Whoever may only read has written nothing.
+      // A read-only user has written nothing.
       if (code === "PERMISSION_DENIED" && (await isEmpty().catch(() => false))) return undefined;
       progress.warn(`the keys of this run are still there; to remove them: ${advice}`, { prefix });
       return new RheaError(code, `${name}: its keys could not be removed: ${message}`, { cause: thrown });

@@ -16,7 +16,7 @@ export const STORE_STATS_HEADERS = [
   ...["SNAPS OUT", "IN", "APPLIED", "HEARD", "BUSY"],
 ];
 
-/** A store's last heartbeat for people. Snapshots are those since its start, and those under way behind a plus. */
+/** A store's last heartbeat as a table row. Snapshots are shown as `finished+running`. */
 export function storeStatsRow(info: StoreInfo): (string | number)[] {
   const { store, stats } = info;
   const who = [store?.storeId ?? 0, store?.name ?? ""];
@@ -42,7 +42,7 @@ function busyText({ isBusy, busyReasons }: StoreStats): string {
   return isBusy ? busyReasons.join(", ").replaceAll("_", " ") || "yes" : "no";
 }
 
-/** The same for programs, beside what `stores` says anyway. */
+/** The fields that `--stats` adds to a store's JSON. */
 export function storeStatsJson(info: StoreInfo): object {
   return { stats: info.stats, perSecond: storeRates(info) };
 }
@@ -60,7 +60,7 @@ export const REGION_STATS_HEADERS = [
   "HEARD",
 ];
 
-/** A region's last report for people. Replicas are named by their stores. */
+/** A region's last report as a table row. Replicas are named by their stores. */
 export function regionStatsRow({ region, leader }: RegionRoute, health: RegionHealth | undefined): (string | number)[] {
   const stores = (peerIds: readonly number[] = []): string =>
     region?.peers.flatMap(({ peerId, storeId }) => (peerIds.includes(peerId) ? [storeId] : [])).join(",") || "-";
@@ -77,7 +77,7 @@ export function regionStatsRow({ region, leader }: RegionRoute, health: RegionHe
   ];
 }
 
-/** The same for programs, beside what `regions` says anyway. */
+/** The fields that `--stats` adds to a region's JSON. */
 export function regionStatsJson(health: RegionHealth | undefined): object {
   const { keysRead, bytesRead } = followerRates(health);
   return { perSecond: regionRates(health), followersPerSecond: { keysRead, bytesRead } };

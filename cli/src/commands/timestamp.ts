@@ -1,4 +1,4 @@
-/** `timestamp`: takes timestamps from PD, or takes one apart. */
+/** `timestamp`: allocates timestamps from PD's timestamp oracle, or decodes one. */
 import { timestampParts } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { optionalNumber, printText, type CommandContext } from "./context.js";

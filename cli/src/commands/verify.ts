@@ -1,13 +1,13 @@
-/** `verify`: has the replicas of regions compared with each other. */
+/** `verify`: a consistency check, in which the stores compare the replicas of each region. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
 import { startProgress } from "../notes.js";
 import { bytesText } from "../output.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
-/** Regions asked for at a time; each store works off its own share. */
+/** Regions compared concurrently. */
 const CONCURRENCY = 8;
-/** How often the walk follows keys into the region that has taken them in. */
+/** Limits how often the scan follows merged regions to their targets. */
 const ROUNDS = 10;
 
 /** What is printed of a region. */
@@ -37,7 +37,7 @@ export async function verify(context: CommandContext, regions: readonly string[]
   throw new RheaError("UNAVAILABLE", `no replicas differ, but not all could be compared: ${first}`);
 }
 
-/** Compares all regions. The keys of one that is merged away before its turn are compared in the region that has them then. */
+/** If a region is merged before it is compared, the merge target is compared instead. */
 async function compareAllRegions(context: CommandContext, admin: Admin): Promise<Finding[]> {
   let findings: Finding[] = [];
   let wanted = await listRegions(admin);

@@ -1,4 +1,4 @@
-/** `rheactl watch`: prints changes as they happen, and says where to go on when it ends. */
+/** `rheactl watch`: prints changes as they happen, and on exit the position to resume from. */
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Watch, WatchEvent, WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
@@ -13,7 +13,7 @@ interface WatchFlags extends RangeOptions, BytesOptions {
   readonly limit?: string;
 }
 
-/** No value is shown so, as text or in base64. */
+/** Marks an omitted previous value. No real value is printed like this. */
 const NOT_KNOWN = "\\?";
 
 /** Nothing given means the keys of the position, or else all keys. Throws INVALID_ARGUMENT. */

@@ -1,7 +1,7 @@
-/** What may come next on a command line, read from the tree of commands. Pure: it never asks a cluster. */
+/** Computes shell completions from the command tree, without contacting a cluster. */
 import type { Argument, Command, Option } from "commander";
 
-/** The first argument with which a shell asks. Question and answer are those of Cobra, which kubectl also expects of its plug-ins. */
+/** The hidden command that shells call. The protocol is Cobra's, which kubectl also expects of its plugins. */
 export const COMPLETE = "__complete";
 const [WITH_FILES, WITHOUT_FILES] = [":0", ":4"];
 

@@ -1,4 +1,4 @@
-/** The rows of a replica as JSON lines that `import` reads, whether a running store keeps them or a stopped one. */
+/** Exports one replica's rows as JSON lines that `import` reads, for `kept export` and `offline data export`. */
 import { RheaError } from "@rhea/common";
 import { keyspaceAt, type KeptRow } from "@rhea/client";
 import { startProgress, type Progress, type Reporting } from "../notes.js";

@@ -1,4 +1,4 @@
-/** Commands that ask the operator for something: drain, undo, restart. They change what is wanted; the operator does it. */
+/** `kubectl rhea drain`, `undo` and `restart`. They patch the custom resources, and the operator does the work. */
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
@@ -18,7 +18,7 @@ export async function drainStore(context: PluginContext, name: string, storeName
   );
 }
 
-/** `undo NAME STORE`: takes a drain back, at any time before the store is gone. */
+/** `undo NAME STORE`: cancels a drain, at any time before the store is removed. */
 export async function undoDrain(context: PluginContext, name: string, storeName: string): Promise<void> {
   const store = await setDrain(context, name, storeName, false);
   const wasAsked = store.spec.drain === true;

@@ -7,7 +7,7 @@ import { RESOURCES, type KubeClient, type Pod } from "@rhea/operator/kube";
 /** Label that every object of a cluster carries. */
 const CLUSTER_LABEL = "rheakv.io/cluster";
 
-/** How the commands reach Kubernetes; tests give one on maps. */
+/** The plugin's access to Kubernetes. */
 export interface KubeAccess {
   /** The namespace asked for, or that of the context. */
   readonly namespace: string;
@@ -25,7 +25,7 @@ export interface FoundCluster {
   readonly status: Partial<RheaClusterStatus>;
 }
 
-/** Reads a RheaCluster. Throws NOT_FOUND with the names that there are. */
+/** Reads a RheaCluster. Throws NOT_FOUND, listing the existing ones. */
 export async function findRheaCluster(kube: KubeAccess, name: string): Promise<FoundCluster> {
   const { namespace } = kube;
   const object = (await kube.client.find(RESOURCES.rheaClusters, { namespace, name })) as RheaCluster | undefined;
@@ -41,7 +41,7 @@ export async function findRheaCluster(kube: KubeAccess, name: string): Promise<F
   return { name, namespace, object, status: object.status ?? {} };
 }
 
-/** Reads one store's record. Throws NOT_FOUND with the names that there are. */
+/** Reads a RheaStore. Throws NOT_FOUND, listing the existing ones. */
 export async function findRheaStore(kube: KubeAccess, cluster: FoundCluster, name: string): Promise<RheaStore> {
   const all = await listRheaStores(kube, cluster);
   const store = all.find(({ metadata }) => metadata?.name === name);

@@ -77,7 +77,7 @@ export async function connectCluster(
   };
 }
 
-/** One client and one admin for all commands: closing them is the connection's, not a command's. */
+/** Shares one client and one admin client among commands. A command's `close()` on them does nothing. */
 function sharedConnections(cli: CliEnvironment, target: Target) {
   let client: Promise<RheaClient> | undefined;
   let admin: Promise<Admin> | undefined;
@@ -86,7 +86,7 @@ function sharedConnections(cli: CliEnvironment, target: Target) {
   return {
     async client(): Promise<RheaClient> {
       client ??= cli.connect(target);
-      client.catch(() => (client = undefined)); // the next command tries anew
+      client.catch(() => (client = undefined)); // the next command reconnects
       return withClose(await client, () => Promise.resolve());
     },
     async admin(): Promise<Admin> {

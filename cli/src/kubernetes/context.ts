@@ -1,4 +1,4 @@
-/** What a command of the plug-in works with, and what it takes from outside. */
+/** The context and injected dependencies of `kubectl rhea` commands. */
 import type { CliEnvironment } from "../environment.js";
 import type { OutputFormat } from "../output.js";
 import type { KubeAccess } from "./cluster-objects.js";

@@ -1,4 +1,4 @@
-/** `report NAME`: everything that somebody who helps needs, as files. Secrets and data are left out. */
+/** `report NAME`: writes a support bundle with a cluster's objects, events and logs. It has no Secrets or stored data. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";

@@ -1,11 +1,11 @@
-/** `shell NAME`: one line, one command of `rheactl`, over connections that stay open. */
+/** `shell NAME`: a prompt for `rheactl` commands, over connections that stay open. */
 import { createInterface } from "node:readline/promises";
 import { RheaError } from "@rhea/common";
 import { splitCommandLine } from "./split-line.js";
 import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
 
-/** Runs until `exit`, Ctrl-D, or the end of the input. Returns the last command's exit code where nobody types. */
+/** Runs until `exit` or the end of the input. Without a terminal, returns the last command's exit code. */
 export async function runShell(context: PluginContext, name: string): Promise<number> {
   const { cli } = context;
   const connection = await connectCluster({ ...context, cli: { ...cli, onInterrupt } }, name);

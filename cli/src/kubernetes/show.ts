@@ -1,4 +1,4 @@
-/** Commands that look: status, plan, explain. They read Kubernetes alone, so they work when the cluster does not. */
+/** `kubectl rhea status`, `plan` and `explain`. They read only Kubernetes, so they work while the cluster is down. */
 import type { Condition, RheaStore, StoreStatus } from "@rhea/operator";
 import { RESOURCES, rheaContainerStatus, type Pod } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";

@@ -1,7 +1,6 @@
 /**
- * A way from this machine to the cluster's pods: every address that a client dials becomes a Unix socket here, and each connection to it
- * a port-forward to the pod. So the addresses that PD gives out (names that resolve in the cluster alone) work as they are, and TLS still
- * checks the pod's own name.
+ * Tunnels from this machine to a cluster's pods. Each address that a client dials gets a local Unix socket, and each connection a port-forward. So the
+ * in-cluster names that PD returns work unchanged, and TLS still verifies the pod's name.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
@@ -11,7 +10,7 @@ import { makePrivateFolder } from "./private-folder.js";
 export interface Tunnel {
   /** The address to really connect to. Listens there from now on. */
   dial(address: string): string;
-  /** Cuts all connections and removes the sockets. */
+  /** Closes all connections and removes the sockets. */
   close(): void;
 }
 

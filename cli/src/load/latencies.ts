@@ -16,7 +16,7 @@ export class Latencies {
     this.count++;
   }
 
-  /** One that has counted what all of these have. */
+  /** Merges histograms. */
   static sum(parts: readonly Latencies[]): Latencies {
     const sum = new Latencies();
     for (const part of parts) {

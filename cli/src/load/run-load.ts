@@ -1,4 +1,4 @@
-/** The load loop: closed (each answer starts the next call) or open (calls start on a schedule). */
+/** The load generator for benchmarks: closed-loop (each response starts the next call) or open-loop (calls start on a schedule). */
 import { RheaError } from "@rhea/common";
 import { Latencies } from "./latencies.js";
 
@@ -6,7 +6,7 @@ import { Latencies } from "./latencies.js";
 export interface Operation {
   /** `startMs`: when the call was due, by `performance.now()`. */
   call(startMs: number): Promise<unknown>;
-  /** Throws if the answer is wrong. Apart from `call`, to save a promise per operation. */
+  /** Throws if the response is wrong. Separate from `call`, to save a promise per operation. */
   check?(response: unknown): void;
 }
 
@@ -39,7 +39,7 @@ export async function runLoad(load: Load, operation: Operation): Promise<LoadRes
   return { ...result, p50Ms: latencies.quantile(0.5), p99Ms: latencies.quantile(0.99) };
 }
 
-/** Runs a load and waits for its last answer. The first failure ends the run. */
+/** Runs a load and waits for its last response. The first failure ends the run. */
 export async function keepCalling(
   load: Load,
   operation: Operation,

@@ -12,7 +12,7 @@ export function createValues(valueBytes: number): () => Buffer {
   );
   let taken = 0;
   return () => {
-    // The client copies a value before `put` returns, so it can be stamped and used again.
+    // The client copies a value before `put` returns, so the buffer can be modified and reused.
     const value = values[++taken % VALUES] ?? pool;
     if (valueBytes >= 4) value.writeUInt32LE(taken >>> 0);
     return value;

@@ -16,7 +16,7 @@ import type { LogOptions } from "./log-commands.js";
 
 const shown = (key: string): string => keyText(fromLatin1(key));
 
-/** Without a log that can be read, the data is judged alone, and a warning says so. */
+/** If the log is unreadable, the data is checked without it, with a warning. */
 function groupsOf(context: Reporting, directory: string, { logDir }: LogOptions): ReadGroups {
   return async () => {
     const logDirectory = logDir ?? `${directory}/log`;
@@ -45,7 +45,7 @@ function adviceOn({ subject }: Finding): string {
 
 const placeOf = ({ subject }: Finding): string => ("id" in subject ? `${subject.kind} ${subject.id}` : subject.kind);
 
-/** By place, each with its advice once. */
+/** Groups findings by subject, with one piece of advice each. */
 function findingsText(findings: readonly Finding[]): string {
   const byPlace = new Map<string, { advice: string; lines: string[] }>();
   for (const finding of findings) {
@@ -56,7 +56,7 @@ function findingsText(findings: readonly Finding[]): string {
     const details = `${count > 1 ? `, ${count} times` : ""}${keys.length > 0 ? `: ${named}` : ""}`;
     group.lines.push(`${placeOf(finding)}: ${what}${details}\n`);
   }
-  // What is to be done about the store makes all other advice void.
+  // The advice for a damaged store supersedes all other advice.
   const isLost = byPlace.has("store");
   return [...byPlace]
     .map(([place, { lines, advice }]) => lines.join("") + (isLost && place !== "store" ? "" : `  ${advice}\n`))

@@ -12,7 +12,7 @@ import { warn, type Reporting } from "../notes.js";
 import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
 
 /**
- * `offline data list DIR`: the replicas whose data a stopped store has, and what it keeps of former ones.
+ * `offline data list DIR`: a stopped store's replicas, and the retained data of removed ones.
  * @throws RheaError LOCKED, NOT_FOUND, CORRUPTION.
  */
 export async function dataList(context: Reporting, directory: string): Promise<void> {
@@ -90,7 +90,7 @@ async function saveKeyspace(
   warn(context, `saved ${keys} keys at revision ${revision} to ${file}`, { keys, revision, file });
 }
 
-/** What a store that was killed had not taken out of its log yet, for people. Undefined: nothing, or the log is elsewhere. */
+/** Describes log entries or a snapshot that a killed store had not applied. Undefined if there are none, or the log is elsewhere. */
 async function describeUnapplied(directory: string, { id, appliedIndex }: StoppedReplica): Promise<string | undefined> {
   const logDirectory = `${directory}/log`;
   if ((await nodeDisk.stat(logDirectory)) === undefined) return undefined;

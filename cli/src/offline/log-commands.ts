@@ -24,7 +24,7 @@ interface SegmentCount {
 }
 
 /**
- * `offline log verify DIR`: what stands in each segment, and what an open would do with it.
+ * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field `condemned` lists groups marked corrupt.
  * @throws RheaError CORRUPTION when an open would refuse the store or a group; LOCKED, NOT_FOUND.
  */
 export async function logVerify(context: Reporting, directory: string, options: LogOptions): Promise<void> {
@@ -140,7 +140,7 @@ export async function logDump(context: Reporting, directory: string, options: Lo
   });
 }
 
-/** A torn end is a gap too: only `verify` can tell it from damage. */
+/** A torn tail is a gap too: only `verify` can tell it from corruption. */
 function damageOf(item: ReadItem): string | undefined {
   switch (item.item) {
     case "segment":

@@ -1,10 +1,9 @@
-/** Finds the log in a directory that was named, and makes sure that nobody has it open. */
+/** Locates a stopped store's write-ahead log for the offline commands, and ensures that no process has it open. */
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { logFingerprint } from "@rhea/raft/offline";
 import { lockStoppedStore } from "@rhea/store/offline";
 
-/** A log to look into. */
 export interface StoppedLog {
   /** Where its segments are. */
   readonly directory: string;

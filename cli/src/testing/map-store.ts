@@ -48,7 +48,7 @@ export class MapStore {
     return client as RheaClient;
   }
 
-  /** Each call takes effect in a later turn, and is answered in yet another. */
+  /** Each call takes effect in a later event-loop iteration, and resolves in yet another. */
   #call<A extends unknown[], R>(name: string, apply: (key: string, ...rest: A) => R) {
     return async (key: Key | undefined, ...rest: A): Promise<R> => {
       await nextTurn();

@@ -1,4 +1,4 @@
-/** Which id a cluster has. Processes of different clusters never speak with each other, whatever addresses they are given. */
+/** Determines a RheaCluster's cluster id. As in etcd, processes with different ids refuse each other. */
 import { createHash } from "node:crypto";
 import { clusterIdFrom } from "@rhea/common";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
@@ -12,15 +12,14 @@ import {
 import type { RheaClusterObject } from "./deps.js";
 
 /**
- * Finds out the cluster's id. It stands in the status, and on every volume claim: so a cluster that is made again under its name goes on with
- * the volumes that were kept, and one without any is a new one. Claims that do not say come from versions that took the id from the
- * place; who restores volumes by hand names it on the RheaCluster. The id of a new cluster comes from its uid, which the API server draws:
- * there is no moment in which it is drawn and not yet kept.
+ * The id is recorded in the status and on every volume claim, so a recreated RheaCluster resumes its retained volumes. Users who restore volumes by
+ * hand annotate the RheaCluster. Unannotated claims date from versions that hashed `namespace/name`. A new cluster hashes its uid, so the id is stable
+ * even before it is recorded.
  *
- * Claims that were restored into another namespace are copies: what is in them knows where the original's processes are, so it gets an id of its
- * own, and `copyOf` names the ones that it still bears.
+ * Claims restored into another namespace are copies, and still hold the original's addresses. Such a cluster gets a new id, and `copyOf` lists the old
+ * ones.
  *
- * @param claims those that are this cluster's, without any that is about to go
+ * @param claims the cluster's claims, except those awaiting garbage collection
  */
 export function clusterIdOf(
   cluster: RheaClusterObject,

@@ -5,7 +5,7 @@ import { INITIALISED_ANNOTATION, INTENT_ANNOTATION, parseIntent } from "../../sp
 import type { ClusterObjects } from "./cluster-objects.js";
 import { isRheaReady } from "./readiness.js";
 
-/** The image for a new pod. A new guest starts on its host's, since stores must not be newer than PD. */
+/** The image for a new pod. A new cluster on a shared PD starts with that PD's image, since stores must not be newer than PD. */
 export function imageForPods(objects: ClusterObjects): string {
   const { desired, claims, object, pdPods, defaultImage } = objects;
   if (desired.image !== undefined) return desired.image;

@@ -14,7 +14,7 @@ import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "./deps.js";
 import { guestsOf } from "./guests-of.js";
 
-/** One cluster with its objects, as the caches have them at one moment. */
+/** A snapshot of one RheaCluster and its objects from the informer caches, taken for each reconcile. */
 export interface ClusterObjects {
   /** `namespace/name`. */
   readonly key: string;
@@ -23,36 +23,36 @@ export interface ClusterObjects {
   readonly desired: DesiredCluster;
   /** The operator's image for new clusters. */
   readonly defaultImage: string;
-  /** What the user asked for, by component: see specs/intent.ts. */
+  /** By component, the settings whose change restarts pods. See specs/intent.ts. */
   readonly intents: Readonly<Record<Component, Intent>>;
   /** Present while no pod may restart for changed settings. By component, the intent whose template new pods get meanwhile. */
   readonly heldRollout?: Readonly<Partial<Record<Component, Intent | undefined>>>;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;
-  /** The pods of the PD that serves it: its own, or its host's. */
+  /** The pods of its PD, which may belong to another cluster. */
   readonly pdPods: ReadonlyMap<string, Pod>;
   /** The clusters that use its PD. */
   readonly guests: readonly RheaClusterObject[];
   readonly records: ReadonlyMap<string, RheaStoreObject>;
-  /** Names of claims and records that go with an earlier cluster of the same name; they are in none of the maps. */
+  /** Claims and RheaStores of a deleted cluster of the same name, which await garbage collection. They are in none of the maps. */
   readonly leaving: readonly string[];
 }
 
-/** Whether an object belongs to an earlier RheaCluster of the same name: it is about to go with it. */
+/** Whether an object is owned by a deleted RheaCluster of the same name, and so awaits garbage collection. */
 export function isOwnedByPredecessor({ metadata }: KubeObject, uid: string): boolean {
   const owners = (metadata?.ownerReferences ?? []).filter(({ kind }) => kind === "RheaCluster");
   return owners.length > 0 && !owners.some((owner) => owner.uid === uid);
 }
 
-/** Whether an object is somebody else's: by its controller, or where it has none (kept volumes, orphans) by its label. */
+/** Whether an object does not belong to the cluster: by its controller reference, or without one (retained volumes, orphans) by its label. */
 export function isForeign({ metadata }: KubeObject, clusterName: string): boolean {
   const controller = metadata?.ownerReferences?.find((owner) => owner.controller === true);
   if (controller === undefined) return metadata?.labels?.[CLUSTER_LABEL] !== clusterName;
   return controller.kind !== "RheaCluster" || controller.name !== clusterName;
 }
 
-/** Whether a volume is somebody else's. One of ours may have lost its labels, but still says whose data it holds. */
+/** As {@link isForeign}, but also recognizes a claim that has lost its labels, by its annotation. */
 export function isForeignClaim(claim: KubeObject, clusterName: string): boolean {
   const { annotations, namespace = "" } = claim.metadata ?? {};
   return isForeign(claim, clusterName) && annotations?.[CLUSTER_KEY_ANNOTATION] !== `${namespace}/${clusterName}`;
@@ -70,7 +70,7 @@ export function gatherObjects(
     throw new RheaError("KUBE_API", `RheaCluster ${key} has no name, namespace or uid`);
   const cluster = { ...object, metadata: { ...object.metadata, name } } as RheaCluster;
   const resolved = resolveCluster(cluster, generation, settings);
-  // Only a host is looked at after its deletion, for the sake of its guests.
+  // A deleted cluster is reconciled only while others still use its PD.
   const desired = object.metadata?.deletionTimestamp === undefined ? resolved : { ...resolved, suspend: true };
   const pdCluster = object.spec.pd?.cluster;
   const ofCluster = <T extends KubeObject>(store: ReadonlyMap<string, T>, component: Component, owner = name) =>
@@ -82,7 +82,7 @@ export function gatherObjects(
         .map((item) => [item.metadata?.name ?? "", item] as const),
     );
   const byComponent = <T extends KubeObject>(store: ReadonlyMap<string, T>) => ({
-    // A guest leaves alone what an earlier cluster of its name has kept of a PD.
+    // A cluster on a shared PD ignores PD volumes retained from a predecessor.
     pd: pdCluster === undefined ? ofCluster(store, "pd") : new Map<string, T>(),
     store: ofCluster(store, "store"),
   });

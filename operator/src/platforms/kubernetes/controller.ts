@@ -1,4 +1,4 @@
-/** Informers and workers around the pass over one cluster. */
+/** The RheaCluster controller: informers, work queue and workers around `reconcileCluster`. */
 import type { Scheduler } from "@rhea/common";
 import { RESOURCES, Informer, type Change, type KubeObject, type Resource } from "../../kube/index.js";
 import { createController, Expectations, WorkQueue, type RuntimeMetrics } from "../../runtime/index.js";
@@ -16,24 +16,23 @@ export interface ClusterControllerOptions extends Omit<PlatformDeps, "caches" | 
   /** Default all namespaces. */
   readonly namespace: string | undefined;
   readonly shared: SharedCaches;
-  /** Clusters that are worked on at the same time. Default 4. */
+  /** Concurrent reconciles. Default 4. */
   readonly workers?: number | undefined;
-  /** Hears every change of the namespace's own caches. */
+  /** Called for every change in the namespaced caches. */
   readonly onChange?: (resource: Resource<KubeObject>, change: Change<KubeObject>) => void;
   readonly metrics?: { readonly runtime: RuntimeMetrics; readonly platform: PlatformMetrics } | undefined;
 }
 
-/** Looks after clusters. */
 export interface ClusterController {
   /** Starts to list and watch, and to reconcile once all caches are filled: then it resolves. */
   start(): Promise<void>;
   readonly hasSynced: boolean;
   readonly caches: Caches;
-  /** Ends the passes under way, then all else but the shared caches. */
+  /** Cancels running reconciles, then closes everything but the shared caches. */
   close(): Promise<void>;
 }
 
-/** Makes the controller. It writes nothing unless `isLeader` says so right then. */
+/** Creates the controller. It checks `isLeader` before every write. */
 export function createClusterController(options: ClusterControllerOptions): ClusterController {
   const { clock, scheduler, logger, metrics } = options;
   const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.runtime.queue("rheacluster") });
@@ -82,7 +81,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
   };
 }
 
-/** An informer for each kind that a pass reads. A change queues the clusters that it concerns. */
+/** Creates an informer for each kind that a reconcile reads. A change enqueues the affected clusters. */
 function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
   const { kube: client, clock, scheduler, rng, logger, namespace } = options;
   const addCluster = (namespace: string | undefined, name: string | undefined) => {
@@ -106,7 +105,7 @@ function createCaches(options: ClusterControllerOptions, queue: WorkQueue) {
   };
   const rheaclusters: Informer<RheaClusterObject> = informer(CLUSTERS, ({ key, object: { metadata, spec } }) => {
     queue.add(key);
-    // A host and its guests follow each other.
+    // Also enqueue the cluster whose PD this one uses, and the clusters that use its PD.
     addCluster(metadata?.namespace, spec.pd?.cluster);
     for (const [
       other,

@@ -1,4 +1,4 @@
-/** What the Kubernetes platform takes from outside. Nothing in this folder reads a clock, a file or a socket by itself. */
+/** The Kubernetes platform's injected dependencies. Nothing in this folder reads a clock, a file or a socket directly. */
 import type { Admin } from "@rhea/client";
 import type { Environment } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
@@ -22,7 +22,7 @@ export interface RheaStoreObject extends KubeObject {
 export const CLUSTERS = RESOURCES.rheaClusters as Resource<RheaClusterObject>;
 export const STORES = RESOURCES.rheaStores as Resource<RheaStoreObject>;
 
-/** All that is read of Kubernetes, by plural. */
+/** The kinds that have informers, by plural. */
 export const CACHED = {
   rheaclusters: CLUSTERS,
   rheastores: STORES,
@@ -40,14 +40,14 @@ export const CACHED = {
 type ViewOf<R> = R extends Resource<infer T> ? InformerView<T> : never;
 export type Caches = { readonly [Plural in keyof typeof CACHED]: ViewOf<(typeof CACHED)[Plural]> };
 
-/** Which PD is asked, and how. */
+/** How to connect to a cluster's placement driver (PD). */
 export interface PdTarget {
   readonly clusterId: number;
   /** Addresses of the members as their certificates name them, HOST:PORT. */
   readonly addresses: readonly string[];
-  /** Where to connect to for such an address: the pod's own, where it is known. */
+  /** Maps such an address to the pod's IP, if known. */
   readonly dial: (address: string) => string;
-  /** The certificate with which it is asked, as PEM. */
+  /** The client credentials, as PEM. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
 }
 
@@ -58,20 +58,20 @@ export interface OperatorSettings {
   readonly clusterDomain?: string;
 }
 
-/** Everything that the passes over clusters use. */
+/** The dependencies of `reconcileCluster`. */
 export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logger"> {
   readonly kube: KubeClient;
   readonly caches: Caches;
-  /** Makes the calls to a PD. Nothing is sent before the first of them. */
+  /** Creates an admin client, which connects lazily. */
   readonly connectPd: (target: PdTarget) => Admin;
   /** Reads `/status` of the backup agent at HOST:PORT. Absent: no agent answers. */
   readonly readAgentStatus?: (address: string) => Promise<unknown>;
-  /** Asked right before each write. */
+  /** Checked right before each write. */
   readonly isLeader: () => boolean;
   readonly events: Pick<EventRecorder, "record">;
   readonly expectations: Expectations;
   readonly settings: OperatorSettings;
   readonly metrics: PlatformMetrics | undefined;
-  /** By key of the cluster. */
+  /** In-memory reconciler state, by the cluster's `namespace/name`. */
   readonly memory: Map<string, ReconcilerState>;
 }

@@ -1,4 +1,4 @@
-/** Events of Kubernetes about what the operator does and what it holds back. */
+/** Records Kubernetes Events on a RheaCluster for executed actions, blocked work and replica repairs. */
 import { API_VERSION, KIND } from "../../api/index.js";
 import { defined } from "../../defined.js";
 import { describeStep, type Action, type Blocked, type PdOperation } from "../../plan/index.js";
@@ -10,14 +10,14 @@ import { withoutNumbers } from "./without-numbers.js";
 /** A wait that is shorter is not worth an event. */
 const BLOCKED_EVENT_DELAY_MS = 10_000;
 
-/** An operator that has just started tells nothing that ended before this. */
+/** Repairs that finished earlier get no event, so that a restarted operator does not repeat them. */
 const MAX_REPAIR_AGE_MS = 60_000;
 
 type EventContext = Pick<ReconcileContext, "objects" | "memory"> & {
   readonly deps: Pick<PlatformDeps, "events" | "logger">;
 };
 
-/** Records what was done, unless the pass before did the same. */
+/** Records executed actions, except those that the previous reconcile also executed. */
 export function recordActionEvents(context: EventContext, actions: readonly Action[]): void {
   const { deps, objects, memory } = context;
   const now = new Set<string>();
@@ -33,7 +33,7 @@ export function recordActionEvents(context: EventContext, actions: readonly Acti
   memory.lastActions = now;
 }
 
-/** Records what is held back, once it has been for a while: most waits are part of the way. */
+/** Records each blocked entry once, after a delay, because most waits are brief and expected. */
 export function recordBlockedEvents(context: EventContext, blocked: readonly Blocked[], nowMs: number): void {
   const { deps, objects, memory } = context;
   const held: typeof memory.held = new Map();
@@ -50,7 +50,7 @@ export function recordBlockedEvents(context: EventContext, blocked: readonly Blo
   memory.held = held;
 }
 
-/** Records that PD replaces a replica because it is broken: damaged, or other than the rest. Once each; what was over long before is no news. */
+/** Records, once each, PD's replacements of corrupt or divergent replicas. */
 export function recordRepairEvents(context: EventContext, operations: readonly PdOperation[]): void {
   const { deps, objects, memory } = context;
   const repairs = operations.filter(({ kind }) => kind === "rebuild-peer");
@@ -69,7 +69,7 @@ export function recordRepairEvents(context: EventContext, operations: readonly P
 
 function record({ deps, objects }: EventContext, event: Omit<EventInput, "regarding">): void {
   const { name, namespace, uid, resourceVersion } = objects.object.metadata ?? {};
-  // Objects from lists do not say what they are.
+  // List items may lack apiVersion and kind.
   const regarding = {
     apiVersion: API_VERSION,
     kind: KIND,

@@ -1,4 +1,4 @@
-/** Does what the plan says, one action at a time. Every action may be repeated: names are fixed and what is done already is left alone. */
+/** Executes one action of the plan on Kubernetes or the placement driver (PD). Object names are deterministic, so every action is idempotent. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
@@ -22,14 +22,14 @@ import { createClaim } from "./new-claims.js";
 
 export interface ExecuteContext extends Pick<ReconcileContext, "objects" | "observed" | "writer" | "memory"> {
   readonly deps: Pick<PlatformDeps, "caches" | "kube">;
-  /** Calls to PD; made when the first is needed. */
+  /** PD's admin client, created on first use. */
   readonly pd: () => Admin;
 }
 
-/** What was decided before a longer wait may not hold any more. */
+/** Short, because the plan goes stale meanwhile. */
 const CONFIRM_TIMEOUT_MS = 2_000;
 
-/** @throws {RheaError} what PD or the API server answered, DISK_LOST where a volume that held data is gone */
+/** @throws {RheaError} the error of PD or the API server; DISK_LOST if a volume that held data is gone */
 export async function execute(context: ExecuteContext, action: Action): Promise<void> {
   if (isPdAction(action)) {
     await executeOnPd(context.pd(), action);
@@ -55,14 +55,14 @@ export async function execute(context: ExecuteContext, action: Action): Promise<
 }
 
 /**
- * Whether an action takes something away that may be the last to know of a member's ordinal, or that it has served; or moves leaders off for a restart,
- * which would be for nothing while that may not come.
+ * Whether an action must wait until ordinals and "initialised" marks are persisted, because it may delete their last evidence. Leader eviction for a
+ * restart waits too, since the restart could not follow.
  */
 export function needsPersistedState({ kind, ...action }: Action, { stores }: Observed): boolean {
   if (kind !== "evictLeaders")
     return kind === "stopProcess" || kind === "restartProcess" || kind === "deletePd" || kind === "deleteStore";
   const store = stores.find(({ name }) => "name" in action && name === action.name);
-  return store?.host?.isCordoned !== true; // else somebody drains its host
+  return store?.host?.isCordoned !== true; // eviction for a node drain never waits
 }
 
 async function ensureRecord({ objects, writer }: ExecuteContext, name: string, ordinal: number): Promise<void> {
@@ -70,7 +70,7 @@ async function ensureRecord({ objects, writer }: ExecuteContext, name: string, o
   await writer.create(STORES, buildRheaStore(objects.identity, name, ordinal));
 }
 
-/** Makes the pod be there. A pod that has ended for good, or that waits with outdated settings, goes first; the next pass makes the new one. */
+/** Ensures that the pod exists. A terminated pod, or one stuck on outdated settings, is deleted for the next reconcile to recreate. */
 async function start(
   context: ExecuteContext,
   component: Component,
@@ -108,7 +108,7 @@ async function start(
   );
 }
 
-/** Returns false where a claim is on its way out: a pod on it would be stuck. */
+/** Returns false if a claim is terminating, because a pod that mounts it could not start. */
 async function ensureClaims(
   context: ExecuteContext,
   component: Component,
@@ -137,14 +137,14 @@ async function stop(context: ExecuteContext, name: string): Promise<void> {
   const pod = objects.pods[component].get(name);
   if (pod === undefined) return;
   await confirmClaims(context, component, name);
-  // A node that does not exist any more stops nothing in order.
+  // A deleted node cannot stop a pod gracefully.
   await writer.remove(RESOURCES.pods, pod, recordOf(context, name)?.host?.state === "gone" ? 0 : undefined);
 }
 
 /**
- * Makes sure that the volumes are as the plan saw them: a cache may be minutes late, and with the pod go the data of a claim that was deleted meanwhile.
+ * Rereads the claims from the API server. The cache may lag by minutes, and deleting the pod would destroy a claim that was deleted meanwhile.
  *
- * @throws {RheaError} OPERATION_REFUSED if one was: the plan decides anew when the caches show it
+ * @throws {RheaError} OPERATION_REFUSED if one was deleted
  */
 async function confirmClaims({ objects, deps }: ExecuteContext, component: Component, name: string): Promise<void> {
   for (const { metadata: seen } of claimsOf(objects, component, name)) {
@@ -159,17 +159,17 @@ async function confirmClaims({ objects, deps }: ExecuteContext, component: Compo
   }
 }
 
-/** Pod, then volumes, then certificate; the record goes last, so that whoever continues knows what is left to do. */
+/** Deletes the pod, claims and certificate, and the RheaStore last, so that an interrupted deletion is resumed. */
 async function deleteMember(context: ExecuteContext, component: Component, name: string): Promise<void> {
   const { objects, writer, deps } = context;
   const record = recordOf(context, name);
   const pod = objects.pods[component].get(name);
   let isGone = true;
   if (pod !== undefined) {
-    // It is out of the cluster for good, so nobody waits for a node that does not answer.
+    // The member is permanently removed, so force-deleting it on an unreachable node is safe.
     const grace = record?.host !== undefined && record.host.state !== "ready" ? 0 : undefined;
     const removal = await writer.remove(RESOURCES.pods, pod, grace);
-    if (removal === "changed") return; // it may have begun to run: the next look decides anew, about its volumes too
+    if (removal === "changed") return; // it may have started: keep its volumes and replan
     isGone = removal === "gone";
   }
   for (const claim of claimsOf(objects, component, name))

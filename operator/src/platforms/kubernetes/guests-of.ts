@@ -1,10 +1,10 @@
-/** Which RheaClusters share a PD: a guest names its host in `spec.pd.cluster`. */
+/** Finds the RheaClusters that share a placement driver (PD). A guest cluster uses the PD of the host cluster named in its `spec.pd.cluster`. */
 import type { Caches, RheaClusterObject } from "./deps.js";
 
 const hasTls = ({ spec }: RheaClusterObject): boolean => spec.tls?.enabled ?? true;
 export const nameOf = ({ metadata }: RheaClusterObject): string => metadata?.name ?? "";
 
-/** Why this cluster's PD cannot serve that guest, whatever runs; undefined if it can. */
+/** Why the two specs rule out sharing, if they do. */
 export function incompatibilityOf(host: RheaClusterObject, guest: RheaClusterObject): string | undefined {
   const other = host.spec.pd?.cluster;
   const advice = "create this cluster again";

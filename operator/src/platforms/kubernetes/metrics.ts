@@ -1,4 +1,4 @@
-/** Gauges of clusters. */
+/** The operator's per-cluster Prometheus gauges, set by each reconcile. */
 import { Gauge, type Registry } from "prom-client";
 import type { RheaClusterStatus } from "../../api/index.js";
 import type { Expiries } from "../../certificates/index.js";
@@ -9,7 +9,7 @@ import { createBackupMetrics } from "./backups/metrics.js";
 
 type Cluster = Pick<ClusterIdentity, "namespace" | "name">;
 
-/** PD is polled in every pass, so an older view means that polls fail. */
+/** PD is polled in every reconcile, so an older view means that polls fail. */
 const STALE_VIEW_MS = 15_000;
 
 /** The part of `Observed` that concerns PD's availability. */
@@ -21,7 +21,6 @@ interface ObservedPd {
 
 const LEVELS = ["node", "zone"] as const;
 
-/** Shows what is known of each cluster. */
 export type PlatformMetrics = ReturnType<typeof createPlatformMetrics>;
 
 /** Makes the gauges in a registry that does not have them yet. */
@@ -78,7 +77,7 @@ export function createPlatformMetrics(registry: Registry) {
       if (colocation === undefined) return;
       for (const level of LEVELS) colocated.set({ namespace, name, level }, colocation[level].length);
     },
-    /** A guest has no PD members, and a suspended host keeps its PD running for its guests. */
+    /** A cluster on a shared PD has no members, and a suspended cluster keeps its PD running while others use it. */
     showPd({ namespace, name }: Cluster, { pds, view, guests }: ObservedPd, isSuspended: boolean): void {
       const shouldRun = pds.length > 0 && (!isSuspended || guests !== undefined);
       gauges.pdUnreachable.set({ namespace, name }, shouldRun && (view?.ageMs ?? Infinity) > STALE_VIEW_MS ? 1 : 0);

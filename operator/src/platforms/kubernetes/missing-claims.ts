@@ -8,10 +8,10 @@ import { isSubset } from "./subset.js";
 import type { Writer } from "./writer.js";
 
 /**
- * Makes sure that volumes which held data and are not in the cache are really gone, before anything follows from it: the cache chooses by
- * label, and somebody may have taken the labels away. Gives them back.
+ * Checks with the API server that claims missing from the cache are really gone, before the plan treats them as lost disks. The cache selects by label,
+ * so a claim may only have lost its labels, which this restores.
  *
- * @returns whether a claim was found after all: the caches are about to show it, and what was observed is not to be acted upon
+ * @returns whether a claim was found; the caller must then discard its plan and requeue
  */
 export async function relabelUncachedClaims(
   { kube }: Pick<PlatformDeps, "kube">,

@@ -53,7 +53,7 @@ export async function createClaim(context: Context, member: Member, wanted: Memb
  * Deletes unbound claims whose size or class is no longer wanted, since they cannot be edited, and the pods that wait for them.
  * A pod that waits for a deleted claim goes too: claims are created with the pod.
  *
- * @returns the members concerned, which must not be started in this pass, and the refused deletions
+ * @returns the members concerned, which must not be started in this reconcile, and the refused deletions
  */
 export async function discardUnboundClaims(
   context: Context,

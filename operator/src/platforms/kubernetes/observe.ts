@@ -7,7 +7,7 @@ import { schedulableHosts } from "./schedulable-hosts.js";
 import { nextOrdinal, pdRecords, storeRecords } from "./records.js";
 import type { Times } from "./times.js";
 
-/** Joins the caches and PD's view into what the plan looks at. */
+/** Builds the planner's input from the informer caches and the placement driver's view. */
 export function observe(
   { caches }: Pick<PlatformDeps, "caches">,
   objects: ClusterObjects,
@@ -33,7 +33,7 @@ export function observe(
   };
 }
 
-/** The status is the memory of autoscaling: it outlives this process. */
+/** The autoscaler's state is persisted in the status, so it survives an operator restart. */
 function autoscaleState({ object }: ClusterObjects, times: Times): AutoscaleState | undefined {
   const reported = object.status?.autoscale;
   return (

@@ -7,7 +7,7 @@ import { createClusterController, type ClusterController, type ClusterController
 import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
 import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
 
-/** Everything that an operator takes from outside. */
+/** The operator's settings and injected dependencies. */
 export interface OperatorOptions extends Omit<
   ClusterControllerOptions,
   "kube" | "isLeader" | "events" | "namespace" | "onChange" | "shared"
@@ -17,7 +17,7 @@ export interface OperatorOptions extends Omit<
   readonly namespaces?: readonly string[];
   /** Never the same for two processes. */
   readonly identity: string;
-  /** Whether it looks after RheaKeyspaces and RheaBackups too. Default false. */
+  /** Whether it also reconciles RheaKeyspaces and RheaBackups. Default false. */
   readonly hasKeyspaces?: boolean;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
@@ -27,11 +27,11 @@ export interface Operator {
   isLeader(): boolean;
   /** Why it cannot work yet, if it leads; undefined when it can. */
   readinessProblem(): string | undefined;
-  /** Ends the passes under way, then gives the leadership back. */
+  /** Cancels running reconciles, then releases the lease. */
   close(): Promise<void>;
 }
 
-/** Starts an operator. It stands for election at once and looks after clusters while it leads. */
+/** Starts leader election, and runs the controllers while this process leads. Called by `rhea-operator` and the simulator. */
 export function startOperator(options: OperatorOptions): Operator {
   const { client, clock, scheduler, rng, logger, identity, metrics } = options;
   const events = new EventRecorder({

@@ -1,4 +1,4 @@
-/** PD's view of a cluster, asked over a connection that is kept. */
+/** Polls a cluster's placement driver (PD) for each reconcile, over a cached connection. */
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "../../kube/index.js";
@@ -11,16 +11,16 @@ import type { ReconcilerState } from "./reconciler-state.js";
 import { withoutNumbers } from "./without-numbers.js";
 import { isRheaReady } from "./readiness.js";
 
-/** An answer older than this is asked for anew. Events of Kubernetes come in bursts. */
+/** A view is reused for this long, because watch events come in bursts. */
 const REUSE_MS = 400;
 const TIMEOUT_MS = 1_500;
-/** What kept PD from answering is told until it has not been met for this long: members that fail differently are asked in turn. */
+/** A reported error is replaced only after it has not recurred for this long. Polls rotate over members, which may fail differently. */
 const ERROR_HOLD_MS = 15_000;
 const MAX_ERROR_LENGTH = 200;
 
 type Deps = Pick<PlatformDeps, "caches" | "clock" | "connectPd" | "logger">;
 
-/** Asks PD if any member can answer. Never fails: what is returned may be old, and its age says so. */
+/** Polls PD if any member is running. Never fails: after an error it returns the previous view, with its age. */
 export async function pollPd(
   deps: Deps,
   objects: ClusterObjects,
@@ -31,7 +31,7 @@ export async function pollPd(
   const isOutdated = memory.isViewOutdated || memory.hasPodGone;
   const isFresh = !isOutdated && memory.view !== undefined && clock.monotonicMs() - memory.view.atMs < REUSE_MS;
   if (!canAnswer(deps, objects)) {
-    memory.pdError = undefined; // it is not asked: what runs and what does not says it all
+    memory.pdError = undefined; // the pods' states already explain it
   } else if (!isFresh) {
     const atMs = clock.monotonicMs();
     try {
@@ -44,7 +44,7 @@ export async function pollPd(
       deps.logger.log("debug", "pd is not responding", { cluster: objects.key, error: text });
       memory.pdError = debounceError(memory.pdError, text, clock.monotonicMs());
       memory.dropPd(); // a fresh connection does not wait out the back-off of a broken one
-      memory.pdFailures++; // and begins with another member: the first may be on a node that is gone
+      memory.pdFailures++; // try another member first next time
     }
   }
   if (memory.view === undefined) return undefined;
@@ -52,7 +52,7 @@ export async function pollPd(
   return { ...memory.view.value, ageMs };
 }
 
-/** Whether a pod has gone since the look before. It may have registered in its last moment, so no earlier answer of PD proves that its volume is needless. */
+/** Whether a pod has disappeared since the last call. It may have registered just before, so an earlier view cannot prove its volume unused. */
 export function detectDeletedPods({ pods }: ClusterObjects, memory: ReconcilerState): boolean {
   const hasGone = memory.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
   memory.podNames = [...pods.pd.keys(), ...pods.store.keys()];
@@ -60,7 +60,7 @@ export function detectDeletedPods({ pods }: ClusterObjects, memory: ReconcilerSt
   return hasGone;
 }
 
-/** Says what went wrong in one line. That the time for repeating a call ran out is not it: what failed each time is. */
+/** Formats an error as one line. For a retry timeout, it shows the underlying error. */
 export function describeError(error: RheaError): string {
   const { code, message } =
     error.code === "DEADLINE_EXCEEDED" && error.cause instanceof RheaError ? error.cause : error;
@@ -68,7 +68,7 @@ export function describeError(error: RheaError): string {
   return text.length <= MAX_ERROR_LENGTH ? text : `${text.slice(0, MAX_ERROR_LENGTH - 1)}…`;
 }
 
-/** Keeps the text while the same error is met now and then, with whatever numbers, so that the status does not change all the time. */
+/** Keeps the text stable while the same error recurs with other numbers, to avoid status writes. */
 function debounceError(
   last: ReconcilerState["pdError"],
   text: string,
@@ -79,7 +79,7 @@ function debounceError(
   return last !== undefined && nowMs - last.seenMs < ERROR_HOLD_MS ? last : { text, seenMs: nowMs };
 }
 
-/** Returns the calls to the cluster's PD, over a new connection when its members or the certificate have changed. */
+/** Returns PD's admin client, and reconnects if the members or the certificate have changed. */
 export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ReconcilerState): Admin {
   const target = targetOf(deps, objects, memory);
   const identity = [...[...target.addresses].sort(), target.tls?.cert ?? "", target.tls?.ca ?? ""].join(" ");
@@ -90,7 +90,7 @@ export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ReconcilerS
   return calls;
 }
 
-/** Whether a member of PD runs, and there is a certificate to ask it with. */
+/** Whether PD can be polled: a member is running, and the client certificate exists. */
 export function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
   const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
@@ -114,7 +114,7 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ReconcilerState):
   };
 }
 
-/** Names the members: the ready ones first, of those the one that led last; each failure moves on to the next. */
+/** Orders members with the ready ones first, starting with the last leader. Each failure rotates the list. */
 function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: ReconcilerState): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
   const rank = (name: string) => (isRheaReady(pdPods.get(name)) ? 0 : 2) + (name === leader ? 0 : 1);

@@ -1,4 +1,4 @@
-/** Why a pod has not begun to run, in words that end in what to do. */
+/** Diagnoses why a pod is not running yet. Each message, shown in the status, ends with the fix. */
 import {
   rheaContainer,
   rheaContainerStatus,

@@ -1,4 +1,4 @@
-/** What a pod tells of its process. Pure but for the memory of runs, which the caller keeps. */
+/** Derives the planner's process state from a pod's status, and tracks crash loops. */
 import { defined } from "../../defined.js";
 import {
   rheaContainer,
@@ -15,19 +15,19 @@ import { findInitProblem, findProblem } from "./pending.js";
 import type { Times } from "./times.js";
 import { isRheaReady, unreadyOthers } from "./readiness.js";
 
-/** A run of this length ends a row of failures. */
+/** A container that runs this long is no longer in a crash loop. */
 const STABLE_RUN_MS = 30_000;
 const SIGNALS: Readonly<Record<number, string>> = { 130: "SIGINT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM" };
 
 export interface ProcessFacts {
   /** Undefined: there is none. */
   readonly pod: Pod | undefined;
-  /** uid of the RheaCluster: a pod of an earlier one of the same name is on its way out. */
+  /** The RheaCluster's uid. A pod of a deleted cluster of the same name counts as stopping. */
   readonly clusterUid: string;
   /** The claims that the pod mounts, as far as they exist. */
   readonly claims: readonly PersistentVolumeClaim[];
   readonly storageClasses: readonly StorageClass[];
-  /** In words, what differs from what is wanted. */
+  /** Describes the pod's outdated settings, if any. */
   readonly outdated: string | undefined;
   readonly times: Times;
   /** Runs by uid of the pod; this function keeps it up to date. */
@@ -36,7 +36,7 @@ export interface ProcessFacts {
 
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
-/** Reads off the state of a process. */
+/** Pure, except that it updates `facts.runs`. */
 export function processState(facts: ProcessFacts): ProcessState {
   const { pod, times } = facts;
   if (pod === undefined) return { kind: "stopped" };
@@ -73,7 +73,7 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
   const id = `${container.containerID ?? ""}#${container.restartCount}`;
   const before = runs.get(uid);
   const reported = times.since(container.state?.running?.startedAt) ?? times.nowMs;
-  // When this look is the first, what the kubelet says; when the start was watched, our own clock, which needs no trust in another's.
+  // Use the kubelet's time for a pod first seen now. For an observed restart, the local clock bounds the skew.
   const sinceMs =
     before === undefined ? reported : before.id === id ? before.sinceMs : Math.max(reported, times.nowMs - 2_000);
   const hasLasted = times.nowMs - sinceMs >= STABLE_RUN_MS;

@@ -5,11 +5,11 @@ import type { ReconcilerState } from "./reconciler-state.js";
 import type { Times } from "./times.js";
 import type { Writer } from "./writer.js";
 
-/** One pass over one cluster, once it has looked and planned: what all its further steps work with. */
+/** The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps. */
 export interface ReconcileContext {
   readonly deps: PlatformDeps;
   readonly memory: ReconcilerState;
-  /** Of the moment of the look. */
+  /** The clocks at the time of the observation. */
   readonly times: Times;
   readonly objects: ClusterObjects;
   readonly observed: Observed;

@@ -1,4 +1,4 @@
-/** One pass over one cluster: look, plan, keep the objects, do the actions, tell. Level-based: what an earlier pass did is seen, not remembered. */
+/** The RheaCluster reconciler: observe, plan, sync owned objects, execute the actions, write the status. It is level-triggered. */
 import { RheaError } from "@rhea/common";
 import { withBackupConditions } from "../../backup/index.js";
 import { describeStep, plan, type Action, type Blocked } from "../../plan/index.js";
@@ -29,24 +29,24 @@ import { Writer, abortsReconcile, isNamespaceTerminating } from "./writer.js";
 import { reportMixedImages } from "./cluster-image.js";
 import { discardUnboundClaims } from "./new-claims.js";
 
-/** Time to the next look at PD, which tells nobody when something changes. Kubernetes does. */
+/** Requeue intervals. The placement driver (PD) has no watch, so it is polled. */
 const BUSY_MS = 1_000;
 const SETTLED_MS = 10_000;
-/** What was seen longer ago than this is not acted upon. */
+/** An older observation is not acted on. */
 const MAX_OBSERVATION_AGE_MS = 5_000;
 /**
- * Time for all writes together that come before the actions. The API server may refuse them for as long as a webhook is away, and the next pass repeats
- * them; each gets a little time even so, that none waits for another for ever.
+ * Total time for the writes that precede the actions, so that an unavailable webhook cannot starve the actions. Each write still gets the minimum
+ * timeout.
  */
 const SYNC_BUDGET_MS = 2_000;
 const MIN_WRITE_TIMEOUT_MS = 100;
 
 /**
- * Brings a cluster one step nearer to what is wanted.
+ * Moves a cluster one step towards its spec. Called by the controller's workers.
  *
  * @param key `namespace/name` of the RheaCluster
- * @returns when to look again if nothing changes; absent: never
- * @throws {RheaError} what the API server answered, where nothing else can be done in this pass
+ * @returns when to requeue; absent: only after a change
+ * @throws {RheaError} an API error that ends the reconcile
  */
 export async function reconcileCluster(
   deps: PlatformDeps,
@@ -57,7 +57,7 @@ export async function reconcileCluster(
   const seen = liveCluster(caches, key);
   if (seen === undefined) {
     forgetCluster(deps, key);
-    return {}; // what it owned goes with it; only guests hold it back
+    return {}; // garbage collection deletes what it owned
   }
   const state = expectations.satisfied(key, Object.values(caches));
   if (state.kind === "waiting") return { requeueAfterMs: Math.min(state.retryAfterMs, BUSY_MS) };
@@ -71,7 +71,7 @@ export async function reconcileCluster(
   const memory = stateOf(deps, before);
   const templates = await checkTemplates(deps, before);
   const view = await pollPd(deps, before, memory);
-  const object = liveCluster(caches, key); // PD took its time: look again at what is free to read
+  const object = liveCluster(caches, key); // the caches may have changed during the poll
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
   if (object.metadata.generation !== seen.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
   const times = takeTime(clock);
@@ -90,7 +90,7 @@ export async function reconcileCluster(
     outcome = await act(context);
     backup = await syncBackup({ ...context, writer: withSyncBudget(writer, clock) });
   } catch (error) {
-    if (isNamespaceTerminating(error)) return { requeueAfterMs: SETTLED_MS }; // all of this goes with it
+    if (isNamespaceTerminating(error)) return { requeueAfterMs: SETTLED_MS }; // the cluster is about to be deleted
     throw error;
   }
   const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
@@ -117,7 +117,7 @@ async function isSuspendOutdated(
   return live?.metadata?.generation !== cached.metadata?.generation;
 }
 
-/** The writer of what is kept before the actions, whose time begins now. */
+/** Returns a writer whose writes share SYNC_BUDGET_MS, starting now. */
 function withSyncBudget(writer: Writer, clock: PlatformDeps["clock"]): Writer {
   const endMs = clock.monotonicMs() + SYNC_BUDGET_MS;
   return writer.within(() => Math.max(MIN_WRITE_TIMEOUT_MS, endMs - clock.monotonicMs()));
@@ -138,7 +138,7 @@ function stateOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): R
   return fresh;
 }
 
-/** Closes what is kept for a cluster that is gone. */
+/** Releases the connection, state and metrics of a deleted cluster. */
 export function forgetCluster({ memory, expectations, metrics }: PlatformDeps, key: string): void {
   memory.get(key)?.dropPd();
   memory.delete(key);
@@ -164,7 +164,7 @@ async function act(context: ReconcileContext): Promise<Outcome> {
   const { deps, memory, objects, observed, plan: decided } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
   const { state, blocked } = await keepCertificates(syncContext);
-  // In the other modes nothing but the status is written any more.
+  // The Plan and Paused modes write only the status from here on.
   if (decided.mode !== "Reconcile")
     return { failures: 0, blocked: [...decided.blocked, ...blocked], certificates: state };
   const { unpersisted, others } = await syncOwnedObjects(syncContext);
@@ -190,7 +190,7 @@ async function act(context: ReconcileContext): Promise<Outcome> {
   };
 }
 
-/** Keeps the objects that are there whatever the plan does. One that is refused keeps back none of the others. */
+/** Syncs the objects that exist regardless of the plan's actions. A rejected write does not block the others. */
 async function syncOwnedObjects({
   deps: { caches },
   objects,
@@ -209,8 +209,8 @@ async function syncOwnedObjects({
 }
 
 /**
- * Does all actions; one that fails does not stop those after it, for they concern other things. What brings processes up comes first: it
- * needs no PD, and PD may be what is brought up. When PD does not answer, no further call to it is tried in this pass.
+ * Executes the actions, which are independent, and continues after a failure. Starts come first, because they need no PD and may bring it up. Once PD is
+ * unreachable, further calls to it are skipped.
  */
 async function executeAll(
   context: ReconcileContext & ExecuteContext,
@@ -222,7 +222,7 @@ async function executeAll(
   const done: Action[] = [];
   let isPdSilent = false;
   for (const action of [...actions.filter(starts), ...actions.filter((other) => !starts(other))]) {
-    if (!isCurrent(context)) break; // a call has taken long, or the user has changed his mind: look again first
+    if (!isCurrent(context)) break; // the observation is stale or the spec has changed
     if (isPdSilent && isPdAction(action)) continue;
     try {
       await execute(context, action);
@@ -243,7 +243,7 @@ async function executeAll(
   return failed;
 }
 
-/** Whether what was seen still holds, so that the next action may be done. */
+/** Whether the plan is recent and for the current generation. */
 function isCurrent({ deps, times, objects }: ReconcileContext): boolean {
   const generation = liveCluster(deps.caches, objects.key)?.metadata?.generation;
   return (

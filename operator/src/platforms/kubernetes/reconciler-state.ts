@@ -3,7 +3,7 @@ import type { AgentReport } from "../../backup/index.js";
 import type { CertificatePlan, SecretContent } from "../../certificates/index.js";
 import type { PdView } from "../../plan/index.js";
 
-/** A run of a container as it was first seen. */
+/** One instance of a container, tracked to detect crash loops. */
 export interface ContainerRun {
   /** Changes with each start. */
   readonly id: string;
@@ -11,30 +11,30 @@ export interface ContainerRun {
   readonly failingSinceMs: number | undefined;
 }
 
-/** A guest as its host last found it at PD. */
+/** PD's registration of a guest: another cluster that uses this host cluster's PD. */
 export interface GuestRegistration {
   /** The CAs that PD trusts for it; absent: it is not admitted. */
   readonly authorities?: string;
-  /** Follows the host's name in a sentence. */
+  /** Why PD rejected it, as a phrase that follows the host's name. */
   readonly refusal?: string;
 }
 
-/** What is remembered of a cluster between two passes. All of it may be lost at any time: it only spares work. Times are on the monotonic clock. */
+/** One cluster's in-memory state between reconciles. It only saves work, and may be lost at any time. Times are monotonic. */
 export class ReconcilerState {
-  /** uid of the RheaCluster: nothing of an earlier one of the same name is known of this one. */
+  /** The RheaCluster's uid. A recreated cluster gets new state. */
   readonly uid: string;
   pd: { readonly identity: string; readonly calls: Admin } | undefined;
-  /** Those of the look before. */
+  /** The pods that the previous reconcile saw. */
   podNames: readonly string[] = [];
-  /** A pod has gone since PD's last answer was asked for. */
+  /** A pod has disappeared since PD was last polled. */
   hasPodGone = false;
-  /** PD's last answer and when it was asked. */
+  /** The last successful poll of PD, and when it started. */
   view: { readonly value: PdView; readonly atMs: number } | undefined;
-  /** What kept PD from answering when it was asked last; absent while it answers. `seenMs` is when the same was met last. */
+  /** The error of the last poll, and when it last occurred. Absent after a success. */
   pdError: { readonly text: string; readonly seenMs: number } | undefined;
-  /** Times in a row that PD did not answer. */
+  /** Consecutive failed polls. */
   pdFailures = 0;
-  /** PD was told to do something since: its last answer is from before. */
+  /** The operator has sent PD a change since the last poll. */
   isViewOutdated = false;
   /** The runs of containers, by uid of their pod. */
   readonly runs = new Map<string, ContainerRun>();
@@ -42,21 +42,21 @@ export class ReconcilerState {
   readonly goneNodes = new Map<string, number>();
   /** The creation time of a new PD member's discarded claim, until the next claim is created. That may be for a member of another name. */
   discardedPdClaimCreated: string | undefined;
-  /** Actions of the last pass by description: an event is recorded for what is new. */
+  /** The previous reconcile's actions by description, to deduplicate events. */
   lastActions = new Set<string>();
-  /** What failed when it was tried last, by description. */
+  /** The errors of the previous reconcile's failed actions, by description. */
   failures = new Map<string, string>();
-  /** Since when each thing has been held back, and whether an event was recorded of it. */
+  /** When each blocked entry first appeared, and whether it has had its event. */
   held = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
-  /** PD's repairs of broken replicas that an event was recorded of, by operation. */
+  /** Ids of the PD repair operations that have had their event. */
   repairs = new Set<number>();
-  /** A plan and what it was made from: it holds until that changes or its time comes. */
+  /** The cached certificate plan, valid until its input changes or its next deadline. */
   certificates: { readonly basis: string; readonly plan: CertificatePlan } | undefined;
-  /** The user's own authority as it was read last. */
+  /** The user-provided CA, as last read. */
   givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
   /** The guests of its PD, by cluster id; absent until PD has been asked. */
   guests: ReadonlyMap<number, GuestRegistration> | undefined;
-  /** The backup agent's last answer, and the one that the status shows. */
+  /** The backup agent's last report, and the one in the status. */
   agent:
     | {
         readonly podUid: string | undefined;

@@ -1,4 +1,4 @@
-/** The stores and PD members of a cluster, put together from everything that bears their names. */
+/** Builds the planner's records of stores and PD members from their pods, claims, RheaStores and entries in the placement driver (PD). */
 import { defined } from "../../defined.js";
 import { rheaContainer, rheaContainerStatus, type PersistentVolumeClaim, type Pod } from "../../kube/index.js";
 import {
@@ -40,7 +40,7 @@ export interface RecordSources {
   readonly view: PdView | undefined;
 }
 
-/** Reads off all stores, by ordinal. A store has a record while anything bears its name: its record, a volume, a pod, or PD's entry. */
+/** Lists stores by ordinal. A store exists while it has a RheaStore, a claim, a pod or an entry in PD. */
 export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
   const { objects, view } = sources;
   const known = (view?.stores ?? []).filter(({ state }) => state !== "tombstone").map(({ name }) => name);
@@ -63,7 +63,7 @@ export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
   });
 }
 
-/** Reads off all PD members, by ordinal. Those that have an id in the status have served, though nothing else may be left of them. */
+/** Lists PD members by ordinal. One with an id in the status has served, even if all its objects are gone. */
 export function pdRecords(sources: RecordSources): readonly PdRecord[] {
   const { objects, view } = sources;
   const reported = (objects.object.status?.pd?.list ?? []).filter(({ id }) => id !== undefined).map(({ name }) => name);
@@ -73,12 +73,12 @@ export function pdRecords(sources: RecordSources): readonly PdRecord[] {
   });
 }
 
-/** Returns the lowest ordinal that was never given out, as far as is known. */
+/** Returns the lowest ordinal that is not known to have been used. */
 export function nextOrdinal({ objects, caches, view }: RecordSources, component: Component): number {
   const { identity } = objects;
   const service = caches.services.store.get(`${identity.namespace}/${serviceName(identity, component)}`);
   const remembered = Number(service?.metadata?.annotations?.[NEXT_ORDINAL_ANNOTATION] ?? 0);
-  // Anybody may delete a Service. Stores leave tombstones in PD, its own members leave nothing.
+  // The Service may have been deleted. Removed stores leave tombstones in PD, but removed PD members need the status.
   const reported = component === "pd" ? (objects.object.status?.pd?.nextOrdinal ?? 0) : 0;
   const names = [
     ...objects.pods[component].keys(),
@@ -148,7 +148,7 @@ function outdated(objects: ClusterObjects, component: Component, pod: Pod | unde
   return describeDifference(made, image, isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted);
 }
 
-/** Any proof will do, and one is enough: from then on an empty volume is a lost disk. */
+/** Whether there is any evidence that the member has served. If so, an empty volume means a lost disk. */
 function isInitialised(
   { objects, view }: RecordSources,
   component: Component,
@@ -164,15 +164,15 @@ function isInitialised(
     return view?.stores.some((store) => store.name === name) === true;
   }
   if (view?.members.some((member) => member.name === name && (member.isVoter || member.isLeader)) === true) return true;
-  // Caches and view are of different moments: a member that the view does not know yet has not left, it has just come.
+  // With a view, readiness does not count: a member that joined after the poll would be classified as removed.
   if (isRheaReady(pod) && view === undefined) return true;
   const reported = objects.object.status?.pd?.list?.find((member) => member.name === name);
   return reported?.id !== undefined;
 }
 
 /**
- * A pod keeps the disk that it has mounted until it ends, whatever became of the claim: somebody may have deleted that and taken its finalizers
- * away. Of a claim that has lost its volume only a process that runs proves that the disk is there. One that ends because its data are lost has none.
+ * A pod keeps its mount even if the claim was force-deleted, so such a volume is `terminating`, unless the process exited for lost data. For a claim in
+ * phase Lost, only a running process proves that the disk exists.
  */
 function directoryOf(
   claims: readonly PersistentVolumeClaim[],

@@ -4,10 +4,10 @@ import type { ClusterObjects } from "./cluster-objects.js";
 import { attempt, type Writer } from "./writer.js";
 
 /**
- * Takes the volumes out of the RheaCluster's ownership where `deletionPolicy` is Retain: what its user believes to stay must not go with it. Also
- * where the mode allows nothing else, and before anything that may take long or fail.
+ * Removes the RheaCluster's owner reference from its claims if `deletionPolicy` is Retain, so that they survive its deletion. Every reconcile does this
+ * first, in every mode.
  *
- * @returns what was refused, and whether anything was changed: the caches are about to show it
+ * @returns the rejected writes, and whether any claim changed, in which case the caller requeues
  */
 export async function retainVolumes(
   { claims, desired, identity }: ClusterObjects,

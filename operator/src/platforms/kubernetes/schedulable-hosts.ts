@@ -12,7 +12,7 @@ interface Requirement {
   readonly values?: readonly string[];
 }
 
-/** The nodes that a new pod could be put on, as far as labels and taints tell: whether it fits there only the scheduler knows. */
+/** The nodes whose labels and taints admit a new store, for the planner's spreading. Only the scheduler knows whether it fits. */
 export function schedulableHosts(nodes: Iterable<Node>, desiredPod: DesiredPod, times: Times): SchedulableHost[] {
   const pod = schedulingOf(desiredPod);
   const { nodeSelector = {}, tolerations = [] } = pod;

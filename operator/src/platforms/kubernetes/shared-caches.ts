@@ -22,7 +22,7 @@ export function createSharedCaches(options: Options) {
     if (matters(change)) notify();
   };
   const informers = {
-    persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }), // their claims tell
+    persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }), // changes show in their claims
     nodes: new Informer({ ...options, resource: RESOURCES.nodes, onChange: onNodeChange }),
     storageclasses: new Informer({ ...options, resource: RESOURCES.storageClasses, onChange: notify }),
   };

@@ -1,4 +1,4 @@
-/** What a host and its guests know of each other, read off the caches. */
+/** Observes a shared placement driver (PD) from the caches. A host cluster runs it, and guest clusters use it in place of their own. */
 import type { Observed } from "../../plan/index.js";
 import { CLUSTER_LABEL, caSecretName, clientSecretName, pdTrustSecretName } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -43,7 +43,7 @@ function obstacleOf(deps: Deps, objects: ClusterObjects): string | undefined {
   );
 }
 
-/** What the host's last pass found of this guest at PD. */
+/** The guest's registration in PD, as of the host's last reconcile. */
 function registrationOf({ memory }: Deps, { identity }: ClusterObjects): GuestRegistration | undefined {
   return memory.get(`${identity.namespace}/${identity.pdCluster ?? ""}`)?.guests?.get(identity.clusterId);
 }
@@ -52,7 +52,7 @@ function secretText({ secrets }: Pick<Caches, "secrets">, namespace: string, nam
   return Buffer.from(secrets.store.get(`${namespace}/${name}`)?.data?.[key] ?? "", "base64").toString("utf8");
 }
 
-/** All CAs of a cluster in PEM, those that come and go by a rotation too; empty while it has none. */
+/** A cluster's current, next and previous CAs in PEM; empty while it has none. */
 export function authoritiesOf(caches: Pick<Caches, "secrets">, { identity }: ClusterObjects): string {
   const { namespace } = identity;
   return ["ca.crt", "next-ca.crt", "old-ca.crt"]
@@ -60,7 +60,7 @@ export function authoritiesOf(caches: Pick<Caches, "secrets">, { identity }: Clu
     .join("");
 }
 
-/** Of a guest: the CAs by which it knows PD, in PEM. They are those that the host's own clients trust, or what they were when it last had any. */
+/** The CAs with which a guest verifies PD, in PEM: those in the host's client Secret, or else the guest's last copy. */
 export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: ClusterObjects): string | undefined {
   const { namespace, pdCluster } = identity;
   if (pdCluster === undefined) return undefined;
@@ -68,7 +68,7 @@ export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: Cluster
   return ofHost || secretText(caches, namespace, pdTrustSecretName(identity), "ca.crt");
 }
 
-/** Who outside this cluster checks its certificates, and by which CAs: PD those of a guest, guests those of their host. */
+/** The trust bundles outside this cluster that a CA rotation must reach first: PD's for a guest, and the guests' for a host. */
 export function trustElsewhere(deps: Deps, objects: ClusterObjects): { readonly who: string; readonly pem: string }[] {
   const { namespace, pdCluster } = objects.identity;
   if (pdCluster !== undefined)

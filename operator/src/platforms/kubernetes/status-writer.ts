@@ -1,11 +1,11 @@
-/** Decides whether a status is worth a write. */
+/** Deduplicates and rate-limits status writes. */
 import type { ReconcilerState } from "./reconciler-state.js";
 import { isSubset } from "./subset.js";
 import { withoutNumbers } from "./without-numbers.js";
 
-/** Counts that move all the time are written no more often than this. */
+/** Minimum interval between writes that change only counters. */
 const COUNTS_EVERY_MS = 5_000;
-/** Fields in which only a number changes without anything having happened that somebody waits for. */
+/** Counters that change all the time. */
 const COUNTS: ReadonlySet<string> = new Set(["leaders", "regions", "pendingPeers", "drainedRatio", "regionsPerStore"]);
 const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextTryAt", "caExpiresAt", "nextExpiryAt"]);
 

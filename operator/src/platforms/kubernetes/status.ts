@@ -1,4 +1,4 @@
-/** The status of a RheaCluster: what the plan says, with the times and places that only the platform knows. */
+/** Builds the status of a RheaCluster and its RheaStores: the planner's status, plus timestamps, endpoints and certificates. */
 import type {
   BlockedStatus,
   PdMemberStatus,
@@ -21,7 +21,7 @@ export interface StatusInput {
   readonly objects: ClusterObjects;
   readonly observed: Observed;
   readonly plan: Plan;
-  /** What the plan holds back and what the platform could not do. */
+  /** The plan's blocked entries and the reconcile's failures. */
   readonly blocked: readonly Blocked[];
   readonly certificates: CertificatesState | undefined;
   readonly times: Times;
@@ -83,8 +83,8 @@ function pdMember({ observed, objects }: StatusInput, member: PdMemberStatus): P
 }
 
 /**
- * What the platform could not do belongs to the condition Blocked as well. Where a write was refused the cluster is not Ready: whoever waits for that
- * takes all that he asked for as done, down to whose the volumes are.
+ * Adds the reconcile's failures to the Blocked condition. A rejected write also clears Ready, because Ready promises that the whole spec is applied,
+ * including volume ownership.
  */
 function withBlocked(
   conditions: Plan["status"]["conditions"],
@@ -122,7 +122,7 @@ function blockedStatus(
   });
 }
 
-/** Two clocks and whole seconds: a time that moved by a second is the same time. */
+/** Keeps the previous timestamp if the new one differs only by rounding or clock drift. */
 function stableTimestamp(before: string | undefined, monotonicMs: number, times: Times): string {
   const unixMs = times.wallMs + monotonicMs - times.nowMs;
   const isSame = before !== undefined && Math.abs(Date.parse(before) - unixMs) <= 2_000;

@@ -1,6 +1,6 @@
 /**
- * Whether a live object says everything that a built one says. The API server adds defaults, so live objects have more; an absent field of
- * the built object matches anything. Lists are compared in order and at full length, except lists of named items, which match by name.
+ * Whether a live object has every field of the desired one, so that no write is needed. Extra fields, such as server defaults, are ignored. Lists must
+ * match in order and length, except owner references and ports, which match by key.
  */
 export function isSubset(wanted: unknown, live: unknown): boolean {
   if (wanted === undefined) return true;
@@ -30,7 +30,7 @@ export function isSubset(wanted: unknown, live: unknown): boolean {
   return wanted === live;
 }
 
-/** Selectors are one value to the API server: one label more chooses other pods. */
+/** Selectors must match exactly: an extra label selects other pods. */
 const EXACT: ReadonlySet<string> = new Set(["selector", "namespaceSelector", "matchLabels"]);
 
 /** Owner references and ports are lists to which others may add. */

@@ -1,4 +1,4 @@
-/** The host's part in a shared PD: it stays while it has guests, admits them, and removes those of which nothing is left. */
+/** Reconciles a host cluster's guests, the other clusters that use its placement driver (PD): their registrations in PD, and the host's finalizer. */
 import type { Admin, GuestCluster } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeObject } from "../../kube/index.js";
@@ -16,7 +16,7 @@ const CALL = { timeoutMs: 1_500 } as const;
 type Deps = Pick<PlatformDeps, "caches" | "kube" | "settings" | "logger" | "isLeader">;
 type GuestCalls = Pick<Admin, "guests" | "addGuest" | "removeGuest">;
 
-/** Has the finalizer there exactly while there are guests, in every mode. `isChanged`: the caches are about to show it. */
+/** Sets the finalizer exactly while there are guests, in every mode. If `isChanged`, the caller requeues. */
 export async function syncSharedPdFinalizer(
   { object, guests, identity }: ClusterObjects,
   writer: Pick<Writer, "patch">,
@@ -29,7 +29,7 @@ export async function syncSharedPdFinalizer(
   return { isChanged: refused.length === 0, refused };
 }
 
-/** Makes PD's guests those that name this cluster. Never fails: what PD refuses is left in `memory` for the guest's status. Returns whether something is left to do. */
+/** Registers and removes guests in PD. Never fails: rejections are saved in `memory` for the guest's status. Returns whether to retry soon. */
 export async function syncGuests(
   deps: Deps,
   objects: ClusterObjects,
@@ -37,7 +37,7 @@ export async function syncGuests(
   pd: () => GuestCalls,
 ): Promise<boolean> {
   const { identity } = objects;
-  // Most clusters never have a guest: they ask once.
+  // Most clusters never have a guest, and query PD only once.
   if (identity.pdCluster !== undefined || (objects.guests.length === 0 && memory.guests?.size === 0)) return false;
   const wanted = objects.guests.map((guest) =>
     gatherObjects(`${identity.namespace}/${nameOf(guest)}`, guest, deps.caches, deps.settings),
@@ -67,7 +67,7 @@ export async function syncGuests(
   return isBusy;
 }
 
-/** Returns how it stands at PD afterwards; undefined: it is to be tried again soon. */
+/** Registers a guest or updates its CAs. Returns the resulting registration, or undefined to retry soon. */
 async function admit(
   deps: Deps,
   guest: ClusterObjects,
@@ -81,7 +81,7 @@ async function admit(
   const authorities = isEnabled ? authoritiesOf(deps.caches, guest) : "";
   if (known?.authorities === authorities) return known;
   if (!deps.isLeader()) return undefined;
-  // A guest gets its stores only once PD has answered it. So with any, PD has forgotten it.
+  // Stores are created only after admission, so an unknown guest with stores means that PD has lost its records.
   const hasData = guest.claims.store.size + guest.records.size > 0;
   try {
     await pd().addGuest({ clusterId, name, authorities, hasData, origin: "operator" }, CALL);
@@ -94,7 +94,7 @@ async function admit(
   }
 }
 
-/** A guest's records stay as long as its volumes do: a RheaCluster of the same name goes on with both. */
+/** A guest stays registered while its volumes exist, so that a recreated RheaCluster can resume. */
 async function removeIfGone(
   deps: Deps,
   host: ClusterObjects,

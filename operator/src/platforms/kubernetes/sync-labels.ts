@@ -1,15 +1,15 @@
-/** Tells PD where stores stand: on Kubernetes a store's process knows no more than its node's name. Says only what differs. */
+/** Copies nodes' topology labels to their stores in the placement driver (PD), since a pod knows only its node's name. */
 import type { Admin } from "@rhea/client";
 import { RheaError, type Logger } from "@rhea/common";
 import { labelNames } from "@rhea/proto";
 import type { Blocked, Observed } from "../../plan/index.js";
 
 const ZONE = "topology.kubernetes.io/zone";
-/** A view of PD that is older says that PD does not answer: it is not asked for more. */
+/** An older view means that PD is unreachable, so no update is tried. */
 const MAX_VIEW_AGE_MS = 5_000;
 const TIMEOUT_MS = 1_500;
 
-/** Brings PD's labels of stores in line with their nodes; returns what cannot be done. Never fails: a label can wait for the next pass. */
+/** Sends the labels that differ. Failures are returned as blocked entries, and retried by the next reconcile. */
 export async function syncLabels(
   { stores, view }: Pick<Observed, "stores" | "view">,
   pd: () => Admin,
@@ -22,7 +22,7 @@ export async function syncLabels(
     const known = view.stores.find((store) => store.name === name && store.state !== "tombstone");
     if (process.kind !== "running" || known === undefined) continue;
     const changes = names.flatMap((label) => {
-      const value = host?.labels[label === "zone" ? ZONE : label] ?? ""; // none: it has been told by hand, or there are none
+      const value = host?.labels[label === "zone" ? ZONE : label] ?? ""; // if absent, keep a label set by hand
       return value === "" || known.labels[label] === value ? [] : [[label, value] as const];
     });
     if (changes.length === 0) continue;
@@ -32,7 +32,7 @@ export async function syncLabels(
       logger.log("info", "reported a store's labels to PD", { name, labels: JSON.stringify(labels) });
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
-      // Those after it would fail likewise, and each would take its time.
+      // Stop here: the other stores would each wait for the same failure.
       return [
         {
           object: name,

@@ -1,4 +1,4 @@
-/** Keeps what belongs to single members: records, labels, owners and sizes of volumes. Writes only what differs. */
+/** Syncs each member's objects: its RheaStore, its pod's metadata, and its claims' metadata and size. Writes only what differs. */
 import { RESOURCES, type PersistentVolumeClaim } from "../../kube/index.js";
 import { hasLeft, type Blocked, type MemberRecord, type Observed } from "../../plan/index.js";
 import {
@@ -27,12 +27,12 @@ import { resizeOf } from "./claim-size.js";
 
 /** Writes that were refused. */
 export interface Refused {
-  /** Of what must be known of a member after its pod: its ordinal, that it has served. */
+  /** Writes of state that must outlive a pod: its ordinal, and that it has served. They block stops and deletions. */
   readonly unpersisted: readonly Blocked[];
   readonly others: readonly Blocked[];
 }
 
-/** Makes the objects of members say what they should; returns what cannot be done. */
+/** Called by every reconcile. Returns the rejected writes. */
 export async function syncMembers(
   caches: Caches,
   objects: ClusterObjects,
@@ -97,7 +97,7 @@ async function syncPod(
   if (metadata.deletionTimestamp !== undefined) return;
   const wanted = {
     labels: labelsOf(objects.identity, component, name),
-    // Else the first member's container, restarted on a wiped volume, would begin a second PD.
+    // Otherwise the first member, restarted on a wiped volume, would bootstrap a second PD.
     ...(component === "pd" && initialised ? { annotations: { [INITIAL_STATE_ANNOTATION]: "existing" } } : {}),
   };
   const hasOwner = metadata.ownerReferences?.some(({ uid }) => uid === objects.identity.uid) === true;
@@ -117,12 +117,12 @@ function claimMetadata(
   const { identity, desired } = objects;
   const labels = labelsOf(identity, component, name);
   const { annotations, ownerReferences = [] } = claim.metadata ?? {};
-  // The other way round is the business of retainVolumes.
-  // A host that is deleted and waits for its guests takes back none that its user has orphaned.
+  // Owner references are only added here; retainVolumes removes them.
+  // A deleted cluster that waits on its finalizer must not adopt claims that the user has orphaned.
   const isDeleted = objects.object.metadata?.deletionTimestamp !== undefined;
   const lacksOwner =
     desired.deletionPolicy === "Delete" && !isDeleted && !ownerReferences.some(({ uid }) => uid === identity.uid);
-  // A claim that names another cluster of this very place is a mistake for people to see: the process refuses its data.
+  // A claim with an unrelated cluster id keeps it, so that the user can see why the process refuses its data.
   const isOurs = [undefined, identity.clusterId, ...(identity.copyOf ?? [])].includes(namedClusterId(claim));
   const wanted = {
     ...(isOurs ? claimAnnotations(identity) : {}),

@@ -1,4 +1,4 @@
-/** Keeps the objects that follow from the RheaCluster alone: services, budgets, network policy. Writes only what differs. */
+/** Syncs a RheaCluster's Services, PodDisruptionBudgets and NetworkPolicy. Writes only what differs. */
 import { RESOURCES, objectKey, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked, Observed, Plan } from "../../plan/index.js";
 import {
@@ -14,7 +14,7 @@ import { nameOf } from "./guests-of.js";
 import { isSubset } from "./subset.js";
 import { attempt, type Writer } from "./writer.js";
 
-/** Makes the live Services say what they should, the ordinals that were given out among it; returns what was refused. */
+/** Syncs the headless Services, which also persist the next ordinals. Returns the rejected writes. */
 export async function syncServices(
   { services }: Pick<Caches, "services">,
   { identity, desired }: ClusterObjects,
@@ -29,7 +29,7 @@ export async function syncServices(
   return ensureAll(services.store, RESOURCES.services, wanted, writer);
 }
 
-/** Makes the other live objects say what they should; returns what was refused. */
+/** Syncs the budgets, the NetworkPolicy and the etcd Service. Returns the rejected writes. */
 export async function syncObjects(
   {
     poddisruptionbudgets,
@@ -61,7 +61,6 @@ export async function syncObjects(
   ];
 }
 
-/** Keeps an object that is wanted, and removes one that is not. */
 async function ensureOrDelete<T extends KubeObject>(
   isWanted: boolean,
   store: ReadonlyMap<string, T>,

@@ -1,11 +1,11 @@
 import type { Clock } from "@rhea/common";
 
-/** Turns times of Kubernetes (Unix time of another machine) into the monotonic clock of one look, and back. */
+/** Converts between Kubernetes timestamps and the local monotonic clock, as read once per observation. */
 export interface Times {
   /** Monotonic. */
   readonly nowMs: number;
   readonly wallMs: number;
-  /** Returns when that was; what seems to lie in the future, because clocks differ, is now. Undefined without a time. */
+  /** Converts a timestamp to monotonic time. One in the future, from clock skew, becomes now. */
   since(timestamp: string | undefined): number | undefined;
   /** Writes a monotonic time as Kubernetes does, in whole seconds. */
   timestamp(monotonicMs: number): string;

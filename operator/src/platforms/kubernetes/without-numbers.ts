@@ -1,4 +1,4 @@
-/** A text with each number as 0: it stays the same while only counts and times move. */
+/** Replaces every number with 0, to compare status messages regardless of counts and times. */
 export function withoutNumbers(text: string): string {
   return text.replace(/\d+(\.\d+)?/g, "0");
 }

@@ -1,23 +1,20 @@
-/** The writes of one pass: each is remembered until the caches show it, and only the leader makes any. */
+/** The Kubernetes writes of one reconcile. Each checks leadership first, and is recorded as an expectation until the caches reflect it. */
 import { RheaError } from "@rhea/common";
 import { keyOf, type CallOptions, type KubeObject, type Resource } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 
-/**
- * What became of a deletion. `leaving`: it waits for its grace, or for others that use the object. `changed`: nothing was deleted, because the object is not what
- * was seen any more.
- */
+/** The result of a deletion. `leaving`: terminating, on a grace period or finalizers. `changed`: a precondition failed, and nothing was deleted. */
 type Removal = "gone" | "leaving" | "changed";
 
 /** A caller that does not wait for the caches needs no expectations. */
 type WriterDeps = Pick<PlatformDeps, "kube" | "isLeader"> & Partial<Pick<PlatformDeps, "expectations">>;
 
-/** A write that takes longer is given up: what it was decided by is old by then. */
+/** After this long, the observation behind a write is stale. */
 const TIMEOUT_MS = 10_000;
 
-/** Writes objects of the cluster `key`. Every call may be repeated without harm. */
+/** Writes objects of the cluster `key`. Every call is idempotent. */
 export class Writer {
   readonly #deps: WriterDeps;
   readonly #key: string;
@@ -33,7 +30,7 @@ export class Writer {
     this.#clusterName = key.slice(key.indexOf("/") + 1);
   }
 
-  /** Makes an object under its fixed name; one that is there is left as it is. */
+  /** Creates an object unless it exists. */
   async create<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
     this.#requireLeader();
     try {
@@ -46,7 +43,7 @@ export class Writer {
     }
   }
 
-  /** Sets what the object says and takes over the fields from whoever had them. OPERATION_REFUSED where a foreign object has its name. */
+  /** Forced server-side apply. Throws OPERATION_REFUSED if the existing object does not belong to the cluster. */
   async apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
     // The caches have only what carries our labels, so the API server is asked.
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
@@ -77,7 +74,7 @@ export class Writer {
     this.#wrote(resource, await this.#deps.kube.mergePatch(resource, keyOf(seen), patch, this.#options()));
   }
 
-  /** Deletes this very object. Does nothing if it is being deleted already, unless `graceSeconds` cuts its time short. */
+  /** Deletes exactly the observed version. Does nothing if it is already terminating, unless `graceSeconds` shortens its grace period. */
   async remove<T extends KubeObject>(resource: Resource<T>, seen: NoInfer<T>, graceSeconds?: number): Promise<Removal> {
     const { uid, resourceVersion, deletionTimestamp, deletionGracePeriodSeconds = 0 } = seen.metadata ?? {};
     const isLeaving = deletionTimestamp !== undefined;
@@ -94,13 +91,13 @@ export class Writer {
       if (outcome === "gone") this.#deps.expectations?.observeWrite(this.#key, resource, seen, "deleted");
       return outcome === "gone" ? "gone" : "leaving";
     } catch (error) {
-      // It is not what it was decided by any more, a pod that runs by now perhaps: the next look decides anew.
+      // The object has changed, for example a pod has started. The next reconcile decides again.
       if (RheaError.from(error).code !== "KUBE_CONFLICT") throw error;
       return "changed";
     }
   }
 
-  /** The same writer with another time for each write, repeats included; it is asked before each. */
+  /** Returns a writer that calls `other` for each write's timeout, which includes retries. */
   within(other: () => number): Writer {
     return new Writer(this.#deps, this.#key, this.#signal, other);
   }
@@ -119,10 +116,10 @@ export class Writer {
     this.#deps.expectations?.observeWrite(this.#key, resource, result, "written");
   }
 
-  /** The caches choose by label: an object that is there and not seen may have lost its labels, or be somebody else's. */
+  /** Handles an object that exists but is not in the label-selected cache: restores its labels, or throws if it is foreign. */
   async #adoptExisting<T extends KubeObject>(resource: Resource<T>, object: T): Promise<void> {
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
-    if (live === undefined) return; // gone in between: the next pass makes it
+    if (live === undefined) return; // deleted meanwhile: the next reconcile creates it
     const labels = object.metadata?.labels ?? {};
     const hasLabels = Object.entries(labels).every(([name, value]) => live.metadata?.labels?.[name] === value);
     const owner = object.metadata?.ownerReferences?.[0]?.uid;
@@ -150,7 +147,7 @@ function notOurs<T extends KubeObject>({ kind }: Resource<T>, { metadata }: T): 
   );
 }
 
-/** Makes one write of several that do not need one another; returns what refused it, and throws only what ends the pass. */
+/** Runs an independent write, and returns its failure as a blocked entry. Throws only errors that abort the reconcile. */
 export async function attempt(object: string, write: () => Promise<unknown>): Promise<readonly Blocked[]> {
   try {
     await write();
@@ -162,7 +159,7 @@ export async function attempt(object: string, write: () => Promise<unknown>): Pr
   }
 }
 
-/** Whether no other write would be made or make sense either: this operator does not lead any more, or the cluster's namespace is going. */
+/** Whether further writes are pointless: leadership is lost, or the namespace is terminating. */
 export function abortsReconcile(thrown: unknown): boolean {
   return RheaError.from(thrown).code === "CANCELLED" || isNamespaceTerminating(thrown);
 }

@@ -3,17 +3,17 @@ import { RheaError } from "@rhea/common";
 import { readUserFile } from "@rhea/common/env-node";
 import { parseManifests, type ClusterManifests, type RheaCluster } from "../../api/index.js";
 
-/** Where the wanted cluster comes from: a file that is watched, or a value that stays. */
+/** The source of a local cluster's spec: a polled file, or a fixed value. */
 export type ClusterSource = { readonly file: string } | { readonly cluster: RheaCluster };
 
-/** What a look at the source found. */
+/** The result of one poll. */
 export type SourceReading =
   | { readonly kind: "unchanged" }
   | ({ readonly kind: "accepted" } & ClusterManifests)
-  /** The old cluster stays wanted. */
+  /** The previous spec stays in effect. */
   | { readonly kind: "refused"; readonly message: string };
 
-/** Reads a source again and again and reports each change of its content once. */
+/** Polls a source, and reports each change of its content once. */
 export type SourceReader = (previous: RheaCluster | undefined) => SourceReading;
 
 /** Makes a reader. It compares content, not times: editors save in many ways. */

@@ -1,9 +1,10 @@
+/** Checks on a local cluster's data directory before the operator starts on it. */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RheaError } from "@rhea/common";
 import type { Layout } from "./layout.js";
 
-/** Without its memory the operator would give names out again and leave stores that it no longer knows of behind. */
+/** Throws if there is data but no state file: the operator would reuse names and orphan the existing stores. */
 export function refuseLostState({ root, stateFile }: Layout): void {
   const left = ["pd", "stores"].filter((name) => existsSync(join(root, name)));
   if (left.length === 0) return;
@@ -15,7 +16,7 @@ export function refuseLostState({ root, stateFile }: Layout): void {
   );
 }
 
-/** Refuses a directory without a cluster where one was moved or copied to: it lies elsewhere. */
+/** For `--moved` and `--copied`: throws unless the directory holds a cluster. */
 export function requireCluster(layout: Layout): void {
   const { root, stateFile } = layout;
   if (existsSync(stateFile)) return;
@@ -23,7 +24,7 @@ export function requireCluster(layout: Layout): void {
   throw new RheaError("NOT_FOUND", `${root} has no cluster: --data-dir names the directory that was moved or copied`);
 }
 
-/** Refuses what can never hold a cluster; makes nothing. */
+/** Throws unless the path is, or can become, a writable directory. Creates nothing. */
 export function requireUsablePath({ root }: Layout): void {
   const refuse = (why: string): never => {
     throw new RheaError("INVALID_ARGUMENT", `${root} cannot be a data directory: ${why}`);

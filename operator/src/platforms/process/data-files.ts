@@ -1,3 +1,4 @@
+/** Inspects the directories of a local cluster's processes, and writes its cluster.json. */
 import { readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError } from "@rhea/common";
@@ -6,13 +7,13 @@ import { localAddress } from "./ports.js";
 import { pdAddresses } from "./process-config.js";
 import type { OperatorState } from "./state-file.js";
 
-/** Looks at a process's directory. An empty one counts as missing: there is nothing left in it to go on from. */
+/** An empty directory counts as missing. */
 export function directoryState(path: string): "present" | "missing" {
   try {
     return readdirSync(path).length > 0 ? "present" : "missing";
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    return code === "ENOENT" || code === "ENOTDIR" ? "missing" : "present"; // what cannot be read is not thereby lost
+    return code === "ENOENT" || code === "ENOTDIR" ? "missing" : "present"; // unreadable does not mean lost
   }
 }
 
@@ -21,7 +22,7 @@ export function holdsRecords(path: string): boolean {
   try {
     return (JSON.parse(readFileSync(join(path, "identity.json"), "utf8")) as { isReady?: unknown }).isReady === true;
   } catch {
-    return false; // it has not got that far, or will say itself what is wrong with the file
+    return false; // not written yet, or damaged, which PD itself reports
   }
 }
 
@@ -35,7 +36,7 @@ export function requireDirectory(name: string, path: string): void {
     throw new RheaError("DISK_LOST", `${name}: ${path} is gone; it is not started without it`);
 }
 
-/** Tells `rheactl` where PD is, and the stores, which it asks while PD does not answer. Renamed into place: it is read at any time. */
+/** Atomically writes the addresses of PD and the stores for `rheactl`, which falls back to the stores while PD is down. */
 export function writeClusterFile(layout: Layout, state: OperatorState): void {
   const stores = state.stores.filter(({ port }) => port !== 0).map(({ port }) => addressOf(port));
   const tempFile = `${layout.clusterFile}.new`;
@@ -45,7 +46,7 @@ export function writeClusterFile(layout: Layout, state: OperatorState): void {
   renameSync(tempFile, layout.clusterFile);
 }
 
-/** The address of a process for people. */
+/** Formats a process's address; `-` if it has no port yet. */
 export function addressOf(port: number): string {
   return port === 0 ? "-" : localAddress(port);
 }

@@ -1,4 +1,4 @@
-/** Notices that the cluster of a data directory runs somewhere else: whatever the paths say, two of one id must not run on one machine. */
+/** Detects that a local cluster with the same id is already running from another data directory. */
 import { connectAdmin } from "@rhea/client/env-node";
 import { RheaError } from "@rhea/common";
 import { startCommand } from "./command-names.js";
@@ -9,13 +9,13 @@ import { SHARED_CLUSTER_ID, type OperatorState } from "./state-file.js";
 const TIMEOUT_MS = 1_000;
 
 /**
- * Asks at PD's addresses; call it when nothing runs on the directory.
+ * Probes the recorded PD addresses. Called at startup, if nothing runs on this directory.
  *
  * @throws {RheaError} OPERATION_REFUSED if PD of this very cluster answers there
  */
 export async function refuseDuplicateCluster({ root, commands }: Layout, state: OperatorState): Promise<void> {
   const { clusterId } = state;
-  if (clusterId === SHARED_CLUSTER_ID) return; // many clusters have it: the answer would prove nothing
+  if (clusterId === SHARED_CLUSTER_ID) return; // this legacy id is not unique
   for (const { port } of state.pds) {
     if (port === 0 || (await isFree(port))) continue;
     const address = localAddress(port);
@@ -23,7 +23,7 @@ export async function refuseDuplicateCluster({ root, commands }: Layout, state: 
     try {
       await admin.clusterInfo();
     } catch {
-      continue; // nobody, or another cluster
+      continue; // not a PD of this cluster
     } finally {
       admin.close();
     }

@@ -1,8 +1,7 @@
 /**
- * platforms/process: the operator on local processes, what `npm start` runs. `startLocalCluster` locks a data directory, adopts what runs,
- * and then loops: read the cluster file, observe processes and PD, `plan`, execute. The plan decides everything; here is only I/O:
- * `supervisor` (processes), `platform` (observe and execute), `state-file` and `lock` (memory of a data directory), `status-table`.
- * It runs on one machine and knows nothing of Kubernetes.
+ * platforms/process: the operator for local processes, behind `rhea` and `npm start`. `startLocalCluster` locks a data directory, adopts running
+ * processes, and reconciles in a loop: read the cluster file, observe processes and PD, `plan`, execute. The planner makes all decisions, and this
+ * folder does the I/O.
  */
 export { CHECKOUT_COMMANDS, INSTALLED_COMMANDS } from "./command-names.js";
 export { defaultClusterFile, namedFileOf } from "./default-file.js";

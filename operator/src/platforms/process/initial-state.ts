@@ -52,7 +52,7 @@ function applyPortBase(layout: Layout, state: OperatorState, portBase: number | 
 
 const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
 
-/** The state of a cluster that goes on here: it is the only one of its id, and its processes are of that id. */
+/** Resumes an existing cluster, after checking for a moved or copied directory and for another running cluster with its id. */
 async function resume(layout: Layout, before: OperatorState, place: Relocation | undefined): Promise<OperatorState> {
   const state = resolveRelocation(layout, before, place, nodeRng);
   if (countProcesses(layout, before) === 0) await refuseDuplicateCluster(layout, state);

@@ -15,7 +15,7 @@ import type { Supervisor } from "./supervisor.js";
 
 const HELP_TIMEOUT_MS = 30_000;
 
-/** Gives an entry ports that can be listened on now, the same as before where possible; `first` is the usual one for clients, `etcd` that for etcd's, if it serves them. */
+/** Assigns free ports to a process, its previous ones if possible. `first` is the default client port, and `etcd` the default etcd port, if it needs one. */
 export async function withPorts(
   { ports, onEvent }: PlatformOptions,
   state: OperatorState,
@@ -43,7 +43,7 @@ export async function withPorts(
 /** Whether a store's program knows the key `etcd.address`: an older build would refuse to start with it. */
 export async function servesEtcd(script: string): Promise<boolean> {
   const options = { env: childEnvironment(process.env), timeout: HELP_TIMEOUT_MS };
-  // A program that cannot even say its flags is started all the same: its log then tells why.
+  // A program whose --help fails is started anyway, so that its log shows the cause.
   return new Promise((resolve) =>
     execFile(process.execPath, [script, "--help"], options, (_error, flags) =>
       resolve(flags.includes("--etcd.address")),
@@ -69,7 +69,7 @@ export async function launch(layout: Layout, supervisor: Supervisor, name: strin
 
 const KEY_BYTES = 32;
 
-/** Also where a crash has cut it short: running processes read it again. */
+/** Creates the cluster key, or replaces one that a crash truncated. Running processes reread it. */
 function makeKey(file: string): void {
   if ((statSync(file, { throwIfNoEntry: false })?.size ?? 0) < KEY_BYTES)
     writeFileSync(file, randomBytes(KEY_BYTES), { mode: 0o600 });

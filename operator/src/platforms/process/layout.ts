@@ -1,31 +1,31 @@
 import { join, resolve } from "node:path";
 import { CHECKOUT_COMMANDS, type CommandNames } from "./command-names.js";
 
-/** Where everything of a local cluster lies. The operator's own files lie outside the stores' directories. */
+/** The paths in a local cluster's data directory. The operator's files are outside the stores' directories. */
 export interface Layout {
   readonly root: string;
   /** The commands that messages about this directory suggest. */
   readonly commands: CommandNames;
   /** The RheaCluster that `rhea` follows when the user names no file. */
   readonly specFile: string;
-  /** Who runs this data directory now. */
+  /** Names the operator process that owns the directory. */
   readonly lockFile: string;
   readonly stateFile: string;
-  /** By which stores and members of PD know each other. */
+  /** The shared key with which stores and PD members authenticate each other. */
   readonly keyFile: string;
   /** For `rheactl`: cluster id and PD's addresses. */
   readonly clusterFile: string;
   readonly operatorDir: string;
   /** The settings file of a process. */
   configFile(name: string): string;
-  /** What a process stores. */
+  /** A store's data directory. */
   storeDir(name: string): string;
   pdDir(name: string): string;
-  /** What a process prints. Survives the deletion of a store. */
+  /** A process's output. Survives the deletion of a store. */
   logFile(name: string): string;
 }
 
-/** Lays out a data directory; makes nothing. */
+/** Computes the paths without creating anything. */
 export function layoutOf(dataDir: string, commands = CHECKOUT_COMMANDS): Layout {
   const root = resolve(dataDir);
   const operatorDir = join(root, "operator");

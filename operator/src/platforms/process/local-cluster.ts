@@ -26,32 +26,32 @@ import { Platform } from "./platform.js";
 import { PORT_BASE_RANGE, isPortBase } from "./port-base.js";
 import type { OperatorState } from "./state-file.js";
 
-/** Time between two looks while the cluster is not settled, and when it is. */
+/** Intervals between reconciles while the cluster is converging, and once it is Ready. */
 const BUSY_INTERVAL_MS = 250;
 const SETTLED_INTERVAL_MS = 1_000;
 
-/** A local cluster under the operator's care in this process. */
+/** A cluster of local processes that this process reconciles. */
 export interface LocalCluster {
   readonly dataDir: string;
   /**
-   * Never resolves; rejects when a bug has ended the care, or with DISK_LOST when the data directory was moved or deleted. The processes run on
+   * Never resolves. Rejects if a bug ends the reconcile loop, or with DISK_LOST if the data directory was moved or deleted. The processes keep running
    * until {@link LocalCluster.stop}.
    */
   readonly failure: Promise<never>;
   status(): LocalStatus;
   /**
-   * Resolves with the first status for which `holds`, of those that were looked at after this call.
+   * Resolves with the first status that satisfies `holds`, from a reconcile that started after this call.
    *
    * @throws {RheaError} DEADLINE_EXCEEDED naming `what` and what stands in the way
    */
   until(what: string, timeoutMs: number, holds: (status: LocalStatus) => boolean): Promise<LocalStatus>;
   /** Resolves when the cluster is Ready. */
   ready(timeoutMs: number): Promise<LocalStatus>;
-  /** Sends a signal to a process as a stranger would. */
+  /** Sends a signal to a process. A resulting exit counts as a crash. */
   kill(name: string, signal: NodeJS.Signals): void;
   /** Stops the stores, then PD; data stay. Idempotent. */
   stop(): Promise<void>;
-  /** Lets go of the cluster; its processes run on and the next operator adopts them. Idempotent. */
+  /** Stops reconciling, and leaves the processes for the next operator to adopt. Idempotent. */
   detach(): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   }
 }
 
-/** Looks at the cluster, decides and acts, over and over. */
+/** The reconcile loop. */
 class Operator implements LocalCluster {
   readonly dataDir: string;
   readonly #options: LocalClusterOptions;
@@ -96,7 +96,7 @@ class Operator implements LocalCluster {
   #failures = new Map<string, string>();
   #desired: DesiredCluster;
   #status: LocalStatus | undefined;
-  /** Counts the looks that were begun. */
+  /** Number of reconciles started. */
   #iterations = 0;
   #looping = Promise.resolve();
   #isClosing = false;
@@ -135,7 +135,7 @@ class Operator implements LocalCluster {
     this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#emit(line));
   }
 
-  /** Resolves after the first look. */
+  /** Resolves after the first reconcile. */
   async start(manifests: ClusterManifests): Promise<this> {
     this.#platform.adopt();
     this.#reportIgnoredFields(manifests.cluster);
@@ -221,7 +221,7 @@ class Operator implements LocalCluster {
         isBusy = actions.length > 0 || this.#status?.isReady !== true;
         failure = undefined;
       } catch (error) {
-        // A full disk, say: what cannot be written down now may be later. Only a bug, or a data directory that is gone, ends the loop.
+        // Errors such as a full disk are retried. Only a bug or a missing data directory ends the loop.
         const { code, message } = RheaError.from(error);
         if (error instanceof InvariantError || code === "DISK_LOST") throw error;
         if (message !== failure) this.#emit(`reconcile failed, retrying: ${message}`);
@@ -249,7 +249,7 @@ class Operator implements LocalCluster {
     return decided;
   }
 
-  /** Takes over a changed cluster file; a wrong one leaves the old cluster wanted. */
+  /** Applies a changed cluster file. If it is invalid, the previous spec stays in effect. */
   async #reloadFile(): Promise<void> {
     const platform = this.#platform;
     const { accepted, generation } = platform.state;
@@ -306,7 +306,7 @@ class Operator implements LocalCluster {
     for (const listener of [...this.#listeners]) listener(status, iteration);
   }
 
-  /** One file serves here and on Kubernetes; what it says to Kubernetes alone is not passed over in silence. */
+  /** Reports fields that apply only on Kubernetes, so that none is silently ignored. */
   #reportIgnoredFields(cluster: RheaCluster): void {
     const fields = fieldsWithoutLocalEffect(cluster);
     if (fields.length > 0) this.#emit(`fields that apply only on Kubernetes: ${fields.join(", ")}`);

@@ -1,3 +1,4 @@
+/** The options of `startLocalCluster`, which runs a cluster as local processes. */
 import type { plan } from "../../plan/index.js";
 import type { ClusterSource } from "./cluster-source.js";
 import type { CommandNames } from "./command-names.js";
@@ -13,8 +14,8 @@ export interface LocalClusterOptions {
   /** A file that a user has named, which the data directory remembers. */
   readonly namedFile?: string | undefined;
   /**
-   * What a data directory that is not where it was is: `moved`, and goes on; or `copied`, and becomes a cluster of its own with a new id.
-   * Default: such a directory is refused.
+   * Why the data directory's path has changed: `moved` resumes the cluster, and `copied` makes it a separate one with a new id. By default such a
+   * directory is refused.
    */
   readonly place?: Relocation | undefined;
   /** `default` (the default): 7400 and upwards, replaced where busy; `free`: any free ports. */
@@ -33,10 +34,10 @@ export interface LocalClusterOptions {
   readonly commands?: CommandNames;
   /** Default: the built programs of this project. */
   readonly programs?: Programs;
-  /** Hears in one line each what happens. */
+  /** Called with one line per event. */
   readonly onEvent?: (line: string) => void;
-  /** Hears every new status. */
+  /** Called with every new status. */
   readonly onStatus?: (status: LocalStatus) => void;
-  /** What decides. Default: {@link plan}. */
+  /** The planner. Default: {@link plan}. */
   readonly decide?: typeof plan;
 }

@@ -7,7 +7,7 @@ import type { Platform } from "./platform.js";
 import { pdAddresses } from "./process-config.js";
 import type { ProcessEntry } from "./state-file.js";
 
-/** A process for people. */
+/** A row of the status table. */
 export interface ProcessRow {
   readonly name: string;
   readonly role: "pd" | "store";
@@ -24,7 +24,7 @@ export interface ProcessRow {
   readonly logPath: string;
 }
 
-/** Everything about a local cluster. */
+/** The status of a cluster of local processes, as `rhea` shows it. */
 export interface LocalStatus {
   readonly name: string;
   readonly dataDir: string;
@@ -36,7 +36,7 @@ export interface LocalStatus {
   readonly processes: readonly ProcessRow[];
   /** The keyspaces that the cluster file declares. */
   readonly keyspaces?: readonly string[];
-  /** What is wrong or held back, one line each; a refused cluster file first. */
+  /** Errors and blocked actions, one line each, starting with a rejected cluster file. */
   readonly problems: readonly string[];
 }
 

@@ -1,3 +1,4 @@
+/** A pid file that allows only one operator per local data directory. */
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { RheaError, writeError } from "@rhea/common";
@@ -5,21 +6,21 @@ import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import { identityOfFile, isRunning, startTokenOf, type ProcessIdentity } from "./process-identity.js";
 
-/** What a lock says. */
+/** The content of the lock file. */
 interface Holder extends ProcessIdentity {
-  /** The directory that it is about: in a copy it holds nothing. Absent: an earlier version did not say. */
+  /** Device and inode of the locked directory, so that a copied lock has no effect. Earlier versions omit it. */
   readonly directory?: string | undefined;
 }
 
 /** The operator's hold on a data directory. */
 export interface DataDirLock {
   /**
-   * Checks that the directory is still there. What is missing below one that was moved or deleted as a whole is no lost disk of a store.
+   * Checks that the directory is still there, so that moving or deleting it is not mistaken for the loss of every store's disk.
    *
    * @throws {RheaError} DISK_LOST
    */
   requireHeld(): void;
-  /** Gives the directory free; idempotent. */
+  /** Idempotent. */
   release(): void;
 }
 
@@ -80,7 +81,7 @@ function readHolder(path: string): Holder | undefined {
     const isHere = holder.directory === undefined || holder.directory === identityOfFile(dirname(path));
     return isHere && isRunning(holder) ? holder : undefined;
   } catch {
-    return undefined; // no lock, or it went away while we looked
+    return undefined; // no lock, or it was just released
   }
 }
 
@@ -104,8 +105,8 @@ function tryLink(from: string, to: string): boolean {
 }
 
 /**
- * Renaming first: of two processes that find the same stale lock only one gets it out of the way. What was renamed is looked at again: where
- * the other one has replaced the stale lock by its own meanwhile, it is put back.
+ * Removes a stale lock by renaming it, which only one of two racing processes can do. If the renamed file turns out to be the other's new lock, it is
+ * put back.
  */
 function removeStale(path: string): void {
   const aside = `${path}.stale.${process.pid}`;

@@ -1,3 +1,4 @@
+/** Implements `rhea --status`, `--stop` and `--reset` on a data directory that another process may be running. */
 import { existsSync, rmSync } from "node:fs";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
@@ -31,7 +32,7 @@ export interface Inspection {
   readonly operatorPid: number | undefined;
 }
 
-/** Looks at a data directory without touching it; undefined if no cluster was ever started there. */
+/** Reads a cluster's status without changing anything; undefined if no cluster was ever started there. */
 export async function inspectLocalCluster(
   dataDir: string,
   commands?: CommandNames,
@@ -49,7 +50,7 @@ export async function inspectLocalCluster(
     const restored = restoredCondition(spec, gateOf(spec, [], observed.view), { kind: "starting" });
     const decided = withBackupConditions(plan(observed, desired, nodeClock.monotonicMs()), [restored]);
     const operatorPid = lockHolder(layout)?.pid;
-    const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // nobody acts
+    const shown = operatorPid === undefined ? { ...decided, status: { ...decided.status, plan: [] } } : decided; // no operator would execute it
     return { status: describeCluster(platform, layout, shown, undefined, []), operatorPid };
   } finally {
     platform.close();
@@ -114,7 +115,7 @@ export async function stopLocalCluster(
   return runs;
 }
 
-/** On a full volume no lock can be written, by nobody: what runs there is stopped all the same. */
+/** On a full disk no process can take the lock, but stopping must still work. */
 function lockUnlessFull(layout: Layout): DataDirLock | undefined {
   try {
     return lockDataDir(layout);

@@ -4,15 +4,15 @@ import { directoryState } from "./data-files.js";
 import type { Layout } from "./layout.js";
 import type { OperatorState, PdEntry } from "./state-file.js";
 
-/** What was found beside the state, in words and as entries of it. */
+/** The updated state, and the names of the adopted members. */
 export interface AdoptedDirectories {
   readonly state: OperatorState;
   readonly names: readonly string[];
 }
 
 /**
- * Takes in the stores and PD members that have a directory and no entry. A directory never outlives its entry, so the state is an older copy: without them
- * their regions would have no quorum. Those that left the cluster since are known to PD, and go again.
+ * At startup, adopts stores and PD members that have a directory but no entry in the state file. That happens only if the file is an older copy, and
+ * their regions may need them for a quorum. Any that PD has removed are deleted again by the plan.
  */
 export function adoptOrphanedDirectories(layout: Layout, state: OperatorState): AdoptedDirectories {
   const pds = find(layout, join(layout.root, "pd"), `${state.name}-pd-`, state.pds);
@@ -44,13 +44,13 @@ function find(layout: Layout, folder: string, prefix: string, known: readonly Pd
     .sort((a, b) => a.ordinal - b.ordinal);
 }
 
-/** The ports by the process's settings, which may still run; 0 where they are gone: others are taken then. */
+/** Reads the ports from the config file of a process, which may still be running. 0 means that new ones are picked. */
 function portsOf(layout: Layout, name: string): Pick<PdEntry, "port" | "statusPort" | "etcdPort"> {
   let text = "";
   try {
     text = readFileSync(layout.configFile(name), "utf8");
   } catch {
-    // gone with the newer state
+    // The config file is lost too.
   }
   const port = (key: string): number => Number(new RegExp(`^${key}: .*:(\\d+)"?$`, "m").exec(text)?.[1] ?? 0);
   return { port: port("address"), statusPort: port("statusAddress"), etcdPort: port("etcd:\n +address") };

@@ -9,7 +9,7 @@ import type { OperatorState } from "./state-file.js";
 const VIEW_TIMEOUT_MS = 800;
 const ACTION_TIMEOUT_MS = 5_000;
 
-/** The connection to a local cluster's PD, which follows its addresses, and what PD said last. */
+/** The connection to a local cluster's placement driver (PD), and its last view. Reconnects when PD's addresses change. */
 export class PdConnection {
   #open: { readonly addresses: string; readonly admin: Admin } | undefined;
   #last: { readonly view: PdView; readonly atMs: number } | undefined;
@@ -28,7 +28,7 @@ export class PdConnection {
     return this.#open.admin;
   }
 
-  /** Asks for a new view. If PD does not answer, the old one ages. */
+  /** Polls PD. On failure the previous view stays, and its age grows. */
   async refresh(state: OperatorState): Promise<void> {
     const atMs = nodeClock.monotonicMs();
     try {

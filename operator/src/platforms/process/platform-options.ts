@@ -1,3 +1,4 @@
+/** The options of the local-process platform, and the paths of the programs that it runs. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Layout } from "./layout.js";
@@ -31,12 +32,12 @@ export interface PlatformOptions {
   /** `default`: 7400 and upwards (2379 for etcd's API), with a free one where such a port is busy; `free`: any free ones. */
   readonly ports: "default" | "free";
   readonly programs: Programs;
-  /** Hears, in one line, what people may want to know. */
+  /** Called with one line per event. */
   readonly onEvent: (line: string) => void;
   /** Called when a process ended. */
   readonly onEnd: () => void;
   /** Kills the processes if this one ends before `close()`. Default false. */
   readonly killOnExit?: boolean | "unless-adopted" | undefined;
-  /** Writes nothing, for a look from another process. Default false. */
+  /** Writes nothing, for inspection from another process. Default false. */
   readonly isReadOnly?: boolean;
 }

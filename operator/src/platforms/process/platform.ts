@@ -24,10 +24,10 @@ import { writeState, type OperatorState, type PdEntry, type ProcessEntry, type S
 import { Supervisor } from "./supervisor.js";
 import { startWatchdog, type Watchdog } from "./watchdog.js";
 
-/** SIGTERM lets a store hand its leaders over; after this it is killed. */
+/** Time for leader transfers between SIGTERM and SIGKILL. */
 const STOP_GRACE_MS = 15_000;
 
-/** Local processes as a platform of the operator: reads off what is there, and does what the plan says. The data directory must be locked. */
+/** Observes local processes and executes the plan's actions on them, for the loop in local-cluster.ts. The data directory must be locked. */
 export class Platform {
   readonly #options: PlatformOptions;
   #state: OperatorState;
@@ -60,7 +60,7 @@ export class Platform {
     return this.#pd.admin(this.#state);
   }
 
-  /** Takes over the processes that run on this very directory; returns how many. */
+  /** Adopts the processes already running on this directory, and returns their number. */
   adopt(): number {
     const { programs, layout, onEvent } = this.#options;
     let count = 0;
@@ -82,7 +82,7 @@ export class Platform {
     return count;
   }
 
-  /** Looks at processes and directories, and asks PD if it runs. Never fails: what does not answer is absent. */
+  /** Builds the planner's input from processes, directories and a poll of PD. An unreachable PD is not an error. */
   async observe(desired: DesiredCluster): Promise<Observed> {
     const { layout } = this.#options;
     if (this.#state.pds.some(({ name }) => this.supervisor.state(name).kind === "running"))
@@ -116,12 +116,12 @@ export class Platform {
     };
   }
 
-  /** Keeps what the autoscaler wants to find at the next look. */
+  /** Saves the autoscaler's state for the next reconcile. */
   saveAutoscaleState(next: AutoscaleState | undefined): void {
     this.#autoscale = next;
   }
 
-  /** @throws {RheaError} what PD or the machine answered */
+  /** @throws {RheaError} the error of PD or the operating system */
   async execute(action: Action, desired: DesiredCluster): Promise<void> {
     if (isPdAction(action)) {
       if (action.kind === "drainStore") await this.#updateEntry(action.name, { drainedByOperator: true });
@@ -163,7 +163,7 @@ export class Platform {
     }
   }
 
-  /** Changes the memory of the data directory, durably. */
+  /** Updates the state file durably. */
   async update(change: Partial<OperatorState>): Promise<void> {
     this.#state = { ...this.#state, ...change };
     if (this.#options.isReadOnly !== true) await writeState(this.#options.layout, this.#state);
@@ -179,7 +179,7 @@ export class Platform {
     rmSync(this.#options.layout.clusterFile, { force: true });
   }
 
-  /** Lets go of everything; processes run on. */
+  /** Stops supervising. The processes keep running. */
   close(): void {
     this.supervisor.close();
     this.#pd.close();
@@ -197,7 +197,7 @@ export class Platform {
     throw new RheaError("NOT_FOUND", `${what} ${name} has no record in ${this.#options.layout.stateFile}`);
   }
 
-  /** Records who has served: those that PD lists. While PD does not answer, its members' directories tell what has happened since. */
+  /** Marks the members that PD lists as having served. While PD is unreachable, its members' directories are checked instead. */
   async #markInitialised(): Promise<void> {
     const { view } = this.#pd;
     const { pds, stores } = this.#state;
@@ -221,7 +221,7 @@ export class Platform {
     return outdated === undefined ? now : { ...now, outdated };
   }
 
-  /** The first after all others are gone takes the place where stores and clients look for PD. */
+  /** A member that replaces a lost PD takes over its ports, where stores and clients expect PD. */
   async #reuseLostPdPorts(name: string): Promise<void> {
     const lost = this.#state.pds.find((other) => other.name !== name && other.port !== 0);
     if (lost === undefined) return;

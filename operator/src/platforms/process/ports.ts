@@ -1,9 +1,10 @@
+/** Picks loopback ports for the processes of a local cluster. */
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { RAFT_PORT_OFFSET, RheaError } from "@rhea/common";
 
-/** Below the range from which Linux and macOS take the ports of outgoing connections: nobody takes one while its owner restarts. */
+/** Below the ephemeral range of Linux and macOS, so that no outgoing connection takes a port while its owner restarts. */
 const FREE_FIRST = 20_000;
 const FREE_END = 32_000;
 const MAX_PORT = 65_535;

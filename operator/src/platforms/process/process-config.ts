@@ -1,3 +1,4 @@
+/** Renders the config files of a local cluster's processes, and detects changes that need a restart. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { asTexts, asYaml, pdSettings, restartSettings, storeSettings, type DesiredCluster } from "../../api/index.js";
@@ -12,7 +13,7 @@ export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly strin
   return pds.filter(({ port }) => port !== 0).map(({ port }) => localAddress(port));
 }
 
-/** What every process is told. Ids are text in a list of settings. */
+/** The settings common to stores and PD. A list setting takes ids as strings. */
 function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name, port, statusPort }: ProcessEntry) {
   const addresses = { address: localAddress(port), statusAddress: localAddress(statusPort) };
   return { clusterId, copyOf: copyOf?.map(String), name, ...addresses, clusterKeyFile: layout.keyFile };
@@ -21,7 +22,7 @@ function settingsOf(layout: Layout, { clusterId, copyOf }: OperatorState, { name
 /**
  * The settings file of a PD member. What can be changed while it runs is also in PD's cluster configuration, which the plan keeps.
  *
- * @param isFirst it begins the cluster; any other joins those that are there
+ * @param isFirst it bootstraps PD instead of joining
  */
 export function pdConfig(
   layout: Layout,
@@ -70,8 +71,8 @@ export function startedWith(state: OperatorState, desired: DesiredCluster): Read
 }
 
 /**
- * Says in words what differs between the settings a process was started with and those wanted now; undefined if nothing does. A key
- * that the running process was not told is left out: a new version of the operator restarts nothing.
+ * Describes how a process's settings differ from the desired ones, if they do. Keys that it was started without are ignored, so an operator upgrade
+ * restarts nothing.
  */
 export function describeDifference(
   started: Readonly<Record<string, string>> | undefined,
@@ -84,7 +85,7 @@ export function describeDifference(
   return changes.length === 0 ? undefined : changes.join(", ");
 }
 
-/** One address of PD that holds is enough: a store learns the others from PD. */
+/** One valid PD address is enough: a store learns the others from PD. */
 function shareOne(a: string, b: string): boolean {
   const known = new Set(a.split(","));
   return b.split(",").some((address) => known.has(address));

@@ -1,17 +1,15 @@
+/** Finds and identifies operating system processes, so that the local operator adopts and signals only its own. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { basename } from "node:path";
 
-/**
- * A process and not merely its number: numbers are used again, so the time of its start goes with it. `startToken` is comparable on
- * one machine only, and only for equality.
- */
+/** A pid with the process's start time, because pids are reused. `startToken` is comparable only for equality, on one machine. */
 export interface ProcessIdentity {
   readonly pid: number;
   readonly startToken: string;
 }
 
-/** Tells when a process started, or undefined if there is none of this number or it is a zombie. Linux and macOS. */
+/** Returns the start time as a token; undefined for a missing process or a zombie. Linux and macOS. */
 export function startTokenOf(pid: number): string | undefined {
   return process.platform === "linux" ? linuxToken(pid) : psToken(pid);
 }
@@ -81,9 +79,8 @@ interface RunningCommand {
 }
 
 /**
- * Finds the process that runs `program` with this very settings file. Neither a number that was written down nor a port that answers proves a
- * process to be ours: numbers are used again, and a copy of a data directory has them all. The file does: each process works on what lies at
- * the paths that it names.
+ * Finds the process that runs `program` with this config file, compared by inode. A recorded pid or port would not do: pids are reused, and a copied
+ * data directory records those of the original.
  */
 export function findProcess(program: string, configFile: string): ProcessIdentity | undefined {
   const file = identityOfFile(configFile);
@@ -99,7 +96,7 @@ export function findProcess(program: string, configFile: string): ProcessIdentit
   return undefined;
 }
 
-/** Tells a file or directory apart from every other one, whatever it is called; undefined if there is none. `pid`: as that process sees the path. */
+/** Returns a path's device and inode, or undefined if it is missing. With `pid`, the path is resolved in that process's mount namespace. */
 export function identityOfFile(path: string, pid?: number): string | undefined {
   // In a container the same path is another file.
   const seen = pid !== undefined && process.platform === "linux" ? `/proc/${pid}/root${path}` : path;
@@ -107,7 +104,7 @@ export function identityOfFile(path: string, pid?: number): string | undefined {
     const { dev, ino } = statSync(seen, { bigint: true });
     return `${dev}:${ino}`;
   } catch {
-    return undefined; // not there, or of a process that is none of our business
+    return undefined; // missing, or another user's process
   }
 }
 

@@ -1,4 +1,4 @@
-/** Notices that a data directory is no longer where it was: moved, or a copy, which must never be taken for the original. */
+/** Detects at startup that a local data directory was moved or copied. A copy must never run under the original's cluster id. */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { RheaError, drawClusterId, type Rng } from "@rhea/common";
@@ -8,14 +8,14 @@ import { layoutOf, type Layout } from "./layout.js";
 import { identityOfFile } from "./process-identity.js";
 import { SHARED_CLUSTER_ID, readState, type OperatorState } from "./state-file.js";
 
-/** What the user says of a directory that is not where it was. */
+/** The user's `--moved` or `--copied`. */
 export type Relocation = "moved" | "copied";
 
 /**
- * Returns the state for going on here.
+ * Returns the state with the directory's current path (`place`), and for a copy with a new cluster id.
  *
- * @param answer absent: a directory that is not where it was is refused, with both ways out
- * @throws {RheaError} OPERATION_REFUSED for a moved or copied directory without an answer, and for an answer that cannot be true
+ * @param relocation required if the path has changed
+ * @throws {RheaError} OPERATION_REFUSED if it is missing then, or is `moved` while the original still exists
  */
 export function resolveRelocation(
   layout: Layout,
@@ -47,13 +47,13 @@ function refusal({ commands }: Layout, place: string, before: string, isOriginal
   );
 }
 
-/** Its processes take their directories over at their next start: each knows by `copyOf` what may be in them. */
+/** At its next start, each process accepts data with an id in `copyOf` and switches it to the new id. */
 function asNewCluster(state: OperatorState, rng: Pick<Rng, "bytes">): OperatorState {
   const { clusterId, copyOf = [] } = state;
   return { ...state, clusterId: drawClusterId(rng), copyOf: [...copyOf, clusterId] };
 }
 
-/** The same place may have several names: links, mounts. */
+/** Symlinks and mounts give a directory several paths. */
 function isSameDirectory(a: string, b: string): boolean {
   return a === b || identityOfFile(a) === identityOfFile(b);
 }
@@ -62,11 +62,11 @@ function clusterAt(root: string): number | undefined {
   try {
     return readState(layoutOf(root))?.clusterId;
   } catch {
-    return undefined; // whatever lies there, it does not run
+    return undefined; // an unreadable cluster cannot run
   }
 }
 
-/** Earlier versions did not note the place, but the settings of every process name it. */
+/** Earlier versions did not record the path, but every config file contains it. */
 function pathFromConfigs(layout: Layout, { pds }: OperatorState): string | undefined {
   for (const { name } of pds) {
     const file = layout.configFile(name);

@@ -8,7 +8,7 @@ import type { ProcessIdentity } from "./process-identity.js";
 
 /** 1 had one PD member, under the key `pd`. */
 const FORMAT = 2;
-/** The id of all clusters from before ids were drawn. */
+/** The id that all clusters had before ids were random. */
 export const SHARED_CLUSTER_ID = 1;
 
 /** What is kept of a process across runs of the operator. */
@@ -40,13 +40,13 @@ export interface StoreEntry extends ProcessEntry {
   readonly drainedByOperator: boolean;
 }
 
-/** The operator's memory of a data directory. All else is read from PD and from the processes. */
+/** The local operator's durable state, in state.json. Everything else is observed from PD and the processes. */
 export interface OperatorState {
   readonly format: number;
   readonly clusterId: number;
-  /** Clusters of which this directory is a copy: what its processes keep may still name one of them. */
+  /** Ids of the clusters that this directory was copied from. Its data may still carry one of them. */
   readonly copyOf?: readonly number[];
-  /** Where the directory was when it was used last; absent: an earlier version did not say. */
+  /** The directory's real path when it was last used. Earlier versions omit it. */
   readonly place?: string;
   readonly name: string;
   /** Counts the cluster files that were accepted. */
@@ -55,7 +55,7 @@ export interface OperatorState {
   readonly accepted: RheaCluster;
   /** The cluster file that a user named last; absent: none ever was. */
   readonly namedFile?: string | undefined;
-  /** Why the cluster file as it is now is not taken over; absent if it is. For a look from another process. */
+  /** Why the current cluster file was rejected, if it was. For `--status`. */
   readonly refusedFile?: string | undefined;
   /** The names of the RheaKeyspaces in the cluster file that was accepted last. */
   readonly keyspaces?: readonly string[];
@@ -133,7 +133,7 @@ function withMembers(state: Unchecked): Unchecked {
   return { ...rest, format: FORMAT, nextPdOrdinal: 1, pds: pd === undefined ? [] : [{ ...pd, ordinal: 0 }] };
 }
 
-/** Whether everything is there that decides about names, processes and directories: a guess in its place could start a store on nothing. */
+/** Checks the required fields. They have no defaults, because a guess could start a store on an empty directory. */
 function isComplete(state: Partial<OperatorState>): state is OperatorState {
   const { name, clusterId, generation, accepted, nextOrdinal, nextPdOrdinal, pds, stores } = state;
   return (

@@ -40,7 +40,7 @@ export function renderStatus(status: LocalStatus, from: string, columns = Infini
 /**
  * Things to try, with what this cluster has. Pure.
  *
- * @param file the cluster file that the operator goes on looking at; undefined: it leaves the cluster alone
+ * @param file the cluster file that the operator watches; undefined if no operator stays attached
  */
 export function renderHints(
   status: LocalStatus,

@@ -7,15 +7,15 @@ import type { ProcessState } from "../../plan/index.js";
 import { isRunning, startTokenOf, type ProcessIdentity } from "./process-identity.js";
 import type { Watchdog } from "./watchdog.js";
 
-/** A run of this length ends a row of failures. */
+/** A process that runs this long is no longer in a crash loop. */
 const STABLE_RUN_MS = 30_000;
-/** A log file above this is set aside when its process starts. */
+/** A larger log file is rotated when its process starts. */
 const LOG_LIMIT_BYTES = 16 * 2 ** 20;
 const POLL_MS = 100;
 
 /** How to start a process. */
 export interface Command {
-  /** A main for this Node. */
+  /** Run with this process's Node executable. */
   readonly script: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -26,7 +26,7 @@ export interface Command {
 interface Entry {
   state: ProcessState;
   identity: ProcessIdentity | undefined;
-  /** Whether it is our child, whose end is told with its exit code; the others are polled. */
+  /** A child reports its exit code. Adopted processes are polled. */
   isChild: boolean;
   failures: number;
   failingSinceMs: number | undefined;
@@ -35,7 +35,7 @@ interface Entry {
 
 const STOPPED = { state: { kind: "stopped" }, failures: 0, failingSinceMs: undefined } as const;
 
-/** Starts, watches and stops processes, each under a name. Decides nothing: what runs is the plan's business. `onEnd` is called after every exit that nobody asked for. */
+/** Starts, monitors and stops a local cluster's processes by name. The planner decides on restarts. `onEnd` is called after every unexpected exit. */
 export class Supervisor {
   readonly #clock: Clock;
   readonly #onEnd: (name: string, state: ProcessState) => void;
@@ -55,7 +55,7 @@ export class Supervisor {
     }, POLL_MS);
   }
 
-  /** The state of a process; one that it has never heard of is stopped. */
+  /** An unknown name counts as stopped. */
   state(name: string): ProcessState {
     const entry = this.#entries.get(name);
     if (entry === undefined) return { kind: "stopped" };
@@ -106,7 +106,7 @@ export class Supervisor {
     clearTimeout(timer);
   }
 
-  /** Sends a signal as a stranger would: the end counts as a failure. */
+  /** Sends a signal. Unlike with `stop`, a resulting exit counts as a failure. */
   kill(name: string, signal: NodeJS.Signals): void {
     const identity = this.#entries.get(name)?.identity;
     if (identity !== undefined) signalIfRunning(identity, signal);
@@ -160,7 +160,7 @@ export class Supervisor {
 }
 
 function signalIfRunning(identity: ProcessIdentity, signal: NodeJS.Signals): void {
-  if (!isRunning(identity)) return; // the number may belong to someone else by now
+  if (!isRunning(identity)) return; // the pid may have been reused
   try {
     process.kill(identity.pid, signal);
   } catch (error) {

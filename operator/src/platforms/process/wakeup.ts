@@ -1,6 +1,6 @@
-/** A wait that can be ended early. */
+/** An interruptible sleep, with which the local reconcile loop waits for its next iteration. */
 export interface Wakeup {
-  /** Ends the wait of now, or else the next one at once. */
+  /** Ends the current wait, or else the next one. */
   notify(): void;
   wait(timeoutMs: number): Promise<void>;
 }

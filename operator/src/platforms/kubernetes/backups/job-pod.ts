@@ -1,4 +1,4 @@
-/** Keeps the pod of a backup or restore job, and reads the job's state from it. */
+/** Reconciles the pod of a backup or restore job, and derives the job's state from it. */
 import { createHash } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { secretsOf } from "../../../api/index.js";
@@ -32,12 +32,12 @@ export function jobPodName(clusterName: string, kind: "backup" | "restore", uid 
   return `${clusterName}-${kind}-${hashOf(uid).slice(0, 14)}`;
 }
 
-/** Looks in the cache. */
+/** Reads the informer cache. */
 export function findJobPod({ deps, objects }: JobContext, name: string): Pod | undefined {
   return deps.caches.pods.store.get(`${objects.identity.namespace}/${name}`);
 }
 
-/** A job is judged by its own container, because a sidecar may keep the pod running. */
+/** Uses the state of the job's own container, because a sidecar may keep the pod running. */
 export function jobStateOf(pod: Pod | undefined): JobState {
   if (pod === undefined) return { kind: "starting" };
   const { state, lastState } = rheaContainerStatus(pod) ?? {};
@@ -99,7 +99,7 @@ export async function keepJobPod(
   }
 }
 
-/** Admission and validation run before the name is found to be taken. A full quota has room again once the old pod is gone. */
+/** Validates a replacement by dry run: admission runs before the name conflict is detected. Deleting the old pod frees its quota. */
 async function requireValid({ deps }: JobContext, pod: Pod): Promise<void> {
   try {
     await deps.kube.create(RESOURCES.pods, pod, { isDryRun: true, isStrict: true, timeoutMs: READ_TIMEOUT_MS });

@@ -30,7 +30,7 @@ export interface BackupOutcome {
   readonly status?: ClusterBackupStatus;
 }
 
-/** Keeps the restore pod and the agent. In the Plan and Paused modes it only observes them. */
+/** Reconciles the restore pod and the backup agent. In the Plan and Paused modes it only observes them. */
 export async function syncBackup(context: ReconcileContext): Promise<BackupOutcome> {
   const { deps, objects, observed, times, writer } = context;
   const { identity, desired } = objects;

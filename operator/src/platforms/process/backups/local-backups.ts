@@ -46,7 +46,7 @@ export class LocalBackups {
     return this.#names.some((name) => this.#jobs.state(`backup.${name}`).kind === "running");
   }
 
-  /** Takes the documents that the file has now. */
+  /** Applies a newly read cluster file. */
   async accept({ backups = [], secrets }: ClusterManifests): Promise<void> {
     const names = backups.map(({ metadata }) => metadata?.name ?? "");
     for (const name of this.#names) if (!names.includes(name)) await this.#jobs.stop(`backup.${name}`);

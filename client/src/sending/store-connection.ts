@@ -61,9 +61,9 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "
   readonly isBatching: boolean;
   readonly forRestore: boolean;
   /** An answer came. The operation is off the connection's books. */
-  onResult(operation: Operation, result: KvResult, connection: StoreConnection): void;
+  readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
   /** An attempt ended without an answer; `wasSent` says whether it may have been applied. */
-  onLost(operation: Operation, error: RheaError, wasSent: boolean, connection: StoreConnection): void;
+  readonly onLost: (operation: Operation, error: RheaError, wasSent: boolean, connection: StoreConnection) => void;
 }
 
 export interface ConnectionStats {

@@ -1,0 +1,70 @@
+/** The client's connections, one per store. The sender gets them here; each is created on first use. */
+import { RheaError } from "@rhea/common";
+import type { ClientEnvironment } from "../environment.js";
+import type { ClientOptions } from "../options.js";
+import type { KnownCluster } from "../known-cluster.js";
+import type { Router } from "../routing/router.js";
+import type { Sessions } from "./session.js";
+import { StoreConnection, addStats, type ConnectionOptions, type ConnectionStats } from "./store-connection.js";
+
+interface Dependencies extends Pick<ConnectionOptions, "onResult" | "onLost"> {
+  readonly options: ClientOptions;
+  readonly env: ClientEnvironment;
+  readonly router: Router;
+  readonly cluster: KnownCluster;
+  readonly sessions: Sessions;
+}
+
+export class ConnectionPool {
+  readonly #deps: Dependencies;
+  readonly #connections = new Map<number, StoreConnection>();
+  /** Totals of the connections that were replaced. */
+  readonly #past: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  /** Undefined if the store's address is unknown. A new address replaces the connection, unless the store still responds at the old one. */
+  get(storeId: number): StoreConnection | undefined {
+    const known = this.#connections.get(storeId);
+    const address = this.#deps.router.addressOf(storeId);
+    if (known !== undefined && (address === undefined || known.address === address || known.isSound)) return known;
+    if (address === undefined) return undefined;
+    if (known !== undefined) {
+      this.#connections.delete(storeId);
+      addStats(this.#past, known.stats);
+      known.close(new RheaError("UNAVAILABLE", `store ${storeId} moved from ${known.address} to ${address}`));
+    }
+    const { net, clock, scheduler } = this.#deps.env;
+    const { maxMessageBytes, maxInflightPerStore, isBatching } = this.#deps.options;
+    const connection = new StoreConnection({
+      storeId,
+      address,
+      net,
+      clock,
+      scheduler,
+      maxMessageBytes,
+      isBatching,
+      cluster: this.#deps.cluster,
+      maxInflight: maxInflightPerStore,
+      forRestore: this.#deps.options.forRestore,
+      clientId: this.#deps.sessions.current(clock.monotonicMs()).clientId,
+      onResult: this.#deps.onResult,
+      onLost: this.#deps.onLost,
+    });
+    this.#connections.set(storeId, connection);
+    return connection;
+  }
+
+  stats(): ConnectionStats {
+    const sum = { ...this.#past };
+    for (const connection of this.#connections.values()) addStats(sum, connection.stats);
+    return sum;
+  }
+
+  close(error: RheaError): void {
+    for (const connection of this.#connections.values()) connection.close(error);
+    this.#connections.clear();
+  }
+}

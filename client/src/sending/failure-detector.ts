@@ -1,0 +1,120 @@
+/** Detects attempts that wait on an unresponsive store or a deposed leader, and fails them over. The sender calls it on every tick. */
+import { RheaError } from "@rhea/common";
+import type { Router } from "../routing/router.js";
+import type { Carrier, Operation } from "./operation.js";
+import { LeaderSearches } from "./leader-search.js";
+import { isOverdue } from "./replica-reads.js";
+import { noteFailure } from "./attempt-history.js";
+
+const MAX_ATTEMPT_TIMEOUT_FACTOR = 4;
+/** How long an operation avoids an unresponsive store. The other replicas elect a new leader meanwhile. */
+const AVOID_MS = 1_500;
+/** When a ping is unanswered for this long, all operations on the stream fail over. */
+const SILENCE_MS = 500;
+
+interface Dependencies {
+  readonly attemptTimeoutMs: number;
+  readonly router: Router;
+  readonly outstanding: { values(): readonly Operation[] };
+  /** Submits the no-op write of a leader search. */
+  readonly submit: (search: Operation) => void;
+  /** Starts the next attempt at once. */
+  readonly retry: (operation: Operation) => void;
+  readonly onFailure: (operation: Operation, error: RheaError, from: Carrier) => void;
+}
+
+export class FailureDetector {
+  readonly #deps: Dependencies;
+  readonly #searches: LeaderSearches;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#searches = new LeaderSearches({
+      submit: deps.submit,
+      onFound: (search, regionId, silent) => this.#onLeaderFound(search, regionId, silent),
+    });
+  }
+
+  /** Checks the operation's current attempt, if it has one. */
+  check(operation: Operation, now: number): void {
+    const { connection } = operation;
+    if (connection === undefined) return;
+    if (operation.isAside) {
+      if (isOverdue(operation, connection, now)) this.#abandonFollower(operation, connection, now);
+      return;
+    }
+    if (now >= operation.checkAtMs) this.#checkLiveness(operation, connection, now);
+    // A failover may have moved the operation to another connection.
+    if (operation.connection !== undefined) this.#searches.look(operation, operation.connection, now);
+  }
+
+  /**
+   * Fails over if the store does not respond to pings. A store that does is only slow, so staying in its queue beats starting over; a leader
+   * search finds out whether it has been replaced.
+   */
+  #checkLiveness(operation: Operation, connection: Carrier, now: number): void {
+    const wasSent = operation.state === "sent";
+    const halfMs = operation.attemptTimeoutMs / 2;
+    const pingAgeMs = connection.ping();
+    const isSilent = pingAgeMs >= halfMs;
+    // Any replica can answer a stale read.
+    const isBetterElsewhere = operation.isStale && wasSent && now - operation.sentAtMs >= operation.attemptTimeoutMs;
+    if (!isSilent && !isBetterElsewhere) {
+      operation.checkAtMs = now + halfMs - Math.max(0, pingAgeMs);
+      return;
+    }
+    operation.attemptTimeoutMs = Math.min(
+      operation.attemptTimeoutMs * 2,
+      this.#deps.attemptTimeoutMs * MAX_ATTEMPT_TIMEOUT_FACTOR,
+    );
+    if (isSilent) {
+      operation.avoided = connection.storeId;
+      operation.avoidedSinceMs = now;
+      operation.avoidedUntilMs = now + AVOID_MS;
+    }
+    const waitedMs = Math.round(now - operation.sentAtMs);
+    if (isSilent && pingAgeMs >= SILENCE_MS) {
+      connection.silence(waitedMs); // comes back through onLost, for this operation and all others on it
+      return;
+    }
+    connection.abandon(operation);
+    if (wasSent && operation.isWrite) operation.maybeApplied = true;
+    const error = new RheaError(
+      "UNAVAILABLE",
+      `region ${operation.route?.regionId ?? 0}: store ${connection.storeId} at ${connection.address} did not answer within ${waitedMs} ms`,
+    );
+    this.#deps.onFailure(operation, error, connection);
+  }
+
+  /** Abandons a follower read. Other reads avoid that store until it responds to the ping. */
+  #abandonFollower(operation: Operation, replica: Carrier, now: number): void {
+    replica.ping();
+    replica.abandon(operation);
+    const what = `store ${replica.storeId} at ${replica.address} did not answer within ${Math.round(now - operation.sentAtMs)} ms`;
+    this.#deps.onFailure(
+      operation,
+      new RheaError("UNAVAILABLE", `region ${operation.route?.regionId ?? 0}: ${what}`),
+      replica,
+    );
+  }
+
+  /**
+   * Resends the region's operations on `silent` after a leader search has succeeded. Either another store leads now, or the same store responded
+   * to the search and so has lost the earlier responses, which it sends in order.
+   */
+  #onLeaderFound(search: Operation, regionId: number, silent: Carrier): void {
+    const answeredFor = search.route?.regionId ?? regionId;
+    const isSame = this.#deps.router.leaderOf(answeredFor) === silent.storeId;
+    if (isSame && answeredFor !== regionId) return;
+    for (const operation of this.#deps.outstanding.values()) {
+      if (operation.connection !== silent || operation.route?.regionId !== regionId || operation.isStale) continue;
+      if (isSame && !(operation.isWrite && operation.state === "sent" && operation.sentAtMs < search.startedMs))
+        continue;
+      if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
+      noteFailure(operation, silent.storeId, "silent");
+      silent.abandon(operation);
+      operation.tried = operation.prefers = undefined;
+      this.#deps.retry(operation);
+    }
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Acts on the outcome of each attempt for the sender: updates the route and leader caches from it, and decides whether the operation
+ * completes, is retried at once, or backs off.
+ */
+import { RheaError, type Clock, errorFromWire } from "@rhea/common";
+import type { KvResult } from "@rhea/proto";
+import type { Router } from "../routing/router.js";
+import { toRoute, type Route } from "../routing/route.js";
+import type { Carrier, Operation } from "./operation.js";
+import type { ReplicaReads } from "./replica-reads.js";
+import type { Sessions } from "./session.js";
+import type { StoreConnection } from "./store-connection.js";
+import { noteFailure } from "./attempt-history.js";
+import { judge, judgeRead, leavesDoubt } from "./retry-policy.js";
+
+/** Backoff cap while a region has no leader or no reachable replica: an election takes less than a second. */
+export const MAX_BACKOFF_MS = 100;
+/** Backoff cap for a busy store that gives no `retryAfterMs`. */
+const MAX_BUSY_BACKOFF_MS = 1_000;
+
+interface Dependencies {
+  readonly clock: Clock;
+  readonly router: Router;
+  readonly replicas: ReplicaReads;
+  readonly sessions: Sessions;
+  readonly resolve: (operation: Operation, value: unknown) => void;
+  readonly reject: (operation: Operation, error: RheaError) => void;
+  /** Starts the next attempt at once. */
+  readonly retry: (operation: Operation) => void;
+  /** Starts the next attempt after an exponential backoff capped at `maxMs`, but no sooner than `minMs`. */
+  readonly backOff: (operation: Operation, maxMs: number, minMs: number) => void;
+}
+
+export class ResponseHandler {
+  readonly #deps: Dependencies;
+  readonly #router: Router;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#router = deps.router;
+  }
+
+  /** Handles the response to an attempt. */
+  onResult(operation: Operation, result: KvResult, connection: StoreConnection): void {
+    if (result.error !== null) {
+      this.#onErrorResponse(operation, errorFromWire(result.error), connection);
+      return;
+    }
+    if (operation.isWrite && operation.route !== undefined) {
+      const { regionId } = operation.route;
+      if (this.#router.leaderOf(regionId) !== connection.storeId) this.#router.setLeader(regionId, connection.storeId);
+    }
+    if (result.read !== null) this.#deps.replicas.takeNews(operation, result.read);
+    let value: unknown;
+    try {
+      value = operation.decode(result, operation);
+    } catch (thrown) {
+      // An error from applying the command is encoded in the result, and is classified like any other.
+      this.#onErrorResponse(operation, RheaError.from(thrown), connection);
+      return;
+    }
+    operation.load?.onServed(connection.lastReceivedMs - operation.startedMs);
+    this.#deps.resolve(operation, value);
+  }
+
+  /** Handles an attempt whose connection ended before the response. */
+  onLost(operation: Operation, error: RheaError, wasSent: boolean, from: StoreConnection): void {
+    if (operation.state === "done") return;
+    if (wasSent && operation.isWrite && leavesDoubt(error.code)) operation.maybeApplied = true;
+    // The store does not support the stream's protocol, so a retry cannot help.
+    if (error.code === "VERSION_UNSUPPORTED") this.#deps.reject(operation, error);
+    else this.onFailure(operation, error, from);
+  }
+
+  /** Retries or rejects after a failed attempt, which must already be detached from its connection. */
+  onFailure(operation: Operation, error: RheaError, from: Carrier): void {
+    operation.lastError = error;
+    noteFailure(operation, from.storeId, error.code);
+    const { route } = operation;
+    const verdict = operation.isWrite ? judge(error.code) : judgeRead(error.code);
+    if (verdict === "final" || route === undefined) {
+      this.#deps.reject(operation, error);
+      return;
+    }
+    if (operation.isAside && verdict !== "moved") {
+      if (verdict === "absent") this.#router.refresh(operation.routeKey, route);
+      // The follower is healthy, and redirected only this read because a key was due to expire.
+      const isRedirect = error.code === "NOT_LEADER" && error.details.leader !== undefined;
+      this.#fallBack(operation, route, from, isRedirect);
+      return;
+    }
+    switch (verdict) {
+      case "not-leader":
+        this.#onNotLeader(operation, route, error, from);
+        return;
+      case "moved":
+        this.#onRegionChanged(operation, route, error, from);
+        return;
+      case "busy":
+        this.#deps.backOff(operation, MAX_BUSY_BACKOFF_MS, error.details.retryAfterMs ?? 0);
+        return;
+      case "full":
+        this.#deps.backOff(operation, MAX_BACKOFF_MS, error.details.retryAfterMs ?? 0);
+        return;
+      case "again":
+        this.#deps.backOff(operation, MAX_BACKOFF_MS, 0);
+        return;
+      case "absent":
+      case "unreachable":
+        this.#router.clearLeader(route.regionId, from.storeId);
+        this.#tryNextReplica(operation, from);
+    }
+  }
+
+  /** `issueAt` means that the store rejected the write's timestamp because the client's clock is off. */
+  #onErrorResponse(operation: Operation, error: RheaError, connection: StoreConnection): void {
+    const { issueAt } = error.details;
+    if (issueAt !== undefined) {
+      this.#deps.sessions.clockErrorMs = issueAt - this.#deps.clock.wallMs();
+      if (operation.reissue(issueAt)) {
+        this.#deps.retry(operation);
+        return;
+      }
+    }
+    if (operation.isWrite && (error.details.maybeApplied === true || leavesDoubt(error.code)))
+      operation.maybeApplied = true;
+    this.onFailure(operation, error, connection);
+  }
+
+  #onNotLeader(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
+    this.#router.clearLeader(route.regionId, from.storeId);
+    const { leader } = error.details;
+    if (leader !== undefined && leader.storeId !== 0 && leader.storeId !== from.storeId) {
+      this.#router.learnLeader(route.regionId, leader);
+      operation.hint = leader.storeId;
+      if (!route.replicas.some(({ storeId }) => storeId === leader.storeId)) {
+        this.#router.refresh(operation.routeKey, route);
+      }
+    }
+    this.#tryNextReplica(operation, from);
+  }
+
+  #onRegionChanged(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
+    const regions = error.details.currentRegions ?? [];
+    const leader = operation.isAside || operation.isStale ? this.#router.leaderOf(route.regionId) : from.storeId;
+    for (const region of regions) this.#router.learnRegion(toRoute(region), leader);
+    if (this.#router.get(operation.routeKey) !== route) this.#deps.retry(operation);
+    else if (operation.isAside) this.#fallBack(operation, route, from);
+    else {
+      // No newer route. If the store sent regions, it lags behind our cache; if it sent none, look the route up again.
+      if (regions.length === 0) this.#router.evict(route);
+      this.#tryNextReplica(operation, from);
+    }
+  }
+
+  /** Sends a failed follower read to the leader. The follower's leader hint is ignored, because the follower may be stale. */
+  #fallBack(operation: Operation, route: Route, from: Carrier, isHealthy = false): void {
+    if (!isHealthy) this.#deps.replicas.passOver(route, from.storeId, this.#deps.clock.monotonicMs());
+    operation.prefers = undefined;
+    this.#tryNextReplica(operation, from);
+  }
+
+  /** Tries another replica at once; backs off when all have failed. */
+  #tryNextReplica(operation: Operation, from: Carrier): void {
+    (operation.tried ??= []).push(from.storeId);
+    this.#deps.retry(operation);
+  }
+}

@@ -29,11 +29,12 @@ describe("cost of a region heartbeat", () => {
     let best = Infinity;
     for (let round = 0; round < ROUNDS; round++) {
       const startMs = nodeClock.monotonicMs();
-      for (const { storeId, bytes: message } of bytes) world.leading.onMessage(storeId, StoreToPd.decode(message));
+      for (const { storeId, bytes: message } of bytes)
+        world.leading.heartbeats.onMessage(storeId, StoreToPd.decode(message));
       best = Math.min(best, ((nodeClock.monotonicMs() - startMs) * 1000) / bytes.length);
     }
     console.log(`      region heartbeat: ${best.toFixed(1)} us with decoding (goal ${GOAL_US} us)`);
-    assert.equal(world.leading.counters.refused, 0);
+    assert.equal(world.leading.heartbeats.counters.refused, 0);
     // Five times the goal: this machine may be busy with other tests.
     assert.ok(best < 5 * GOAL_US);
   });

@@ -1,4 +1,5 @@
-/** Metric definitions, and Prometheus' text format for them. Labels are bounded: never region ids or keys. */
+/** Metric definitions, and their collection into a prom-client registry. Labels are bounded: never region ids or keys. */
+import { Counter, Gauge, type Registry } from "prom-client";
 
 /** A value with its label values, in the order of the metric's `labels`. */
 type Sample = readonly [labelValues: readonly string[], value: number];
@@ -29,30 +30,29 @@ export function countStates(states: readonly string[]): readonly Sample[] {
   return [...new Set(states)].map((state) => [[state], states.filter((other) => other === state).length]);
 }
 
-/** Formats each metric. The samples of `guests` follow those of `source`, with their cluster id in the label `guest`. */
-export function formatMetrics<Source>(
+/**
+ * Reads each metric into the registry of one scrape. `guests` are the other clusters that share this PD: their samples carry the cluster id
+ * in the label `guest`.
+ */
+export function collectMetrics<Source>(
+  registry: Registry,
   metrics: readonly Metric<Source>[],
   source: Source,
   guests: readonly (readonly [clusterId: number, source: Source])[] = [],
-): string[] {
-  return metrics.map((metric) =>
-    [
-      `# HELP ${metric.name} ${metric.help}\n# TYPE ${metric.name} ${metric.type}\n`,
-      ...sampleLines(metric, source, []),
-      ...guests.flatMap(([clusterId, guest]) => sampleLines(metric, guest, [`guest="${clusterId}"`])),
-    ].join(""),
-  );
-}
-
-function sampleLines<Source>(
-  { name, labels, read }: Metric<Source>,
-  source: Source,
-  extra: readonly string[],
-): string[] {
-  const reading = read(source);
-  const samples: readonly Sample[] = typeof reading === "object" ? reading : [[[], Number(reading)]];
-  return samples.map(([values, value]) => {
-    const pairs = [...extra, ...labels.map((label, at) => `${label}=${JSON.stringify(values[at] ?? "")}`)];
-    return `${name}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${value}\n`;
-  });
+): void {
+  for (const { name, type, help, labels, read } of metrics) {
+    const config = { name, help, labelNames: guests.length > 0 ? ["guest", ...labels] : labels, registers: [registry] };
+    const metric = type === "counter" ? new Counter(config) : new Gauge(config);
+    const collect = (from: Source, extra: Readonly<Record<string, string>>): void => {
+      const reading = read(from);
+      const samples: readonly Sample[] = typeof reading === "object" ? reading : [[[], Number(reading)]];
+      for (const [values, value] of samples) {
+        const all = { ...extra, ...Object.fromEntries(labels.map((label, at) => [label, values[at] ?? ""])) };
+        if (metric instanceof Gauge) metric.set(all, value);
+        else metric.inc(all, value);
+      }
+    };
+    collect(source, {});
+    for (const [clusterId, guest] of guests) collect(guest, { guest: String(clusterId) });
+  }
 }

@@ -1,8 +1,9 @@
 /** The Prometheus metrics of `rhea-pd`. */
+import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd } from "../service/index.js";
 import { HEARTBEAT_METRICS, heartbeatsOf } from "./heartbeat-metrics.js";
-import { countStates, counter, formatMetrics, gauge, type Metric } from "./metrics-text.js";
+import { countStates, counter, collectMetrics, gauge, type Metric } from "./metrics-text.js";
 
 /** Served by every member. */
 export const MEMBER_METRICS: readonly Metric<{ member: Pd | undefined; refusals: ReadonlyMap<string, number> }>[] = [
@@ -56,16 +57,16 @@ export const CLUSTER_METRICS: readonly Metric<Coordinator>[] = [
     ({ timestamps }) => timestamps.counters.rounds,
   ),
   gauge("rhea_pd_sessions", "Open heartbeat streams.", ({ sessions }) => sessions.size),
-  counter("rhea_pd_region_reports_total", "Region reports accepted.", ({ counters }) => counters.reports),
+  counter("rhea_pd_region_reports_total", "Region reports accepted.", ({ heartbeats }) => heartbeats.counters.reports),
   counter(
     "rhea_pd_region_reports_refused_total",
     "Region reports refused as stale or malformed.",
-    ({ counters }) => counters.refused,
+    ({ heartbeats }) => heartbeats.counters.refused,
   ),
   counter(
     "rhea_pd_heartbeat_handler_failures_total",
     "Exceptions by heartbeat handler.",
-    ({ pipeline }) => pipeline.counters().map(({ name, failed }) => [[name], failed]),
+    ({ heartbeats }) => heartbeats.pipeline.counters().map(({ name, failed }) => [[name], failed]),
     ["handler"],
   ),
   counter(
@@ -97,19 +98,19 @@ function storeStates(coordinator: Coordinator): string[] {
 }
 
 /** The body of /metrics. `member` is undefined until the process serves. */
-export function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>): string {
-  const ofMember = formatMetrics(MEMBER_METRICS, { member, refusals });
-  if (member?.leading === undefined) return ofMember.join("");
+export function pdMetrics(member: Pd | undefined, refusals: ReadonlyMap<string, number>): Promise<string> {
+  // A new registry for each scrape, so that the series of a former leader or a removed store disappear.
+  const registry = new Registry();
+  collectMetrics(registry, MEMBER_METRICS, { member, refusals });
+  if (member?.leading === undefined) return registry.metrics();
   const { leading: host, guests } = member;
   const served = guests.flatMap(({ clusterId, coordinator }) =>
     coordinator ? [[clusterId, coordinator] as const] : [],
   );
   const heartbeats = (coordinator: Coordinator) => heartbeatsOf(coordinator.cluster, coordinator.nowMs());
   const guestHeartbeats = served.map(([clusterId, coordinator]) => [clusterId, heartbeats(coordinator)] as const);
-  return [
-    ...ofMember,
-    ...formatMetrics(LEADER_METRICS, { host, guests }),
-    ...formatMetrics(CLUSTER_METRICS, host, served),
-    ...formatMetrics(HEARTBEAT_METRICS, heartbeats(host), guestHeartbeats),
-  ].join("");
+  collectMetrics(registry, LEADER_METRICS, { host, guests });
+  collectMetrics(registry, CLUSTER_METRICS, host, served);
+  collectMetrics(registry, HEARTBEAT_METRICS, heartbeats(host), guestHeartbeats);
+  return registry.metrics();
 }

@@ -7,17 +7,17 @@ import { pdMetrics } from "./metrics.js";
 export function statusPages(
   member: () => Pd | undefined,
   refusals: ReadonlyMap<string, number>,
-): Record<string, () => StatusPage> {
+): Record<string, () => StatusPage | Promise<StatusPage>> {
   return {
     "/livez": () => ({ status: 200, body: "ok\n" }),
     "/readyz": () => {
       const readiness = readinessOf(member());
       return readiness.isReady ? { status: 200, body: "ok\n" } : { status: 503, body: `${readiness.reason}\n` };
     },
-    "/metrics": () => ({
+    "/metrics": async () => ({
       status: 200,
       contentType: "text/plain; version=0.0.4; charset=utf-8",
-      body: pdMetrics(member(), refusals),
+      body: await pdMetrics(member(), refusals),
     }),
     "/debug/cluster": () => ({
       status: member()?.leading === undefined ? 503 : 200,

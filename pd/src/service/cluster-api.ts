@@ -26,7 +26,7 @@ const MAX_IDS = 100_000;
 /** Registers a store; durable when it resolves. */
 export async function putStore(coordinator: Coordinator, request: PutStoreRequest): Promise<PutStoreResponseInit> {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "PutStore: the store is missing");
-  await coordinator.putStore(identityFromProto(request.store), request.hasHistory, request.logEnd);
+  await coordinator.storeManager.putStore(identityFromProto(request.store), request.hasHistory, request.logEnd);
   // A new cluster gets its level before its first region, so that no request mistakes it for an old one.
   if (!coordinator.isBootstrapped) await coordinator.raiseLevel();
   return { featureLevel: coordinator.featureLevel() };
@@ -120,6 +120,6 @@ export async function setClusterConfig(
         `cluster config: user ${JSON.stringify(user.name.slice(0, 50))}: ${problem.message}`,
       );
   }
-  if (request.config !== null) await coordinator.setConfig(request.config);
+  if (request.config !== null) await coordinator.config.update(request.config);
   return { config: settingsToProto(coordinator.cluster.settings) };
 }

@@ -104,7 +104,7 @@ describe("a PD with guests", () => {
     const { regionId, peers } = coordinator(A).cluster.regions.find("") ?? assert.fail();
     const region = { regionId, epoch: { confVer: 1, version: 1 }, peers };
     await time.advance(500);
-    coordinator(A).onMessage(
+    coordinator(A).heartbeats.onMessage(
       a.store.storeId,
       overWire(StoreToPd, { regions: [{ region, leader: peers[0] ?? null, term: 6 }] }),
     );
@@ -341,7 +341,8 @@ describe("a guest's coordinator that breaks", () => {
     it(`in ${where} is replaced, and the others go on`, async () => {
       const { coordinator, time, host, a, b, states } = await startShared();
       const before = coordinator(A);
-      before[where] = broken;
+      if (where === "tick") before.tick = broken;
+      else before.heartbeats.onMessage = broken;
       a.session.send();
       await time.advance(2_000);
       assert.deepEqual(

@@ -39,18 +39,18 @@ export function serveHeartbeats(
       if (!mayBegin(coordinator)) return;
       // It registered before the loss was known, so it does not say what it remembers: it comes again.
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
-      admitted = coordinator.listenTo(identityOf(first), sender);
+      admitted = coordinator.heartbeats.listenTo(identityOf(first), sender);
     } else {
       // The other way round: it was not registered because the records were lost, and would never know that it may take part.
       if (first.featureLevel !== 0) throw new RheaError("UNAVAILABLE", "PD has its records again: register anew");
       const identity = requireRegistered(identityOf(first), coordinator);
-      await coordinator.putStore(identity);
+      await coordinator.storeManager.putStore(identity);
       if (!mayBegin(coordinator)) return;
-      coordinator.openSession(identity, sender);
+      coordinator.heartbeats.openSession(identity, sender);
       const { storeId } = identity;
       admitted = {
-        onMessage: (message) => coordinator.onMessage(storeId, message),
-        onClose: () => coordinator.closeSession(storeId, sender),
+        onMessage: (message) => coordinator.heartbeats.onMessage(storeId, message),
+        onClose: () => coordinator.heartbeats.closeSession(storeId, sender),
       };
     }
     for (const message of [first, ...early.splice(0)]) admitted.onMessage(message);

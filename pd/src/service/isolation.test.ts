@@ -38,7 +38,7 @@ function problemOf(world: VirtualCluster, regionId: number): string {
 }
 
 const set = (world: VirtualCluster, config: ClusterConfigInit) =>
-  world.leading.setConfig(overWire(ClusterConfig, config));
+  world.leading.config.update(overWire(ClusterConfig, config));
 
 describe("an isolation level", () => {
   it("leaves a voter missing rather than beside another or on a store without the label, and says so", async () => {

@@ -9,7 +9,7 @@ import { regionHealth } from "./region-health.js";
 import { drainStore } from "./stores-api.js";
 
 const want = (world: VirtualCluster, learners: number) =>
-  world.leading.setConfig(overWire(ClusterConfig, { learners }));
+  world.leading.config.update(overWire(ClusterConfig, { learners }));
 const ask = (world: VirtualCluster, request: AddOperationRequestInit) =>
   addOperation(world.leading, operationRequest(request));
 

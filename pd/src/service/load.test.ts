@@ -68,7 +68,7 @@ describe("hot regions", function () {
     await world.time.advance(120_000);
     world.traffic.set(first!, { write: 50_000 });
     await world.time.advance(120_000);
-    await world.leading.setConfig(overWire(ClusterConfig, { hotReadLimit: 0, hotWriteLimit: 0 }));
+    await world.leading.config.update(overWire(ClusterConfig, { hotReadLimit: 0, hotWriteLimit: 0 }));
     heatOneStore(world, { read: 1000, write: 1000 });
     await world.time.advance(120_000);
     assert.equal(world.stepCount, steps);

@@ -26,7 +26,7 @@ const placesOf = ({ peers }: VirtualRegion) => peers.map(({ storeId, role }) => 
 
 function hear(world: VirtualCluster, region: VirtualRegion, more = {}): void {
   const stats = overWire(RegionStats, { ...reportOf(region, () => true), ...more });
-  world.leading.onRegionReport(stats.leader!.storeId, stats, world.leading.nowMs());
+  world.leading.heartbeats.onRegionReport(stats.leader!.storeId, stats, world.leading.nowMs());
 }
 
 function resize(world: VirtualCluster, size: number, keys: number): void {
@@ -289,7 +289,7 @@ describe("merges by PD", () => {
     const { world, stores, left } = await threeRegions({ mergeAfterMs: 2 * MINUTE });
     const stats = { intervalEnd: 5000, followerReads: [{ regionId: left.regionId, keysRead: 500 }] };
     for (let i = 0; i < 40; i++) {
-      world.leading.onMessage(stores[5]!.storeId, overWire(StoreToPd, { stats }));
+      world.leading.heartbeats.onMessage(stores[5]!.storeId, overWire(StoreToPd, { stats }));
       await world.time.advance(5000);
     }
     assert.deepEqual([world.regions.size, left.endKey], [2, "k0001"]);

@@ -43,7 +43,7 @@ export async function addOperation(
   }
   const outcome = planRequest(request, planner.context(nowMs));
   if (outcome.kind === "done") {
-    coordinator.setPins(outcome.pins ?? []);
+    coordinator.config.setPins(outcome.pins ?? []);
     const operation = doneOperation(request, outcome.fact, coordinator, nowMs);
     // A pin that this or an earlier call changed must not come back with PD's next leader.
     if (coordinator.writeBehind.hasPins) await coordinator.writeBehind.flush();

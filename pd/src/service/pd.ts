@@ -134,8 +134,9 @@ class PdMember implements Pd {
 
   registerHandler(handler: HeartbeatHandler, before?: string): void {
     this.#handlers.push({ handler, before });
-    this.#leading?.pipeline.registerHandler(handler, before);
-    for (const { pipeline } of this.#guests?.coordinators() ?? []) pipeline.registerHandler(handler, before);
+    this.#leading?.heartbeats.pipeline.registerHandler(handler, before);
+    for (const { heartbeats } of this.#guests?.coordinators() ?? [])
+      heartbeats.pipeline.registerHandler(handler, before);
   }
 
   get readiness(): Readiness {

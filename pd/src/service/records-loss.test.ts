@@ -196,7 +196,7 @@ describe("PD that lost its records", () => {
     const { world, stores } = await VirtualCluster.settled(3, 4);
     await wipe(world, []);
     const newcomer = newcomerOf(await world.leading.ids.allocate(3));
-    await world.leading.putStore(newcomer);
+    await world.leading.storeManager.putStore(newcomer);
     await assert.rejects(begin(world, newcomer, false), /newer version/);
     assert.equal((await begin(world, newcomer)).won, true);
     for (const store of stores) store.isAlive = true;
@@ -214,9 +214,9 @@ describe("PD that lost its records", () => {
     await world.time.settle();
     const newcomer = newcomerOf(2);
     assert.equal(await world.leading.ids.allocate(100), newcomer.storeId);
-    await world.leading.putStore(newcomer);
+    await world.leading.storeManager.putStore(newcomer);
     assert.equal((await begin(world, newcomer)).won, true);
-    await assert.rejects(world.leading.putStore(identityOf(stores[1]!.storeId, "02"), true), {
+    await assert.rejects(world.leading.storeManager.putStore(identityOf(stores[1]!.storeId, "02"), true), {
       code: "PD_RECORDS_LOST",
     });
   });
@@ -262,11 +262,11 @@ describe("PD that lost its records", () => {
     await wipe(world, []);
     await world.leading.ids.allocate(100);
     const newcomer = newcomerOf(90);
-    await world.leading.putStore(newcomer);
+    await world.leading.storeManager.putStore(newcomer);
     for (const store of stores) store.isAlive = true;
     await world.reconnect();
     await rebuild(world);
-    await assert.rejects(world.leading.putStore(newcomer, true), /removed from the cluster for good/);
+    await assert.rejects(world.leading.storeManager.putStore(newcomer, true), /removed from the cluster for good/);
     assert.equal(world.leading.cluster.regions.size, 4);
   });
 
@@ -288,8 +288,8 @@ describe("PD that lost its records", () => {
     assert.equal(world.leading.loss.state, undefined);
     const known = world.leading.cluster.stores.get(stores[0]!.storeId)!;
     const stranger = { ...known, storeId: 77, uuid: "ee", name: "other", address: "other:1" };
-    await assert.rejects(world.leading.putStore(stranger, true), /belongs to another cluster/);
-    await assert.rejects(world.leading.putStore(stranger, true), /belongs to another cluster/);
+    await assert.rejects(world.leading.storeManager.putStore(stranger, true), /belongs to another cluster/);
+    await assert.rejects(world.leading.storeManager.putStore(stranger, true), /belongs to another cluster/);
     assert.equal(world.leading.loss.state, undefined);
   });
 });

@@ -59,13 +59,16 @@ export async function commitRecovery(
   for (const store of lost) {
     if (stores.get(store.storeId) === undefined) stores.putIdentity(store, coordinator.nowMs());
     // The origin tells the operator that this tombstone may still hold data.
-    await coordinator.changeStore(store.storeId, () => ({ lifecycle: "tombstone", drainOrigin: "recovery" }));
-    coordinator.setPins([{ storeId: store.storeId, ranges: [] }]);
+    await coordinator.storeManager.changeStore(store.storeId, () => ({
+      lifecycle: "tombstone",
+      drainOrigin: "recovery",
+    }));
+    coordinator.config.setPins([{ storeId: store.storeId, ranges: [] }]);
   }
   for (const store of survivors) {
     stores.putIdentity(store, coordinator.nowMs());
     stores.forgetLogFrame(store.storeId);
-    await coordinator.changeStore(store.storeId, (known) => ({
+    await coordinator.storeManager.changeStore(store.storeId, (known) => ({
       ...takeBack(known),
       diskLost: false,
       diskLostReason: "",

@@ -68,7 +68,7 @@ function answer(
   const storeIds = new Set(regions.flatMap((region) => region.peers.map((peer) => peer.storeId)));
   const stores = [...storeIds].flatMap((storeId) => {
     const store = coordinator.cluster.stores.get(storeId);
-    return store === undefined ? [] : [coordinator.shownStore(store)];
+    return store === undefined ? [] : [coordinator.storeManager.shownStore(store)];
   });
   const routes = regions.map((region) => ({
     region: regionToProto(region),

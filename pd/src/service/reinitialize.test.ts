@@ -53,13 +53,15 @@ describe("a store that asks to begin anew because its disk is an older image", (
   it("is known by its shorter log after a restart of PD too, and leaves its place to the newest disk", async () => {
     const { world, stores } = await startCluster();
     const [store] = stores as [VirtualStore];
-    world.leading.onMessage(store.storeId, overWire(StoreToPd, { stats: { logFrame: 70 } }));
+    world.leading.heartbeats.onMessage(store.storeId, overWire(StoreToPd, { stats: { logFrame: 70 } }));
     world.kill(store);
     await world.time.advance(4_000);
     await world.restartPd();
     const next = { ...identityFromProto(registered(world, store)), incarnation: store.incarnation + 1 };
-    await assert.rejects(world.leading.putStore({ ...next, bootNonce: "aa" }, true, 70), { code: "STALE_IDENTITY" });
-    await world.leading.putStore({ ...next, bootNonce: "bb" }, true, 71);
+    await assert.rejects(world.leading.storeManager.putStore({ ...next, bootNonce: "aa" }, true, 70), {
+      code: "STALE_IDENTITY",
+    });
+    await world.leading.storeManager.putStore({ ...next, bootNonce: "bb" }, true, 71);
   });
 
   it("is asked about anew each time: what another store has lost since counts", async () => {
@@ -82,7 +84,7 @@ describe("a store that asks to begin anew because its disk is an older image", (
     assert.equal(await ask(world, store), "");
     const { lifecycle, diskLost } = known();
     assert.deepEqual([lifecycle, diskLost], ["draining", true]);
-    await world.leading.putStore(identityFromProto(registered(world, store)));
+    await world.leading.storeManager.putStore(identityFromProto(registered(world, store)));
     assert.deepEqual([known().lifecycle, known().diskLost, known().drainOrigin], ["up", false, ""]);
     await world.restartPd();
     assert.equal(known().lifecycle, "up");

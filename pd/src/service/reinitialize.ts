@@ -25,7 +25,7 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
   const { storeId, name } = identity;
   const { cluster, sessions } = coordinator;
   let waitsFor: string | undefined;
-  await coordinator.changeStore(storeId, (known) => {
+  await coordinator.storeManager.changeStore(storeId, (known) => {
     requireOwnDecision(identity, known, sessions.get(storeId)?.bootNonce);
     waitsFor = whoNeeds(known, cluster, coordinator.nowMs());
     // While its data is needed, the store stays up for `rheactl recover`, unless its replacement has begun.
@@ -38,7 +38,7 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
   // Also while it waits: the stores that it waits for may be waiting for its word.
-  coordinator.broadcastStore(storeId, { diskLost: true });
+  coordinator.storeManager.broadcastStore(storeId, { diskLost: true });
   coordinator.requestPlanning();
   return { waitsFor };
 }

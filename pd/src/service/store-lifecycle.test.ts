@@ -140,7 +140,7 @@ describe("the life of a store", () => {
   it("does not end by what it said before its last peer left", async () => {
     const { world, stores } = await startCluster(4);
     const { storeId } = stores.find((store) => world.peersOn(store.storeId) === 0)!;
-    assert.equal(world.leading.doubtOfEmptiness(storeId), "");
+    assert.equal(world.leading.storeManager.doubtOfEmptiness(storeId), "");
     const [region] = world.regions.values();
     const { peers } = region!;
     const peerId = await world.leading.ids.allocate(1);
@@ -149,7 +149,7 @@ describe("the life of a store", () => {
       region!.confVer++;
       world.report(region!);
     }
-    assert.match(world.leading.doubtOfEmptiness(storeId), /since one was removed/);
+    assert.match(world.leading.storeManager.doubtOfEmptiness(storeId), /since one was removed/);
   });
 
   it("goes on when its drain was cancelled just before it ended", async () => {
@@ -170,7 +170,7 @@ describe("the life of a store", () => {
     const store = stores[2]!;
     const known = world.leading.cluster.stores.get(store.storeId)!;
     const drained = drainStore(world.leading, storeRequest(store));
-    await world.leading.putStore({ ...known, incarnation: 2, bootNonce: "02" });
+    await world.leading.storeManager.putStore({ ...known, incarnation: 2, bootNonce: "02" });
     await drained;
     store.incarnation = 2;
     for (const each of stores) world.kill(each);

@@ -27,11 +27,11 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
   const { drainedRatio, blocked } = drainStatus(
     store,
     cluster,
-    () => coordinator.doubtOfEmptiness(store.storeId),
+    () => coordinator.storeManager.doubtOfEmptiness(store.storeId),
     nowMs,
   );
   return {
-    store: coordinator.shownStore(store),
+    store: coordinator.storeManager.shownStore(store),
     stats: store.stats ?? null,
     lastHeartbeatMsAgo: Math.max(0, Math.round(nowMs - store.lastHeartbeatMs)),
     regionCount: usage.regionIds.size,
@@ -79,7 +79,7 @@ function requireStore(coordinator: Coordinator, storeId: number): StoreView {
 
 /** Tells the other stores and the planner that a store has changed; returns the answer for who changed it. */
 function announce(store: StoreView, coordinator: Coordinator): StoreResponseInit {
-  coordinator.broadcastStore(store.storeId);
+  coordinator.storeManager.broadcastStore(store.storeId);
   coordinator.requestPlanning();
   return { store: storeInfo(store, coordinator) };
 }
@@ -89,7 +89,7 @@ export async function drainStore(coordinator: Coordinator, request: StoreRequest
   const store = requireStore(coordinator, request.storeId);
   const { storeId } = store;
   const { origin } = request;
-  await coordinator.changeStore(storeId, ({ lifecycle }) => {
+  await coordinator.storeManager.changeStore(storeId, ({ lifecycle }) => {
     if (lifecycle === "tombstone")
       throw new RheaError("OPERATION_REFUSED", `store ${storeId} is a tombstone: it cannot drain`);
     if (lifecycle === "draining") return undefined;
@@ -104,7 +104,7 @@ export async function drainStore(coordinator: Coordinator, request: StoreRequest
 export async function cancelDrain(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
   const { storeId } = store;
-  await coordinator.changeStore(storeId, ({ lifecycle }) => {
+  await coordinator.storeManager.changeStore(storeId, ({ lifecycle }) => {
     if (lifecycle === "tombstone") {
       throw new RheaError(
         "OPERATION_REFUSED",
@@ -139,7 +139,7 @@ function cancelDrainOperations(coordinator: Coordinator, storeId: number): void 
  */
 export async function removeStore(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
-  await coordinator.buryStore(store.storeId, (now) => {
+  await coordinator.storeManager.buryStore(store.storeId, (now) => {
     if (now.lifecycle === "tombstone") return false;
     requireEmpty(now.storeId, request.force, coordinator);
     const isLive = isLiveStore(now, coordinator.nowMs(), coordinator.cluster.settings);
@@ -152,7 +152,7 @@ export async function removeStore(coordinator: Coordinator, request: StoreReques
 
 function requireEmpty(storeId: number, isForced: boolean, coordinator: Coordinator): void {
   const left = coordinator.cluster.regions.usage(storeId).regionIds.size;
-  const doubt = coordinator.doubtOfEmptiness(storeId, isForced);
+  const doubt = coordinator.storeManager.doubtOfEmptiness(storeId, isForced);
   if (left === 0 && doubt === "") return;
   const why =
     left > 0 ? `has peers of ${left} regions: drain it, or replace them, first` : `cannot be removed yet: ${doubt}`;
@@ -167,7 +167,7 @@ export async function reportDiskLost(
   const store = requireStore(coordinator, request.storeId);
   const { storeId } = store;
   const diskLostReason = `${request.origin}: ${request.reason}`;
-  await coordinator.changeStore(storeId, ({ lifecycle, diskLost }) => {
+  await coordinator.storeManager.changeStore(storeId, ({ lifecycle, diskLost }) => {
     if (lifecycle === "tombstone" || diskLost) return undefined;
     coordinator.logger.log("warn", "store has lost its disk", { storeId, reason: diskLostReason });
     return { diskLost: true, diskLostReason };
@@ -188,7 +188,7 @@ export async function setStoreLabels(
   const { labels, origin } = request;
   if ("" in labels) throw new RheaError("INVALID_ARGUMENT", `SetStoreLabels: store ${storeId}: a label has no name`);
   const before = store.setLabels;
-  await coordinator.changeStore(storeId, ({ lifecycle, setLabels }) => {
+  await coordinator.storeManager.changeStore(storeId, ({ lifecycle, setLabels }) => {
     if (lifecycle === "tombstone") throw new RheaError("OPERATION_REFUSED", `store ${storeId} is a tombstone`);
     const wanted = Object.entries({ ...setLabels, ...labels }).filter(([, value]) => value !== "");
     const hasChanged =

@@ -235,7 +235,7 @@ describe("virtual cluster", () => {
   it("adds and removes voters when the wanted number changes", async () => {
     const { world } = await VirtualCluster.settled(5, 6);
     for (const replicas of [5, 1, 3]) {
-      await world.leading.setConfig(overWire(ClusterConfig, { replicas }));
+      await world.leading.config.update(overWire(ClusterConfig, { replicas }));
       await world.time.advance(120_000);
       assert.ok(world.isHealthy(replicas), `${replicas} replicas`);
     }
@@ -246,7 +246,7 @@ describe("virtual cluster", () => {
     const { world } = await VirtualCluster.settled(3, 1);
     const { leading } = world;
     const changes = [{ operationLimit: 7 }, { maxDownTimeMs: 700_000 }].map((one) => overWire(ClusterConfig, one));
-    await Promise.all(changes.map((change) => leading.setConfig(change)));
+    await Promise.all(changes.map((change) => leading.config.update(change)));
     const { operationLimit, maxDownTimeMs } = leading.cluster.settings;
     assert.deepEqual([operationLimit, maxDownTimeMs], [7, 700_000]);
   });
@@ -254,7 +254,7 @@ describe("virtual cluster", () => {
   it("calls no store disconnected that is only at rest, whatever somebody sets or an earlier version has written down", async () => {
     const { world } = await VirtualCluster.settled(1, 1, {}, 0);
     const tooShort = overWire(ClusterConfig, { disconnectedAfterMs: 5_000 });
-    await assert.rejects(world.leading.setConfig(tooShort), /disconnectedAfterMs is 5000, allowed: at least 6000/);
+    await assert.rejects(world.leading.config.update(tooShort), /disconnectedAfterMs is 5000, allowed: at least 6000/);
     world.metadata.set("config", ClusterConfig.encode({ disconnectedAfterMs: 1_000, maxDownTimeMs: 2_000 }).finish());
     await world.restartPd();
     const { disconnectedAfterMs, maxDownTimeMs } = world.leading.cluster.settings;
@@ -265,7 +265,7 @@ describe("virtual cluster", () => {
     const { world } = await VirtualCluster.settled(1, 1, {}, 0);
     const wrapped = overWire(ClusterConfig, { maxDownTimeMs: -1 });
     await assert.rejects(
-      world.leading.setConfig(wrapped),
+      world.leading.config.update(wrapped),
       /maxDownTimeMs is \d+, allowed: a whole number from 1000 to/,
     );
     const { regionMaxBytes } = world.leading.cluster.settings;

@@ -244,7 +244,7 @@ export class VirtualCluster {
   kill(store: VirtualStore): void {
     store.isAlive = false;
     this.#lastKillMs = this.time.nowMs;
-    this.leading.closeSession(store.storeId, store.stream);
+    this.leading.heartbeats.closeSession(store.storeId, store.stream);
     for (const region of this.regions.values()) {
       if (this.#leaderStore(region) === store.storeId) this.time.plan(ELECTION_MS, () => this.#elect(region));
     }
@@ -335,12 +335,12 @@ export class VirtualCluster {
     const identity = identityFromProto(wireOf(store));
     store.listener = undefined;
     try {
-      await this.leading.putStore(identity, store.held.size > 0);
-      this.leading.openSession(identity, store.stream);
+      await this.leading.storeManager.putStore(identity, store.held.size > 0);
+      this.leading.heartbeats.openSession(identity, store.stream);
     } catch (thrown) {
       await this.time.settle();
       if (RheaError.from(thrown).code !== "PD_RECORDS_LOST") throw thrown;
-      store.listener = this.leading.listenTo(identity, store.stream);
+      store.listener = this.leading.heartbeats.listenTo(identity, store.stream);
       const knownStores = [...this.stores.values()].map(wireOf);
       const learners = store.received.findLast((message) => message.learners !== null)?.learners ?? null;
       this.#send(store, { knownStores, learners, featureLevel: 1, hasHistory: store.held.size > 0 });
@@ -397,7 +397,7 @@ export class VirtualCluster {
     store.listener?.onMessage(overWire(StoreToPd, message));
     const { leading } = this.pd;
     if (leading?.sessions.get(store.storeId)?.stream !== store.stream) return;
-    leading.onMessage(store.storeId, overWire(StoreToPd, message));
+    leading.heartbeats.onMessage(store.storeId, overWire(StoreToPd, message));
   }
 
   #receive(store: VirtualStore, message: PdToStore): void {

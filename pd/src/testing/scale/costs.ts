@@ -19,7 +19,7 @@ export async function heartbeatRound(size: Size): Promise<{ readonly bytes: numb
   return {
     bytes: messages.reduce((sum, { bytes }) => sum + bytes.length, 0),
     run() {
-      for (const { storeId, bytes } of messages) world.leading.onMessage(storeId, StoreToPd.decode(bytes));
+      for (const { storeId, bytes } of messages) world.leading.heartbeats.onMessage(storeId, StoreToPd.decode(bytes));
     },
   };
 }

@@ -1,4 +1,4 @@
-/** The client put together: calls on top, sender and router below, PD at the side. */
+/** Assembles a client from its parts: the public calls, the sender that delivers them, the router and the PD client. */
 import { RheaError, sleep } from "@rhea/common";
 import type { Store } from "@rhea/proto";
 import { createAdminCalls, type Admin } from "./admin/admin.js";
@@ -7,7 +7,7 @@ import { DATA_CALLS } from "./arguments/data-calls.js";
 import { withChecks } from "./arguments/signature.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
-import type { Kit } from "./calls/call-context.js";
+import type { CallContext } from "./calls/call-context.js";
 import { createMultiKeyCalls, type MultiKeyCalls } from "./calls/multi-key.js";
 import { createRaiseCalls, type RaiseCalls } from "./calls/raise.js";
 import { createScanCalls, type ScanCalls } from "./calls/scan.js";
@@ -118,21 +118,21 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   const onStores = (): void => cached.keep(router.addresses().values());
   const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
-  const kit: Kit = { sender, router, clock: env.clock, options: resolved };
-  const singleKey = createSingleKeyCalls(kit);
-  const locks = createLockCalls(kit, env);
+  const ctx: CallContext = { sender, router, clock: env.clock, options: resolved };
+  const singleKey = createSingleKeyCalls(ctx);
+  const locks = createLockCalls(ctx, env);
   const timestamps = new Timestamps(pd, env.scheduler, resolved.timeoutMs);
   const client: RheaClient = {
     ...locks.calls,
     ...timestamps.calls,
     ...singleKey,
-    ...createMultiKeyCalls(kit),
-    ...createScanCalls(kit),
-    ...createSequenceCalls(kit),
-    ...createRaiseCalls(kit),
-    ...createExecuteCalls(kit),
+    ...createMultiKeyCalls(ctx),
+    ...createScanCalls(ctx),
+    ...createSequenceCalls(ctx),
+    ...createRaiseCalls(ctx),
+    ...createExecuteCalls(ctx),
     ...createBatchCalls(singleKey),
-    ...createWatchCalls(kit, env.scheduler, cluster),
+    ...createWatchCalls(ctx, env.scheduler, cluster),
     admin: createAdminCalls(pd, resolved.timeoutMs, env),
     ready: async (call) => waitReady(router, env, timeoutOf(call, resolved.timeoutMs), call?.signal),
     stats: () => ({ ...sender.stats(), ...router.stats }),
@@ -147,7 +147,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
   return withChecks(client, DATA_CALLS);
 }
 
-/** Makes the administration alone. Throws INVALID_ARGUMENT for wrong options. */
+/** Creates only the admin API. Throws INVALID_ARGUMENT for wrong options. */
 export function createAdmin(
   options: Pick<ConnectOptions, "clusterId" | "timeoutMs"> & { readonly pd: readonly string[] },
   env: ClientEnvironment,

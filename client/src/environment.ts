@@ -1,4 +1,4 @@
-/** What a client takes from outside, and what all its connections assume of it. */
+/** The client's injected dependencies, and the connect timeout and backoff that its connections share. */
 import type { Clock, Net, Rng, Scheduler } from "@rhea/common";
 
 export interface ClientEnvironment {
@@ -6,21 +6,21 @@ export interface ClientEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** Default: nothing is kept. */
+  /** Default: no cache. */
   readonly storeCache?: StoreCache | undefined;
 }
 
-/** Keeps a short text that says where the stores are, for a later client of the same options. Neither call may throw. */
+/** Persists the store addresses, as opaque text, for a later client with the same options. Neither call may throw. */
 export interface StoreCache {
   read(): string | undefined;
   /** Replaces it as a whole. */
   write(text: string): void;
 }
 
-/** A new connection may take so long until its first answer; the network itself gives up sooner where nobody is. */
+/** Time allowed for a new connection's first response. The transport fails sooner if nothing listens. */
 export const OPENING_MS = 8_000;
 
-/** The pause after `before` earlier ones: it doubles from `firstMs` up to `maxMs`, and up to half of it is left out at random. */
+/** Exponential backoff from `firstMs` to `maxMs` after `before` earlier backoffs, reduced by up to half as jitter. */
 export function backoffMs(rng: Rng, before: number, firstMs: number, maxMs: number): number {
   const fullMs = Math.min(firstMs * 2 ** before, maxMs);
   return fullMs / 2 + rng.int(Math.ceil(fullMs / 2) + 1);

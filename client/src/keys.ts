@@ -25,7 +25,7 @@ export function quoteKey(bytes: Uint8Array): string {
  * Copies bytes and leaves everything else as it is. Requests may be encoded long after the call has returned, and callers use their buffers
  * again.
  */
-export function ownBytes<T>(input: T): T | Buffer {
+export function copyBytes<T>(input: T): T | Buffer {
   return input instanceof Uint8Array ? Buffer.from(input) : input;
 }
 
@@ -47,7 +47,7 @@ function toBytes(input: Key | Value, what: string): Buffer {
     if (input.isWellFormed()) return Buffer.from(input);
     throw new RheaError("INVALID_ARGUMENT", `${what}: half of a surrogate pair, which UTF-8 cannot encode: pass bytes`);
   }
-  const bytes = ownBytes(input);
+  const bytes = copyBytes(input);
   if (Buffer.isBuffer(bytes)) return bytes;
   // Callers without types reach this with anything at all.
   throw new RheaError("INVALID_ARGUMENT", `${what}: ${typeof input} given, expected a string or Uint8Array`);

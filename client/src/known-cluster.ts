@@ -2,8 +2,8 @@
 import { RheaError } from "@rhea/common";
 
 /**
- * The cluster that was named, else the first that answers; from then on an address at which another one answers is a wrong address. It is
- * also the header of every request to PD.
+ * The configured cluster id, or else that of the first server to respond. Servers of any other cluster are rejected from then on. The object doubles as
+ * the header of every request to PD.
  */
 export class KnownCluster {
   /** 0: not known yet. */
@@ -13,8 +13,8 @@ export class KnownCluster {
     this.clusterId = named ?? 0;
   }
 
-  /** Takes note of who answered; 0: it does not say. Throws CLUSTER_MISMATCH for another cluster. */
-  meet(clusterId: number, where: string): void {
+  /** Adopts or checks a server's cluster id; 0 means that it sent none. Throws CLUSTER_MISMATCH for another cluster. */
+  observe(clusterId: number, where: string): void {
     if (clusterId === 0 || clusterId === this.clusterId) return;
     if (this.clusterId !== 0) {
       throw new RheaError(

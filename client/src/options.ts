@@ -1,4 +1,4 @@
-/** The options of a client: what callers may leave out, and what is in force. */
+/** The options of a client and its calls, with their validation and defaults. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 import { CONNECT } from "./arguments/connect.js";
@@ -21,11 +21,11 @@ export interface ConnectOptions {
   /** Default time for a call, over all retries; default 10,000 ms. */
   readonly timeoutMs?: number;
   /**
-   * How long a store may say nothing at all before another replica is asked; default 1,000 ms. One that shows life but takes its time is waited for.
-   * Grows up to fourfold for a call that needs it.
+   * How long a store may be unresponsive before another replica is tried; default 1,000 ms. A slow store that responds to pings is waited for. Grows up
+   * to fourfold over a call's attempts.
    */
   readonly attemptTimeoutMs?: number;
-  /** Whether the operations of one event-loop turn leave in one message per store; default true. */
+  /** Whether the operations of one event-loop iteration are sent in one message per store; default true. */
   readonly batching?: boolean;
   /** Bytes of operations per message; default 4 MiB, at most 8 MiB. One operation may be larger. */
   readonly maxMessageBytes?: number;
@@ -64,7 +64,7 @@ export interface ClientOptions {
 export interface CallOptions {
   /** Time for the call over all retries, in ms; default: the client's. */
   readonly timeoutMs?: number | undefined;
-  /** Gives the call up with CANCELLED. A write may have been applied all the same. */
+  /** Cancels the call with CANCELLED. A write may still have been applied. */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -1,12 +1,12 @@
-/** Where a read goes and how old its answer may be: what the options of client and call come to. Pure. */
+/** Resolves client and call options into a read mode: which replica serves the read, and how stale it may be. Pure. */
 import { RheaError } from "@rhea/common";
 import { whole } from "./option-range.js";
 
 /**
- * Which replica a read asks. The answer is linearizable with each of them: a follower or learner first asks its leader how far it must have applied.
+ * Which replica serves a read. All choices are linearizable: a follower or learner first gets a ReadIndex from its leader.
  * - `leader`: the one that the client knows as the leader.
  * - `nearest`: the one that shares the most of the client's `labels`; among equals, the one with the shortest round trip.
- * - `any`: all in turn.
+ * - `any`: round robin.
  */
 export type ReadFrom = "leader" | "nearest" | "any";
 
@@ -17,8 +17,8 @@ export interface ReadModeOptions {
   /** Default: the client's. If that replica lags, is silent or refuses, the read goes to the leader. */
   readonly readFrom?: ReadFrom | undefined;
   /**
-   * The answer may lack the writes that were acknowledged in the last so many ms before the call, and no others. That saves the replica most of its
-   * questions to the leader. A whole number in 0..86,400,000; default 0: linearizable. Not together with `readOnlySafe: false`.
+   * Bounded staleness: the result may lack only writes acknowledged within this many ms before the call. That saves most ReadIndex requests. A whole
+   * number in 0..86,400,000; default 0: linearizable. Not together with `readOnlySafe: false`.
    */
   readonly maxStalenessMs?: number | undefined;
 }

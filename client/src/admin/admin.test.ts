@@ -59,9 +59,9 @@ describe("administration", () => {
   it("waits a moment for the half of a split that PD has not heard of, and not for ever", async () => {
     const { admin, net, time } = await makeMembers();
     const half = (regionId: number, start: string) => ({ region: { regionId, startKey: Buffer.from(start) } });
-    const answers = [[], [half(3, "x")], [half(2, "m")]];
+    const responses = [[], [half(3, "x")], [half(2, "m")]];
     const server = await listen(net, "pd-0:1");
-    server.unary(PdMethods.ScanRegions, () => Promise.resolve({ routes: answers.shift() ?? [] }));
+    server.unary(PdMethods.ScanRegions, () => Promise.resolve({ routes: responses.shift() ?? [] }));
     const first = async () =>
       (await time.finish(admin.regions({ startKey: "p", limit: 1 }))).routes[0]?.region?.regionId;
     assert.deepEqual([await first(), await first()], [2, undefined]);

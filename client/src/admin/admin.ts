@@ -18,7 +18,7 @@ import {
   type StoreResponseInit,
   type PdMember,
 } from "@rhea/proto";
-import { ADMIN_CALLS, KEPT_CALLS, KEYSPACE_CALLS } from "../arguments/admin-calls.js";
+import { ADMIN_CALLS, RETAINED_DATA_CALLS, KEYSPACE_CALLS } from "../arguments/admin-calls.js";
 import { withChecks } from "../arguments/signature.js";
 import { encodeBound, encodeRange, type Key } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
@@ -30,7 +30,7 @@ import { keyspaceCalls, type KeyspaceAdmin } from "./keyspaces.js";
 import type { PdClient } from "./pd-client.js";
 import { checkWeights } from "./weights.js";
 import { restoreCalls, type RestoreAdmin } from "./restore.js";
-import { createStoreKept, type StoreKept } from "./retained-data.js";
+import { createRetainedDataCalls, type StoreKept } from "./retained-data.js";
 
 /** Who asks for a change: recorded with every operation. */
 export type Origin = "operator" | "user";
@@ -62,7 +62,7 @@ export interface OperationRequest {
   readonly reason?: string;
 }
 
-/** Where a member of PD stands: a learner or not yet added, a voter, or on its way out. */
+/** The state of a PD member: a learner or not yet added, a voter, or being removed. */
 export type PdMemberState = "joining" | "member" | "removing";
 
 export interface PdMemberInfo {
@@ -79,17 +79,17 @@ export interface PdMemberInfo {
   readonly featureLevel: number;
 }
 
-/** Regions of a restarted store that do not take part until it is sure that its disk is no older image. */
+/** The regions of a restarted store that stay out of raft until the stale-disk check shows that its disk was not rolled back. */
 export interface StoreWait {
   readonly storeId: number;
   readonly regions: number;
-  /** Whose answers they wait for; PD could tell as well. */
+  /** The stores whose confirmation is missing. PD can confirm instead. */
   readonly missingStores: readonly number[];
 }
 
 /** Calls fail with PD's error (NOT_FOUND, OPERATION_REFUSED, ...) or with DEADLINE_EXCEEDED. */
 export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
-  /** The etcds that this cluster serves. */
+  /** Manages keyspaces: the virtual etcd clusters that this cluster serves. */
   readonly keyspaces: KeyspaceAdmin;
   clusterInfo(options?: CallOptions): Promise<ClusterInfoResponse>;
   /** Changes the fields given; returns all of the configuration. */
@@ -116,8 +116,8 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** Ends {@link Admin.evictLeaders} at once. */
   releaseLeaders(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
   /**
-   * Lays labels (zone, rack, host) over those that a store registers with; they win, also after its restarts. An empty value takes one away
-   * again. Rejects with NOT_FOUND, OPERATION_REFUSED (a tombstone), INVALID_ARGUMENT (a label without a name).
+   * Overrides the labels (zone, rack, host) that a store registers with, also across its restarts. An empty value removes an override. Rejects with
+   * NOT_FOUND, OPERATION_REFUSED (a tombstone), INVALID_ARGUMENT (a label without a name).
    */
   setStoreLabels(
     storeId: number,
@@ -167,19 +167,19 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
     options?: ChangeOptions & { readonly into?: number | undefined },
   ): Promise<AddOperationResponse>;
   cancelOperation(operationId: number, options?: ChangeOptions): Promise<Operation | null>;
-  /** Asks a store, not PD, which of its regions are held back. `address`: `host:port` at which clients reach it. */
+  /** Asks a store directly how many of its regions wait for the stale-disk check. `address` is its client `host:port`. */
   storeWait(address: string, options?: CallOptions): Promise<StoreWait>;
   /**
-   * Lets the regions of a store take part without that proof. If its disk is an older image, acknowledged writes may be lost: only for a store
-   * whose disk is known to be the newest, where PD and the stores that it waits for cannot be brought back. Returns what waited until then.
+   * Skips a store's stale-disk check. If its disk was rolled back, acknowledged writes may be lost: use this only if the disk is known to be current,
+   * and neither PD nor the missing stores can be brought back. Returns what was waiting.
    */
   endStoreWait(address: string, storeId: number, options?: ChangeOptions): Promise<StoreWait>;
-  /** What the store at `host:port` keeps of replicas that ended on it; PD is not asked. */
+  /** The data of removed replicas that the store at `host:port` still retains. Works without PD. */
   keptOn(address: string): StoreKept;
   /**
-   * Says what the stores know, for a PD that has lost its records, and with `preview: false` makes it PD's records. `incomplete`: also while stores are
-   * silent or ranges have no leader. `since`: of the loss that a preview showed. Rejects with OPERATION_REFUSED where PD has its records, or where
-   * something contradicts itself.
+   * For a PD that has lost its metadata: returns what the stores report, and with `preview: false` rebuilds the metadata from it. `incomplete` allows
+   * that while stores are unreachable or ranges have no leader. `since` identifies the loss that a preview showed. Rejects with OPERATION_REFUSED if PD
+   * has its metadata, or the reports conflict.
    */
   rebuildRecords(
     options: CallOptions & { readonly preview: boolean; readonly incomplete?: boolean; readonly since?: number },
@@ -199,14 +199,14 @@ const REGION_LIMIT = 10_000;
 /** After a split PD knows one half before the other, whose leader has yet to be elected. */
 const GAP = { pauseMs: 50, limitMs: 2_000 } as const;
 
-/** A field that every answer of this kind has. */
+/** Unwraps a required field of a response. */
 function present<T>(value: T | null, path: string): T {
   if (value === null) throw new RheaError("INTERNAL", `${path}: PD's response is empty`);
   return value;
 }
 
-/** Fills in the default time of a call. */
-type Within = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
+/** Fills in a call's default timeout. */
+type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
 
 const originOf = (options: ChangeOptions | undefined): Origin => options?.origin ?? "user";
 
@@ -228,7 +228,7 @@ function memberInfo(member: PdMember): PdMemberInfo {
   };
 }
 
-/** Makes the administration on top of a PD client. `timeoutMs`: default time per call. `net`: the way to stores. */
+/** Creates the admin API. `timeoutMs` is the default for each call; `net` is for the calls that go directly to stores. */
 export function createAdminCalls(
   pd: PdClient,
   timeoutMs: number,
@@ -236,16 +236,16 @@ export function createAdminCalls(
 ): Admin {
   const { net, scheduler } = environment;
   const { header } = pd;
-  const within: Within = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
+  const withTimeout: WithTimeout = (options) => ({ timeoutMs: timeoutOf(options, timeoutMs), signal: options?.signal });
   const admin: Admin = {
-    ...storeCalls(pd, within),
-    ...regionCalls(pd, within, scheduler),
-    ...guestCalls(pd, within),
+    ...storeCalls(pd, withTimeout),
+    ...regionCalls(pd, withTimeout, scheduler),
+    ...guestCalls(pd, withTimeout),
     ...recoveryCalls({ pd, scheduler, net, clock: environment.clock, timeoutMs }),
-    ...restoreCalls(pd, within),
-    keyspaces: withChecks(keyspaceCalls(pd, within, environment), KEYSPACE_CALLS),
+    ...restoreCalls(pd, withTimeout),
+    keyspaces: withChecks(keyspaceCalls(pd, withTimeout, environment), KEYSPACE_CALLS),
     async clusterInfo(options) {
-      const info = await pd.call(PdMethods.ClusterInfo, { header }, within(options));
+      const info = await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options));
       pd.learn(info.members.map(({ address }) => address));
       return info;
     },
@@ -253,32 +253,32 @@ export function createAdminCalls(
       const [wrong] = numbersOutOfRange(config);
       if (wrong !== undefined) throw new RheaError("INVALID_ARGUMENT", wrong.message);
       const users = (config.users?.list ?? []).map((user) => [`user ${user.name ?? ""}`, user] as const);
-      await checkWeights(pd, users, within(options));
-      const answer = await pd.call(PdMethods.SetClusterConfig, { header, config }, within(options));
-      return present(answer.config, PdMethods.SetClusterConfig.path);
+      await checkWeights(pd, users, withTimeout(options));
+      const response = await pd.call(PdMethods.SetClusterConfig, { header, config }, withTimeout(options));
+      return present(response.config, PdMethods.SetClusterConfig.path);
     },
     async members(options) {
-      const { members } = await pd.call(PdMethods.GetMembers, { header }, within(options));
+      const { members } = await pd.call(PdMethods.GetMembers, { header }, withTimeout(options));
       pd.learn(members.map(({ address }) => address));
       return members.map(memberInfo);
     },
     async removeMember(name, options) {
-      await pd.call(PdMethods.RemoveMember, { header, name, origin: originOf(options) }, within(options));
+      await pd.call(PdMethods.RemoveMember, { header, name, origin: originOf(options) }, withTimeout(options));
     },
     async transferPdLeader(name, options) {
-      await pd.call(PdMethods.TransferPdLeader, { header, name, origin: originOf(options) }, within(options));
+      await pd.call(PdMethods.TransferPdLeader, { header, name, origin: originOf(options) }, withTimeout(options));
     },
     async rebuildRecords({ preview, incomplete = false, since = 0, ...options }) {
       const request = { header, preview, incomplete, since, origin: "user" };
-      return pd.call(PdMethods.RebuildRecords, request, within(options));
+      return pd.call(PdMethods.RebuildRecords, request, withTimeout(options));
     },
     storeWait: (address, options) =>
-      pd.callAt(address, RaftMethods.EndWait, { clusterId: header.clusterId }, within(options)),
+      pd.callAt(address, RaftMethods.EndWait, { clusterId: header.clusterId }, withTimeout(options)),
     endStoreWait(address, storeId, options) {
       const request = { clusterId: header.clusterId, storeId, origin: originOf(options) };
-      return pd.callAt(address, RaftMethods.EndWait, request, within(options));
+      return pd.callAt(address, RaftMethods.EndWait, request, withTimeout(options));
     },
-    keptOn: (address) => withChecks(createStoreKept(net, address, timeoutMs, header), KEPT_CALLS),
+    keptOn: (address) => withChecks(createRetainedDataCalls(net, address, timeoutMs, header), RETAINED_DATA_CALLS),
     compareRegion: (regionId, options) =>
       compareRegion(pd, scheduler, regionId, options?.timeoutMs ?? COMPARE_TIMEOUT_MS),
     close: () => pd.close(),
@@ -286,18 +286,18 @@ export function createAdminCalls(
   return withChecks(admin, ADMIN_CALLS);
 }
 
-function storeCalls(pd: PdClient, within: Within) {
+function storeCalls(pd: PdClient, withTimeout: WithTimeout) {
   const { header } = pd;
   const about = (storeId: number, options?: ChangeOptions) => ({ header, storeId, origin: originOf(options) });
   const change = async <Init, Request>(
     method: Method<Init, StoreResponseInit, Request, StoreResponse>,
     request: Init,
     options?: CallOptions,
-  ) => present((await pd.call(method, request, within(options))).store, method.path);
+  ) => present((await pd.call(method, request, withTimeout(options))).store, method.path);
   return {
     async stores(options) {
       const includeTombstones = options?.includeTombstones ?? false;
-      return (await pd.call(PdMethods.GetStores, { header, includeTombstones }, within(options))).stores;
+      return (await pd.call(PdMethods.GetStores, { header, includeTombstones }, withTimeout(options))).stores;
     },
     drainStore: (id, options) => change(PdMethods.DrainStore, about(id, options), options),
     cancelDrain: (id, options) => change(PdMethods.CancelDrain, about(id, options), options),
@@ -315,7 +315,7 @@ function storeCalls(pd: PdClient, within: Within) {
   } satisfies Partial<Admin>;
 }
 
-function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
+function regionCalls(pd: PdClient, withTimeout: WithTimeout, scheduler: Scheduler) {
   const { header } = pd;
   return {
     async regions(options) {
@@ -325,26 +325,30 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
         const { start, end } = encodeRange({ prefix, start: startKey, end: endKey });
         [request.startKey, request.endKey] = [fromLatin1(start), fromLatin1(end)];
       }
-      const call = within(options);
+      const call = withTimeout(options);
       for (let waitedMs = 0; ; waitedMs += GAP.pauseMs) {
-        const answer = await pd.call(PdMethods.ScanRegions, request, { ...call, timeoutMs: call.timeoutMs - waitedMs });
-        const first = answer.routes[0]?.region?.startKey;
+        const response = await pd.call(PdMethods.ScanRegions, request, {
+          ...call,
+          timeoutMs: call.timeoutMs - waitedMs,
+        });
+        const first = response.routes[0]?.region?.startKey;
         const isCovered = first !== undefined && Buffer.compare(first, request.startKey) <= 0;
         if (isCovered || withHealth || waitedMs + GAP.pauseMs > Math.min(GAP.limitMs, call.timeoutMs / 2))
-          return answer;
+          return response;
         await sleep(scheduler, GAP.pauseMs);
       }
     },
     async operations(options) {
       const { includeFinished = false, regionId = 0, operationId = 0, limit = 0 } = options ?? {};
       const request = { header, includeFinished, regionId, operationId, limit };
-      return (await pd.call(PdMethods.ListOperations, request, within(options))).operations;
+      return (await pd.call(PdMethods.ListOperations, request, withTimeout(options))).operations;
     },
     async addOperation(wanted, options) {
       const { kind, regionId, storeId = 0, fromStoreId = 0, peerId = 0, origin = "user", reason = "" } = wanted;
       const [splitKey = encodeBound(undefined), ...furtherSplitKeys] = [wanted.splitKey].flat().map(encodeBound);
       // An older PD would split at the first key alone, and report success.
-      const info = furtherSplitKeys.length > 0 && (await pd.call(PdMethods.ClusterInfo, { header }, within(options)));
+      const info =
+        furtherSplitKeys.length > 0 && (await pd.call(PdMethods.ClusterInfo, { header }, withTimeout(options)));
       if (info !== false && info.featureLevel < SEVERAL_CHILDREN_LEVEL) {
         const why = "cannot split at several keys until all stores and PD members are upgraded: give one key at a time";
         throw new RheaError("OPERATION_REFUSED", `region ${regionId}: ${why}`, { details: { regionId } });
@@ -362,7 +366,7 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
         reason,
         targetRegionId: wanted.targetRegionId ?? 0,
       };
-      return pd.call(PdMethods.AddOperation, request, within(options));
+      return pd.call(PdMethods.AddOperation, request, withTimeout(options));
     },
     async merge(regionId, options) {
       const request = {
@@ -372,11 +376,11 @@ function regionCalls(pd: PdClient, within: Within, scheduler: Scheduler) {
         targetRegionId: options?.into ?? 0,
         origin: originOf(options),
       };
-      return pd.call(PdMethods.AddOperation, request, within(options));
+      return pd.call(PdMethods.AddOperation, request, withTimeout(options));
     },
     async cancelOperation(operationId, options) {
       const request = { header, operationId, origin: originOf(options) };
-      return (await pd.call(PdMethods.CancelOperation, request, within(options))).operation;
+      return (await pd.call(PdMethods.CancelOperation, request, withTimeout(options))).operation;
     },
   } satisfies Partial<Admin>;
 }

@@ -1,4 +1,4 @@
-/** Asks the store that leads a region to compare its replicas; looks for another leader while there is a reason to. */
+/** The consistency check behind `admin.compareRegion`: asks the region's leader to compare its replicas, and retries across leader changes. */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { PdMethods, VerifyMethods } from "@rhea/proto";
 import type { PdClient } from "./pd-client.js";
@@ -16,11 +16,11 @@ export interface ComparedReplica {
 export interface RegionComparison {
   readonly regionId: number;
   /**
-   * `equal`: those that were compared are. `replaced`: a quorum agrees, and the odd replicas are out of service until PD has made new ones.
-   * `disputed`: they differ and no quorum agrees, so nothing was done.
+   * `equal`: all compared replicas match. `replaced`: a quorum matches, and the divergent replicas are out of service until PD replaces them.
+   * `disputed`: no quorum matches, so nothing was done.
    */
   readonly verdict: "equal" | "replaced" | "disputed";
-  /** Place in the region's log at which they were compared. */
+  /** The log index at which they were compared. */
   readonly index: number;
   /** Rows and their bytes, sessions of clients among them. */
   readonly rows: number;
@@ -30,9 +30,9 @@ export interface RegionComparison {
 
 /** Time between two attempts, ms. */
 const PAUSE_MS = 250;
-/** Attempts at a leader that stays one until the end. */
+/** An attempt fails if the leader changes during the comparison. */
 const ATTEMPTS = 40;
-/** For one question to PD, ms. */
+/** Timeout of one route lookup. */
 const ROUTE_TIMEOUT_MS = 10_000;
 
 /** Compares one region. `timeoutMs`: for one comparison, which reads all of the region on every replica. */
@@ -49,12 +49,12 @@ export async function compareRegion(
         throw new RheaError("LEADER_NOT_AVAILABLE", `region ${regionId}: PD knows no leader for it`);
       }
       const request = { clusterId: pd.header.clusterId, regionId };
-      // The words are those of proto/rhea/verify.proto.
+      // proto/rhea/verify.proto defines the values of the string fields.
       return (await pd.callAt(address, VerifyMethods.Compare, request, { timeoutMs })) as RegionComparison;
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      const mayPass = error.retryable || error.details.retryAfterMs !== undefined;
-      if (!mayPass || attempt >= ATTEMPTS) throw error;
+      const isRetryable = error.retryable || error.details.retryAfterMs !== undefined;
+      if (!isRetryable || attempt >= ATTEMPTS) throw error;
     }
     await sleep(scheduler, PAUSE_MS);
   }

@@ -62,18 +62,23 @@ function guestOf({ guest, state, problem, stores, connectedStores, regions, feat
 
 export function guestCalls(
   pd: PdClient,
-  within: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
+  withTimeout: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
 ): GuestAdmin {
   const { header } = pd;
   return {
-    guests: async (options) => (await pd.call(PdMethods.ListGuests, { header }, within(options))).guests.map(guestOf),
+    guests: async (options) =>
+      (await pd.call(PdMethods.ListGuests, { header }, withTimeout(options))).guests.map(guestOf),
     async addGuest({ clusterId, name = "", authorities = "", hasData, origin = "user" }, options) {
       const request = { header, guestId: requireId(clusterId), name, authorities, hasData: hasData ?? null, origin };
-      await pd.call(PdMethods.AddGuest, request, within(options));
+      await pd.call(PdMethods.AddGuest, request, withTimeout(options));
     },
     async removeGuest(clusterId, options) {
       const { force = false, origin = "user" } = options ?? {};
-      await pd.call(PdMethods.RemoveGuest, { header, guestId: requireId(clusterId), force, origin }, within(options));
+      await pd.call(
+        PdMethods.RemoveGuest,
+        { header, guestId: requireId(clusterId), force, origin },
+        withTimeout(options),
+      );
     },
   };
 }

@@ -19,8 +19,8 @@ describe("calls that manage keyspaces", () => {
         throw new RheaError("DEADLINE_EXCEEDED", "frozen");
       },
     } as unknown as PdClient;
-    const means = { clock: time.clock, scheduler: time.scheduler, rng: { ...createRandom(1), int: () => 0 } };
-    const calls = keyspaceCalls(pd, () => ({ timeoutMs: 10_000 }), means);
+    const dependencies = { clock: time.clock, scheduler: time.scheduler, rng: { ...createRandom(1), int: () => 0 } };
+    const calls = keyspaceCalls(pd, () => ({ timeoutMs: 10_000 }), dependencies);
     for (let count = 0; count < 2; count++) await time.finish(calls.describe("k"));
     assert.deepEqual(asked, ["a", "b", "c", "c"]);
   });

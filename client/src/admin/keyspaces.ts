@@ -1,4 +1,4 @@
-/** Managing keyspaces. Any store takes these calls and hands them to the keyspace's leader. Each can be repeated without harm. */
+/** Admin calls for keyspaces (virtual etcd clusters, one region each). Any store forwards them to the keyspace's leader. All are idempotent. */
 import { RheaError, drawClusterId, fromLatin1, sleep, toLatin1, type Environment } from "@rhea/common";
 import {
   ALL_KEYSPACES,
@@ -27,9 +27,9 @@ export interface KeyspaceRef {
 /** What a keyspace is created with. */
 export interface NewKeyspace {
   readonly settings?: KeyspaceSettingsInit | undefined;
-  /** Who manages it; shown to all who look at it. */
+  /** Who manages it; returned by `describe`. */
   readonly owner?: string | undefined;
-  /** It serves nobody until {@link KeyspaceAdmin.open}. */
+  /** It rejects clients until {@link KeyspaceAdmin.open}. */
   readonly forLoading?: boolean | undefined;
 }
 
@@ -49,7 +49,7 @@ export interface KeyspaceAdmin {
   names(options?: CallOptions): Promise<string[]>;
   /** Rejects with NOT_FOUND. */
   configure(keyspace: KeyspaceRef, change: KeyspaceChange, options?: CallOptions): Promise<KeyspaceInfo>;
-  /** Resolves when it serves nobody any more; its rows go in the background. One that is gone already is fine. */
+  /** Resolves when the keyspace has stopped serving; its rows are deleted in the background. Succeeds if it does not exist. */
   delete(keyspace: KeyspaceRef, options?: CallOptions): Promise<void>;
   /**
    * Adds encoded etcd `LeaseGrantRequest`s and `KeyValue`s, under 2 MiB and 1,024 together, to one that is loading. A key's lease must be there before it or
@@ -68,26 +68,29 @@ export interface KeyspaceAdmin {
   open(keyspace: KeyspaceRef, revision: number, options?: CallOptions): Promise<KeyspaceInfo>;
 }
 
-/** One store gets so long before the next is asked. Within the usual 10 s, a third has its turn. */
+/** Timeout per store. The default 10 s of a call then reach a third store. */
 const ATTEMPT_MS = 4_000;
 const PAUSE_MS = 200;
 const REGIONS_PER_PAGE = 10_000;
 
-type Within = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
-type Means = Pick<Environment, "scheduler" | "rng" | "clock">;
+type WithTimeout = (options: CallOptions | undefined) => CallOptions & { timeoutMs: number };
+type Dependencies = Pick<Environment, "scheduler" | "rng" | "clock">;
 
-export function keyspaceCalls(pd: PdClient, within: Within, means: Means): KeyspaceAdmin {
+export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependencies: Dependencies): KeyspaceAdmin {
   const last = { address: "" };
   const manage = (request: ManageKeyspaceRequestInit, options: CallOptions | undefined) =>
-    askAnyStore(pd, { ...means, last }, request, within(options));
+    callAnyStore(pd, { ...dependencies, last }, request, withTimeout(options));
   return {
     create: (name, keyspace, options) =>
-      manage({ ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: drawClusterId(means.rng) }, options),
+      manage(
+        { ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: drawClusterId(dependencies.rng) },
+        options,
+      ),
     async describe(name, options) {
       const info = await manage({ name }, options);
       return info.state === KeyspaceState.KEYSPACE_ABSENT ? undefined : info;
     },
-    names: (options) => listNames(pd, within(options)),
+    names: (options) => listNames(pd, withTimeout(options)),
     configure: ({ name, id }, { owner, ...settings }, options) =>
       manage({ name, id, action: KeyspaceAction.KEYSPACE_CONFIGURE, settings, owner }, options),
     async delete({ name, id }, options) {
@@ -103,7 +106,7 @@ export function keyspaceCalls(pd: PdClient, within: Within, means: Means): Keysp
   };
 }
 
-async function listNames(pd: PdClient, options: ReturnType<Within>): Promise<string[]> {
+async function listNames(pd: PdClient, options: ReturnType<WithTimeout>): Promise<string[]> {
   const names: string[] = [];
   const request = { header: pd.header, endKey: fromLatin1(ALL_KEYSPACES.end), limit: REGIONS_PER_PAGE };
   for (let from: string = ALL_KEYSPACES.start; from !== "" && from < ALL_KEYSPACES.end;) {
@@ -115,25 +118,25 @@ async function listNames(pd: PdClient, options: ReturnType<Within>): Promise<str
   return names.sort();
 }
 
-/** Begins with the one that has answered last: a restore makes hundreds of calls, and must not wait for a frozen store again and again. */
-async function askAnyStore(
+/** Starts with the store that responded last: a restore makes hundreds of calls, and must not wait for a hung store each time. */
+async function callAnyStore(
   pd: PdClient,
-  { scheduler, rng, clock, last }: Means & { readonly last: { address: string } },
+  { scheduler, rng, clock, last }: Dependencies & { readonly last: { address: string } },
   request: ManageKeyspaceRequestInit,
-  options: ReturnType<Within>,
+  options: ReturnType<WithTimeout>,
 ): Promise<KeyspaceInfo> {
-  const flaw = flawOfKeyspaceName(request.name ?? "");
-  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+  const problem = flawOfKeyspaceName(request.name ?? "");
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const endMs = clock.monotonicMs() + options.timeoutMs;
   await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
   const all = stores.flatMap(({ store }) => store ?? []);
   const up = all.filter(({ state }) => state === StoreState.STORE_UP);
-  const asked = up.length > 0 ? up : all;
+  const candidates = up.length > 0 ? up : all;
   const named = { ...request, clusterId: pd.header.clusterId };
-  const known = asked.findIndex(({ address }) => address === last.address);
-  for (let turn = known >= 0 ? known : rng.int(Math.max(1, asked.length)); ; turn++) {
-    const store = asked[turn % asked.length];
+  const known = candidates.findIndex(({ address }) => address === last.address);
+  for (let attempt = known >= 0 ? known : rng.int(Math.max(1, candidates.length)); ; attempt++) {
+    const store = candidates[attempt % candidates.length];
     if (store === undefined) throw new RheaError("UNAVAILABLE", "the cluster has no store yet; retry when one is up");
     try {
       const timeoutMs = Math.max(1, Math.min(ATTEMPT_MS, endMs - clock.monotonicMs()));
@@ -143,8 +146,8 @@ async function askAnyStore(
     } catch (thrown) {
       last.address = "";
       const error = RheaError.from(thrown);
-      const mayPass = error.retryable || error.code === "DEADLINE_EXCEEDED";
-      if (!mayPass || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;
+      const isRetryable = error.retryable || error.code === "DEADLINE_EXCEEDED";
+      if (!isRetryable || clock.monotonicMs() + PAUSE_MS >= endMs) throw error;
     }
     await sleep(scheduler, PAUSE_MS);
   }

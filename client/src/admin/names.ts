@@ -1,7 +1,7 @@
-/** Words for the numbers of the wire, as tools print them. */
+/** Display names for protobuf enum values, as tools print them. */
 import { PeerRole, StepKind, StoreState } from "@rhea/proto";
 
-function words(numbers: Readonly<Record<string, number>>, prefix: string): ReadonlyMap<number, string> {
+function enumNames(numbers: Readonly<Record<string, number>>, prefix: string): ReadonlyMap<number, string> {
   return new Map(
     Object.entries(numbers).map(([name, number]) => [
       number,
@@ -10,9 +10,9 @@ function words(numbers: Readonly<Record<string, number>>, prefix: string): Reado
   );
 }
 
-const STORE_STATES = words(StoreState, "STORE_");
-const PEER_ROLES = words(PeerRole, "");
-const STEP_KINDS = words(StepKind, "STEP_");
+const STORE_STATES = enumNames(StoreState, "STORE_");
+const PEER_ROLES = enumNames(PeerRole, "");
+const STEP_KINDS = enumNames(StepKind, "STEP_");
 
 /** `up`, `disconnected`, `down`, `draining` or `tombstone`. */
 export function storeStateName(state: number): string {

@@ -1,6 +1,5 @@
 /**
- * Unary calls to PD: finds the member that leads, follows its hints and repeats within a deadline what can be repeated. Callers are the
- * administration, the router for routes, and timestamps.
+ * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router and timestamps.
  */
 import { isOfStranger, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
@@ -8,7 +7,7 @@ import { OPENING_MS, backoffMs, type ClientEnvironment } from "../environment.js
 import type { KnownCluster } from "../known-cluster.js";
 import type { CallOptions } from "../options.js";
 
-/** Longest time for one attempt: a member that hangs is left for the next one. */
+/** Timeout of one attempt, after which the next member is tried. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 300;
@@ -37,9 +36,9 @@ export class PdClient {
   }
 
   /**
-   * Calls the leading member. Repeats on broken connections, changes of leader and whatever else PD says is worth repeating; all of PD's
-   * calls are idempotent. An address where another cluster answers, or something that is no PD, is passed over. Rejects with PD's error,
-   * CLUSTER_MISMATCH when there are only such addresses, or DEADLINE_EXCEEDED naming what was tried.
+   * Calls PD's leader, and retries on broken connections, leader changes and retryable errors; all of PD's calls are idempotent. An address that
+   * belongs to another cluster or service is skipped. Rejects with PD's error, CLUSTER_MISMATCH if there are only such addresses, or DEADLINE_EXCEEDED
+   * naming what was tried.
    */
   call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
@@ -60,7 +59,7 @@ export class PdClient {
     }
     const { clock } = this.#env;
     const deadlineMs = clock.monotonicMs() + options.timeoutMs;
-    const strangers = new Map<string, RheaError>();
+    const foreignServers = new Map<string, RheaError>();
     let last: RheaError | undefined;
     for (let attempt = 1; ; attempt++) {
       if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
@@ -74,24 +73,24 @@ export class PdClient {
         };
         if (this.header.clusterId === 0) {
           const { clusterId } = await channel.unary(PdMethods.ClusterInfo, { header: this.header }, limits);
-          this.header.meet(clusterId, "PD");
+          this.header.observe(clusterId, "PD");
         }
-        const answer = await work(channel, limits);
+        const response = await work(channel, limits);
         this.#openedMs.delete(channel);
-        return answer;
+        return response;
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (options.signal?.aborted === true) throw error;
-        if (isOfStranger(error)) strangers.set(address, error);
+        if (isOfStranger(error)) foreignServers.set(address, error);
         else if (!this.#isRepeatable(error)) throw error;
-        if (this.#addresses.every((one) => strangers.has(one))) throw this.#onlyStrangers(path, strangers);
+        if (this.#addresses.every((one) => foreignServers.has(one))) throw this.#noPdError(path, foreignServers);
         // An attempt that our own deadline cut short says less than the one before it.
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
         const isHint = this.#follow(error, address);
         const leftMs = deadlineMs - clock.monotonicMs();
         const pauseMs =
           isHint && attempt < 4 ? 0 : backoffMs(this.#env.rng, attempt - 1, MIN_BACKOFF_MS, MAX_BACKOFF_MS);
-        if (leftMs <= pauseMs) throw this.#outOfTime(path, options.timeoutMs, attempt, last);
+        if (leftMs <= pauseMs) throw this.#timeoutError(path, options.timeoutMs, attempt, last);
         if (pauseMs > 0) await sleep(this.#env.scheduler, pauseMs);
       }
     }
@@ -107,7 +106,7 @@ export class PdClient {
     return this.#channel(address).unary(method, request, { timeoutMs, ...(signal === undefined ? {} : { signal }) });
   }
 
-  /** Takes in where PD's members are, for when the ones that it was given are gone. */
+  /** Adds member addresses, in case the configured ones disappear. */
   learn(addresses: readonly string[]): void {
     for (const address of addresses) {
       if (address !== "" && !this.#addresses.includes(address)) this.#addresses.push(address);
@@ -132,7 +131,7 @@ export class PdClient {
   }
 
   #isRepeatable(error: RheaError): boolean {
-    // PD says it of the region and the key that it was asked about, which no repetition changes.
+    // PD returns this about the request's own region and key, so a retry cannot help.
     if (error.code === "KEY_NOT_IN_REGION") return false;
     return error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
   }
@@ -146,13 +145,13 @@ export class PdClient {
         this.#channels.get(from)?.close();
         this.#channels.delete(from);
       }
-      this.#leave(from);
+      this.#advanceFrom(from);
       return false;
     }
     if (error.code !== "PD_NOT_LEADER") return false;
     const hint = error.details.leader?.address;
     if (hint === undefined || hint === from) {
-      this.#leave(from);
+      this.#advanceFrom(from);
       return false;
     }
     let index = this.#addresses.indexOf(hint);
@@ -161,22 +160,22 @@ export class PdClient {
     return true;
   }
 
-  /** Only the first of the calls that fail there moves on: a step for each could lead all round, and back to the same member. */
-  #leave(address: string): void {
+  /** Only the first call that fails at an address advances: if each did, concurrent calls could wrap around to the same member. */
+  #advanceFrom(address: string): void {
     if (this.#addresses[this.#leader] === address) this.#leader = (this.#leader + 1) % this.#addresses.length;
   }
 
-  /** Such a channel stays: when many clients come at once, each handshake that is begun anew makes all the others slower. */
+  /** A channel that is still connecting is kept: when many clients connect at once, restarting handshakes slows all of them. */
   #isOpening(address: string): boolean {
     const channel = this.#channels.get(address);
     const openedMs = channel && this.#openedMs.get(channel);
     return openedMs !== undefined && this.#env.clock.monotonicMs() < openedMs + OPENING_MS;
   }
 
-  #onlyStrangers(path: string, strangers: ReadonlyMap<string, RheaError>): RheaError {
-    const errors = [...strangers.values()];
+  #noPdError(path: string, foreignServers: ReadonlyMap<string, RheaError>): RheaError {
+    const errors = [...foreignServers.values()];
     const mismatch = errors.find(({ code }) => code === "CLUSTER_MISMATCH");
-    const said = [...strangers].map(([address, { message }]) => `${address}: ${message}`).join("; ");
+    const said = [...foreignServers].map(([address, { message }]) => `${address}: ${message}`).join("; ");
     const advice =
       mismatch === undefined ? ": check that this is PD's address, and that PD is not an older version" : "";
     return new RheaError(mismatch?.code ?? "VERSION_UNSUPPORTED", `${path}: ${said}${advice}`, {
@@ -184,7 +183,7 @@ export class PdClient {
     });
   }
 
-  #outOfTime(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
+  #timeoutError(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
     const isSilent = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
     const outcome = isSilent ? "no answer from PD" : "not accepted by PD";
     return new RheaError(

@@ -18,18 +18,18 @@ export interface RestoreAdmin {
 
 export function restoreCalls(
   pd: PdClient,
-  within: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
+  withTimeout: (options: CallOptions | undefined) => CallOptions & { timeoutMs: number },
 ): RestoreAdmin {
   const { header } = pd;
   return {
     async beginRestore(backup, options) {
-      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force }, within(options));
+      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force }, withTimeout(options));
     },
     async endRestore(backup, options) {
-      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force, end: true }, within(options));
+      await pd.call(PdMethods.SetRestore, { header, backup, force: options?.force, end: true }, withTimeout(options));
     },
     async raiseTimestamps(physicalMs, options) {
-      await pd.call(PdMethods.RaiseTimestamps, { header, physicalMs }, within(options));
+      await pd.call(PdMethods.RaiseTimestamps, { header, physicalMs }, withTimeout(options));
     },
   };
 }

@@ -1,11 +1,11 @@
-/** What single stores keep of replicas that ended on them: asked of the store itself, so PD may be away. */
+/** Admin calls for retained data: the rows of removed replicas that a store has not deleted yet. They go directly to the store, so they work without PD. */
 import { RheaError, errorFromWire, type Net, type RpcChannel } from "@rhea/common";
 import { KvMethods, type KeptRange, type KeptRequestInit, type KeptRow, type KeptRowsRequestInit } from "@rhea/proto";
 
-/** Kept data of one store. Calls reject with the store's error (NOT_FOUND), UNAVAILABLE or DEADLINE_EXCEEDED. */
+/** One store's retained data: the rows of its removed replicas. Calls reject with the store's error (NOT_FOUND), UNAVAILABLE or DEADLINE_EXCEEDED. */
 export interface StoreKept {
   list(): Promise<KeptRange[]>;
-  /** Keeps data for `ms` from now on; absent: until they are dropped. */
+  /** Retains the data for `ms` from now; by default until it is dropped. */
   keep(id: number, ms?: number): Promise<void>;
   /** Clears data at once. */
   drop(id: number): Promise<void>;
@@ -15,7 +15,7 @@ export interface StoreKept {
 }
 
 /** Makes the calls to the store at `host:port`, which refuses them if it is of another cluster. */
-export function createStoreKept(
+export function createRetainedDataCalls(
   net: Net,
   address: string,
   timeoutMs: number,
@@ -41,10 +41,10 @@ async function* readRows(channel: RpcChannel, request: KeptRowsRequestInit): Asy
   const stream = channel.stream(KvMethods.KeptRows);
   const arrived: (readonly KeptRow[])[] = [];
   let outcome: RheaError | "whole" | undefined;
-  let onNews: (() => void) | undefined;
+  let onUpdate: (() => void) | undefined;
   const wake = (): void => {
-    onNews?.();
-    onNews = undefined;
+    onUpdate?.();
+    onUpdate = undefined;
   };
   stream.listen({
     onMessage: ({ rows, end, error }) => {
@@ -66,7 +66,7 @@ async function* readRows(channel: RpcChannel, request: KeptRowsRequestInit): Asy
       for (let rows = arrived.shift(); rows !== undefined; rows = arrived.shift()) yield rows;
       if (outcome === "whole") return;
       if (outcome !== undefined) throw outcome;
-      await new Promise<void>((resolve) => (onNews = resolve));
+      await new Promise<void>((resolve) => (onUpdate = resolve));
     }
   } finally {
     stream.close();

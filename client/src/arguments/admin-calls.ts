@@ -136,7 +136,7 @@ export const ADMIN_CALLS = {
   removeGuest: asyncCall({ clusterId: unchecked, options: change({ force: flag }) }),
 };
 
-export const KEPT_CALLS = {
+export const RETAINED_DATA_CALLS = {
   keep: asyncCall({ id: unsigned, ms: optional(quantity) }),
   drop: asyncCall({ id: unsigned }),
   rows: generatorCall({ id: unsigned }),

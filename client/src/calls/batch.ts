@@ -1,6 +1,6 @@
 /** Mixed operations in one call. */
 import { checkBatchOperation } from "../arguments/data-calls.js";
-import { encodeKey, ownBytes, type Key, type Value } from "../keys.js";
+import { encodeKey, copyBytes, type Key, type Value } from "../keys.js";
 import type { ReadOptions, WriteOptions } from "../options.js";
 import type { Sequence, SingleKeyCalls } from "./single-key.js";
 
@@ -48,9 +48,9 @@ function isRead(operation: BatchOperation): boolean {
   return READS.has(operation.type);
 }
 
-/** The operation with bytes of its own. */
+/** Copies the operation's buffers, which the caller may reuse. */
 function own(operation: BatchOperation): BatchOperation {
-  const fields = Object.entries(operation).map(([name, value]) => [name, ownBytes(value)] as const);
+  const fields = Object.entries(operation).map(([name, value]) => [name, copyBytes(value)] as const);
   return Object.fromEntries(fields) as unknown as BatchOperation;
 }
 

@@ -1,4 +1,4 @@
-/** What every call is made of: the sender, the router, defaults, and how commands are sealed and answers read. */
+/** What the data calls share: their dependencies, and helpers that submit an operation, encode its command and decode its result. */
 import { RheaError, type Clock, errorFromWire } from "@rhea/common";
 import {
   Command,
@@ -16,22 +16,22 @@ import type { Operation } from "../sending/operation.js";
 import type { Sender } from "../sending/sender.js";
 
 /** Shared by the calls of one client. */
-export interface Kit {
+export interface CallContext {
   readonly sender: Sender;
   readonly router: Router;
   readonly clock: Clock;
   readonly options: ClientOptions;
 }
 
-/** A command without its identity. */
+/** A command without the client id and sequence number that deduplicate it. */
 export type CommandBody = Omit<CommandInit, "clientId" | "seq" | "lowestOutstanding" | "issuedAt">;
 
-export function submit(kit: Kit, operation: Operation, options: CallOptions | undefined): void {
-  kit.sender.submit(operation, timeoutOf(options, kit.options.timeoutMs), options?.signal ?? undefined);
+export function submit(ctx: CallContext, operation: Operation, options: CallOptions | undefined): void {
+  ctx.sender.submit(operation, timeoutOf(options, ctx.options.timeoutMs), options?.signal ?? undefined);
 }
 
 /** Encodes a command with the operation's identity, giving it a fresh one if it has none. Throws BATCH_TOO_LARGE. */
-export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): void {
+export function encodeCommand(ctx: CallContext, operation: Operation, body: CommandBody): void {
   const keys = body.entries?.length ?? 0;
   const maxKeys = maxKeysOf(body.kind);
   if (keys > maxKeys)
@@ -41,13 +41,13 @@ export function sealCommand(kit: Kit, operation: Operation, body: CommandBody): 
     );
   let { identity } = operation;
   if (identity === undefined) {
-    const session = kit.sender.sessions.current(kit.clock.monotonicMs());
+    const session = ctx.sender.sessions.current(ctx.clock.monotonicMs());
     identity = {
       session,
       seq: session.begin(),
-      issuedAt: Math.floor(kit.clock.wallMs() + kit.sender.sessions.clockErrorMs),
+      issuedAt: Math.floor(ctx.clock.wallMs() + ctx.sender.sessions.clockErrorMs),
     };
-    operation.identity = identity; // from here on whoever ends the operation ends the seq
+    operation.identity = identity; // whoever settles the operation must now release the seq
   }
   const { session, seq, issuedAt } = identity;
   const init: CommandInit = {

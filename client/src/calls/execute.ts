@@ -1,9 +1,9 @@
-/** Calls of the procedures that the stores have loaded. */
+/** `execute`: calls a stored procedure, a JavaScript function that the stores have loaded. */
 import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
 import { CommandKind, flawOfCall } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
-import type { Kit } from "./call-context.js";
+import type { CallContext } from "./call-context.js";
 import { inOneRegion } from "./one-region.js";
 
 /** Which procedure to run, and on what. */
@@ -26,7 +26,7 @@ export interface ExecuteCalls {
   execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;
 }
 
-export function createExecuteCalls(kit: Kit): ExecuteCalls {
+export function createExecuteCalls(ctx: CallContext): ExecuteCalls {
   return {
     async execute(given, options) {
       const { name, version, keys, args = "" } = { ...given };
@@ -34,15 +34,15 @@ export function createExecuteCalls(kit: Kit): ExecuteCalls {
       if (!Array.isArray(keys)) throw new RheaError("INVALID_ARGUMENT", "execute: keys is no list");
       const entries = Array.from(keys, (key: Key) => ({ key: encodeKey(key) }));
       const [procedure, value] = [{ name, version }, encodeValue(args, "args")];
-      const flaw = flawOfCall(procedure, entries.length, value);
-      if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);
+      const problem = flawOfCall(procedure, entries.length, value);
+      if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${problem}`);
       const call = {
         name: "execute",
         keys: entries.map(({ key }) => toLatin1(key)),
         command: { kind: CommandKind.CMD_EXECUTE, procedure, entries, value },
         advice: "keep what belongs together in one key, or in one region",
       };
-      const result = await inOneRegion(kit, call, options);
+      const result = await inOneRegion(ctx, call, options);
       return result.value === null ? undefined : asBuffer(result.value).toString();
     },
   };

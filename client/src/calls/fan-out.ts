@@ -19,7 +19,7 @@ import type { KvResult } from "@rhea/proto";
 import { covers, coversRange, type Route } from "../routing/route.js";
 import type { CallOptions } from "../options.js";
 import { Operation, type Span } from "../sending/operation.js";
-import { sealCommand, submit, type CommandBody, type Kit } from "./call-context.js";
+import { encodeCommand, submit, type CommandBody, type CallContext } from "./call-context.js";
 
 /** What a piece of a call touches: one key, or a range. Latin-1. */
 export interface Piece {
@@ -50,24 +50,24 @@ export interface FanOutWork<P extends Piece> {
   readonly prefers?: Operation["prefers"];
   /** Pieces per part at most; default unlimited. Only for reads: a write is atomic per region. */
   readonly maxPieces?: number;
-  /** Cuts a range at a region's end. Absent for keys. */
-  readonly cut?: ((piece: P, start: string, end: string) => P) | undefined;
-  /** Takes one part's answer. Throwing fails the part. */
-  onAnswer(pieces: readonly P[], result: KvResult): void;
+  /** Clips a range to one region. Absent for keys. */
+  readonly clip?: ((piece: P, start: string, end: string) => P) | undefined;
+  /** Handles one part's response. Throwing fails the part. */
+  onResponse(pieces: readonly P[], result: KvResult): void;
 }
 
-/** Runs a call over all its regions. Resolves with the failed parts, when every part has ended. The first part of a read that fails comes first, and ends the others. */
+/** Runs a call on all its regions, and resolves with the failed parts once all have ended. A read's first failure cancels its other parts. */
 export function fanOut<P extends Piece>(
-  kit: Kit,
+  ctx: CallContext,
   pieces: readonly P[],
   work: FanOutWork<P>,
   options: CallOptions | undefined,
 ): Promise<PartFailure<P>[]> {
-  return new Promise((resolve) => new FanOut(kit, work, options, resolve).run(pieces));
+  return new Promise((resolve) => new FanOut(ctx, work, options, resolve).run(pieces));
 }
 
 class FanOut<P extends Piece> {
-  readonly #kit: Kit;
+  readonly #ctx: CallContext;
   readonly #work: FanOutWork<P>;
   readonly #options: CallOptions | undefined;
   readonly #finish: (failures: PartFailure<P>[]) => void;
@@ -76,12 +76,12 @@ class FanOut<P extends Piece> {
   #open = 0;
 
   constructor(
-    kit: Kit,
+    ctx: CallContext,
     work: FanOutWork<P>,
     options: CallOptions | undefined,
     finish: (failures: PartFailure<P>[]) => void,
   ) {
-    this.#kit = kit;
+    this.#ctx = ctx;
     this.#work = work;
     this.#options = options;
     this.#finish = finish;
@@ -89,10 +89,10 @@ class FanOut<P extends Piece> {
 
   run(pieces: readonly P[]): void {
     this.#open++;
-    const parts = partition(pieces, this.#kit, this.#work);
+    const parts = partition(pieces, this.#ctx, this.#work);
     try {
-      // For all parts before the first one leaves: else the limit would cut the call in two.
-      this.#kit.sender.requireRoom(parts.length);
+      // Check for all parts up front, so that the limit cannot reject half of a call.
+      this.#ctx.sender.requireCapacity(parts.length);
       for (const part of parts) this.#send(part, undefined, undefined);
     } catch (error) {
       this.#failures.push({ regionId: 0, pieces, maybeApplied: false, error: RheaError.from(error) });
@@ -104,9 +104,9 @@ class FanOut<P extends Piece> {
     if (--this.#open === 0) this.#finish(this.#failures);
   }
 
-  /** Divides a part anew by the regions known now. */
+  /** Splits a part again by the currently cached routes. */
   #distribute(pieces: readonly P[], parent: Operation): void {
-    const parts = partition(pieces, this.#kit, this.#work);
+    const parts = partition(pieces, this.#ctx, this.#work);
     const identity = parent.maybeApplied ? parent.identity : undefined;
     if (identity !== undefined) for (let i = 0; i < parts.length; i++) identity.session.share(identity.seq);
     if (parent.identity !== undefined) parent.identity.session.end(parent.identity.seq);
@@ -121,20 +121,20 @@ class FanOut<P extends Piece> {
     const operation: Operation = new Operation({
       name: this.#work.name,
       routeKey: first.start,
-      seal: command && ((sealed) => sealCommand(this.#kit, sealed, command(pieces))),
+      encode: command && ((pending) => encodeCommand(this.#ctx, pending, command(pieces))),
       read: read?.(pieces),
       isStale: this.#work.isStale ?? false,
       prefers: parent === undefined ? this.#work.prefers : parent.prefers,
       span: this.#span(pieces),
-      decode: (result) => this.#work.onAnswer(pieces, result),
+      decode: (result) => this.#work.onResponse(pieces, result),
       resolve: () => this.#close(),
       reject: (error) => this.#fail(pieces, operation, error),
     });
     operation.identity = identity;
     if (!operation.isWrite) this.#reads.push(operation);
     try {
-      if (parent === undefined) submit(this.#kit, operation, this.#options);
-      else this.#kit.sender.resubmit(operation, parent);
+      if (parent === undefined) submit(this.#ctx, operation, this.#options);
+      else this.#ctx.sender.resubmit(operation, parent);
     } catch (error) {
       identity?.session.end(identity.seq);
       this.#fail(pieces, operation, RheaError.from(error));
@@ -160,7 +160,7 @@ class FanOut<P extends Piece> {
     } else {
       const maybeApplied = operation.isWrite && (operation.maybeApplied || error.details.maybeApplied === true);
       this.#failures.push({ regionId: operation.route?.regionId ?? 0, pieces, maybeApplied, error });
-      for (const other of this.#reads.splice(0)) this.#kit.sender.cancel(other);
+      for (const other of this.#reads.splice(0)) this.#ctx.sender.cancel(other);
     }
     this.#close();
   }
@@ -170,8 +170,8 @@ function isWithin(route: Route, piece: Piece): boolean {
   return piece.end === undefined ? covers(route, piece.start) : coversRange(route, piece.start, piece.end);
 }
 
-/** Divides by the regions known now; what lies in no known region travels together until a lookup tells more. */
-function partition<P extends Piece>(pieces: readonly P[], kit: Kit, work: FanOutWork<P>): P[][] {
+/** Groups pieces by cached route. Pieces without a route form one part until a lookup completes. */
+function partition<P extends Piece>(pieces: readonly P[], ctx: CallContext, work: FanOutWork<P>): P[][] {
   const byRoute = new Map<Route | undefined, P[][]>();
   const add = (route: Route | undefined, piece: P): void => {
     const parts = byRoute.get(route);
@@ -184,8 +184,8 @@ function partition<P extends Piece>(pieces: readonly P[], kit: Kit, work: FanOut
     else parts.push([piece]);
   };
   for (const piece of pieces) {
-    if (piece.end === undefined || work.cut === undefined) add(kit.router.get(piece.start), piece);
-    else cutByRegion(piece, piece.end, kit, work.cut, add);
+    if (piece.end === undefined || work.clip === undefined) add(ctx.router.get(piece.start), piece);
+    else clipByRegion(piece, piece.end, ctx, work.clip, add);
   }
   // `flat` is several times slower.
   const all: P[][] = [];
@@ -193,21 +193,21 @@ function partition<P extends Piece>(pieces: readonly P[], kit: Kit, work: FanOut
   return all;
 }
 
-function cutByRegion<P extends Piece>(
+function clipByRegion<P extends Piece>(
   piece: P,
   end: string,
-  kit: Kit,
-  cut: (piece: P, start: string, end: string) => P,
+  ctx: CallContext,
+  clip: (piece: P, start: string, end: string) => P,
   add: (route: Route | undefined, piece: P) => void,
 ): void {
   let { start } = piece;
   for (;;) {
-    const route = kit.router.get(start);
+    const route = ctx.router.get(start);
     if (route === undefined || coversRange(route, start, end)) {
-      add(route, cut(piece, start, end));
+      add(route, clip(piece, start, end));
       return;
     }
-    add(route, cut(piece, start, route.end));
+    add(route, clip(piece, start, route.end));
     start = route.end;
   }
 }

@@ -7,7 +7,7 @@ import { RheaError } from "@rhea/common";
 import { LIMITS, type CommandKind, type KeyValueInit } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork, type PartFailure, type Piece } from "./fan-out.js";
-import { commandResult, type CommandBody, type Kit } from "./call-context.js";
+import { commandResult, type CommandBody, type CallContext } from "./call-context.js";
 import { WriteRecord } from "./partial-write.js";
 
 /** An encoded entry of a list. */
@@ -61,7 +61,7 @@ function batchSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
 
 /** Stops at the first batch that fails, and reports the entries after it as not written. `deadlineMs`: monotonic, or Infinity. */
 async function writeInBatches(
-  kit: Kit,
+  ctx: CallContext,
   part: Failure,
   work: FanOutWork<EntryPiece>,
   { deadlineMs, signal }: { readonly deadlineMs: number; readonly signal: AbortSignal | undefined },
@@ -71,16 +71,16 @@ async function writeInBatches(
   const unsent = (error: RheaError): Failure[] =>
     sent < pieces.length ? [{ ...part, pieces: pieces.slice(sent), error }] : [];
   while (sent < pieces.length) {
-    const leftMs = deadlineMs - kit.clock.monotonicMs();
+    const leftMs = deadlineMs - ctx.clock.monotonicMs();
     if (leftMs <= 0) return unsent(new RheaError("DEADLINE_EXCEEDED", "timed out between batches: raise timeoutMs"));
     const options = { timeoutMs: leftMs === Infinity ? undefined : leftMs, signal: batchSignal(signal) };
     // Half of the client's capacity stays free for its other calls.
     const batch = nextBatch(
       pieces.slice(sent, sent + LIMITS.writtenKeys),
-      Math.min(BATCH_COMMANDS, kit.sender.room / 2),
+      Math.min(BATCH_COMMANDS, ctx.sender.capacity / 2),
     );
     for (const group of batch) sent += group.length;
-    const failures = (await Promise.all(batch.map((group) => fanOut(kit, group, work, options)))).flat();
+    const failures = (await Promise.all(batch.map((group) => fanOut(ctx, group, work, options)))).flat();
     if (failures[0] !== undefined) return [...failures, ...unsent(failures[0].error)];
   }
   return [];
@@ -90,7 +90,7 @@ const needsBatches = ({ error, maybeApplied }: Failure): boolean => error.code =
 
 /** Writes or deletes all entries. Throws PartialWriteError. */
 export async function writeList(
-  kit: Kit,
+  ctx: CallContext,
   pieces: readonly EntryPiece[],
   { name, kind }: { readonly name: string; readonly kind: CommandKind },
   options: CallOptions | undefined,
@@ -99,13 +99,13 @@ export async function writeList(
   const work: FanOutWork<EntryPiece> = {
     name,
     command: (part) => commandOf(kind, part),
-    onAnswer: (part, result) => record.answer(part, commandResult(result).applied),
+    onResponse: (part, result) => record.add(part, commandResult(result).applied),
   };
-  const limits = { deadlineMs: kit.clock.monotonicMs() + (options?.timeoutMs ?? Infinity), signal: options?.signal };
-  const unwritten = await fanOut(kit, pieces, work, options);
+  const limits = { deadlineMs: ctx.clock.monotonicMs() + (options?.timeoutMs ?? Infinity), signal: options?.signal };
+  const unwritten = await fanOut(ctx, pieces, work, options);
   let failures = unwritten.filter((part) => !needsBatches(part));
   for (const part of unwritten.filter(needsBatches)) {
-    if (failures[0] === undefined) failures = await writeInBatches(kit, part, work, limits);
+    if (failures[0] === undefined) failures = await writeInBatches(ctx, part, work, limits);
     else failures.push({ ...part, error: failures[0].error });
   }
   record.end(failures);

@@ -15,7 +15,7 @@ import {
 import { ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
-import { commandResult, readResult, type Kit } from "./call-context.js";
+import { commandResult, readResult, type CallContext } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
 import { inOneRegion } from "./one-region.js";
 import { WriteRecord } from "./partial-write.js";
@@ -101,15 +101,19 @@ function rangeDeletion(first: Key | RangeDeletion | undefined, second: unknown, 
   return { prefix: prefix === undefined ? undefined : encodeBound(prefix), start, end, timeoutMs, signal };
 }
 
-async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]> {
+async function multiGet(
+  ctx: CallContext,
+  keys: readonly Key[],
+  options?: ReadOptions,
+): Promise<(Buffer | undefined)[]> {
   const pieces: KeyPiece[] = keys.map((given, index) => {
     const key = encodeKey(given);
     return { index, key, start: key.toString("latin1") };
   });
   const values = new Array<Buffer | undefined>(keys.length).fill(undefined);
-  const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
+  const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
   const failures = await fanOut<KeyPiece>(
-    kit,
+    ctx,
     pieces,
     {
       name: "multiGet",
@@ -117,7 +121,7 @@ async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): 
       prefers,
       maxPieces: LIMITS.readKeys,
       read: (part) => ({ kind: ReadKind.READ_MULTI_GET, keys: part.map(({ key }) => key), stale, maxStalenessMs }),
-      onAnswer(part, result) {
+      onResponse(part, result) {
         const found = new Map<string, Buffer>();
         for (const { key, value } of readResult(result).entries) {
           found.set(Buffer.from(key).toString("latin1"), detach(value));
@@ -133,19 +137,19 @@ async function multiGet(kit: Kit, keys: readonly Key[], options?: ReadOptions): 
 
 /** Writes region by region, and says whether all of them applied their part. Throws PartialWriteError. */
 async function writeInParts<P extends Piece>(
-  kit: Kit,
+  ctx: CallContext,
   pieces: readonly P[],
-  { name, command, cut }: Pick<FanOutWork<P>, "name" | "command" | "cut">,
+  { name, command, clip }: Pick<FanOutWork<P>, "name" | "command" | "clip">,
   options: CallOptions | undefined,
 ): Promise<boolean> {
   const record = new WriteRecord<P>(name);
   let isApplied = true;
-  const onAnswer = (part: readonly P[], result: KvResult): void => {
+  const onResponse = (part: readonly P[], result: KvResult): void => {
     const { applied } = commandResult(result);
-    record.answer(part, applied);
+    record.add(part, applied);
     isApplied &&= applied;
   };
-  record.end(await fanOut(kit, pieces, { name, command, cut, onAnswer }, options));
+  record.end(await fanOut(ctx, pieces, { name, command, clip, onResponse }, options));
   return isApplied;
 }
 
@@ -157,7 +161,7 @@ const PUT_ALL = { name: "putAll", kind: CommandKind.CMD_PUT_LIST };
 const DELETE_ALL = { name: "deleteAll", kind: CommandKind.CMD_DELETE_LIST };
 const DELETE_RANGE = {
   name: "deleteRange",
-  cut: (_piece: RangePiece, start: string, end: string) => ({ start, end }),
+  clip: (_piece: RangePiece, start: string, end: string) => ({ start, end }),
   command: ([part]: readonly RangePiece[]) => ({
     kind: CommandKind.CMD_DELETE_RANGE,
     key: Buffer.from(part?.start ?? "", "latin1"),
@@ -178,23 +182,23 @@ function toComparison(entry: CompareAndPutEntry, index: number): EntryPiece {
   return toPiece({ key: encodeKey(key), expect: expected, ...change }, index);
 }
 
-export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
+export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
   return {
-    multiGet: (keys, options) => multiGet(kit, keys, options),
+    multiGet: (keys, options) => multiGet(ctx, keys, options),
     async putAll(entries, options) {
       const ttlMs = ttlOf(options);
       const pieces = entries.map((entry, index) =>
         toPiece({ key: encodeKey(entry.key), value: encodeValue(entry.value) }, index, entryTtl(entry, ttlMs)),
       );
-      await writeList(kit, pieces, PUT_ALL, options);
+      await writeList(ctx, pieces, PUT_ALL, options);
     },
     async deleteAll(keys, options) {
       const pieces = keys.map((key, index) => toPiece({ key: encodeKey(key) }, index));
-      await writeList(kit, pieces, DELETE_ALL, options);
+      await writeList(ctx, pieces, DELETE_ALL, options);
     },
     async deleteRange(first: Key | KeyRange | undefined, second?: Key | CallOptions, third?: CallOptions) {
       const deletion = rangeDeletion(first, second, third);
-      await writeInParts(kit, [encodeRange(deletion)], DELETE_RANGE, deletion);
+      await writeInParts(ctx, [encodeRange(deletion)], DELETE_RANGE, deletion);
     },
     async compareAndPutAll(entries, options) {
       const pieces = entries.map(toComparison);
@@ -203,10 +207,10 @@ export function createMultiKeyCalls(kit: Kit): MultiKeyCalls {
       const kind = deletes ? CommandKind.CMD_COMPARE_AND_WRITE_ALL : CommandKind.CMD_COMPARE_AND_PUT_ALL;
       const work = listOf("compareAndPutAll", kind, commonTtl(entries, ttlOf(options)));
       if (pieces.length === 0) return true;
-      if (options?.perRegion === true) return writeInParts(kit, pieces, work, options);
+      if (options?.perRegion === true) return writeInParts(ctx, pieces, work, options);
       const advice = "perRegion: true decides region by region";
       const keys = pieces.map(({ start }) => start);
-      return (await inOneRegion(kit, { name: work.name, keys, command: work.command(pieces), advice }, options))
+      return (await inOneRegion(ctx, { name: work.name, keys, command: work.command(pieces), advice }, options))
         .applied;
     },
   };

@@ -1,12 +1,12 @@
 /**
- * Reads a whole range, several regions at a time. The routes only say where to cut it: each page tells what is left of its part, so a route that is
- * out of date costs time and never a key.
+ * Reads a whole range, several regions at a time. Routes only choose the split points: each page reports what is left of its part, so a stale route
+ * costs time but never skips a key.
  *
  * Invariant: the pages that were read, the parts under way and the parts that wait cover the range, and no two overlap.
  */
 import { RheaError } from "@rhea/common";
 import { coversRange } from "../routing/route.js";
-import type { Kit } from "./call-context.js";
+import type { CallContext } from "./call-context.js";
 
 /** A store works on so many scans of one user at a time; more would make that user's other calls wait behind them. */
 const PARALLEL_PAGES = 8;
@@ -27,23 +27,23 @@ type ReadPage<T> = (
 
 /** All entries of the range, in rising order. Rejects with the first failure, and gives up the other pages then. */
 export async function scanInParallel<T>(
-  kit: Kit,
+  ctx: CallContext,
   range: Range,
   readPage: ReadPage<T>,
   signal: AbortSignal | undefined,
 ): Promise<T[]> {
-  const giveUp = new AbortController();
-  const onAbort = (): void => giveUp.abort(signal?.reason);
+  const controller = new AbortController();
+  const onAbort = (): void => controller.abort(signal?.reason);
   if (signal?.aborted === true) onAbort();
   signal?.addEventListener("abort", onAbort);
   try {
-    const pages = await readPages(kit, range, readPage, giveUp.signal);
+    const pages = await readPages(ctx, range, readPage, controller.signal);
     const all: T[] = [];
     for (const { entries } of pages.sort((a, b) => (a.start < b.start ? -1 : 1)))
       for (const entry of entries) all.push(entry);
     return all;
   } catch (error) {
-    giveUp.abort(error);
+    controller.abort(error);
     throw error;
   } finally {
     signal?.removeEventListener("abort", onAbort);
@@ -51,11 +51,11 @@ export async function scanInParallel<T>(
 }
 
 /** The pages of the range, in no order. */
-function readPages<T>(kit: Kit, range: Range, readPage: ReadPage<T>, signal: AbortSignal) {
-  const { router, sender } = kit;
+function readPages<T>(ctx: CallContext, range: Range, readPage: ReadPage<T>, signal: AbortSignal) {
+  const { router, sender } = ctx;
   const pages: { readonly start: string; readonly entries: readonly T[] }[] = [];
   const waiting = [range];
-  let underWay = 0;
+  let inFlight = 0;
   /** Leaves what lies beyond the first region waiting. */
   const firstRegionOf = (part: Range): Range => {
     const route = router.get(part.start);
@@ -67,21 +67,21 @@ function readPages<T>(kit: Kit, range: Range, readPage: ReadPage<T>, signal: Abo
   };
   return new Promise<typeof pages>((resolve, reject) => {
     const read = async (part: Range): Promise<void> => {
-      underWay++;
+      inFlight++;
       const { entries, rest } = await readPage(part, signal);
-      underWay--;
+      inFlight--;
       pages.push({ start: part.start, entries });
       if (rest !== undefined) waiting.push(rest);
       fill();
     };
     const fill = (): void => {
-      // A client that is short of room scans more slowly, but it scans.
-      while (underWay === 0 || (underWay < PARALLEL_PAGES && sender.room > 0)) {
+      // Near `maxOutstanding` the scan loses parallelism, but always has one page in flight.
+      while (inFlight === 0 || (inFlight < PARALLEL_PAGES && sender.capacity > 0)) {
         const part = waiting.pop();
         if (part === undefined) break;
         read(firstRegionOf(part)).catch((error: unknown) => reject(RheaError.from(error)));
       }
-      if (underWay === 0) resolve(pages);
+      if (inFlight === 0) resolve(pages);
     };
     fill();
   });

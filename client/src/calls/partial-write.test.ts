@@ -5,7 +5,7 @@ import { PartialWriteError, WriteRecord } from "./partial-write.js";
 describe("the record of a write", () => {
   it("counts a part as written that has more keys than a call can have arguments", () => {
     const record = new WriteRecord("deleteAll");
-    record.answer(
+    record.add(
       Array.from({ length: 200_000 }, (_, index) => ({ index, start: "a" })),
       true,
     );

@@ -1,4 +1,4 @@
-/** The error of a write over several regions that came through in part, or not at all: it says of each key what became of it. */
+/** The error of a multi-region write that failed in whole or in part. It gives the outcome of each key. */
 import { RheaError } from "@rhea/common";
 import { quoteKey } from "../keys.js";
 import type { PartFailure, Piece } from "./fan-out.js";
@@ -99,7 +99,7 @@ export class WriteRecord<P extends Piece> {
   }
 
   /** A region has answered. `isApplied` false: it declined, and wrote nothing. */
-  answer(pieces: readonly P[], isApplied: boolean): void {
+  add(pieces: readonly P[], isApplied: boolean): void {
     for (const piece of pieces) (isApplied ? this.#applied : this.#notApplied).push(piece);
   }
 

@@ -4,7 +4,7 @@ import { CommandKind, Raise, toBytes } from "@rhea/proto";
 import { encodeKey, encodeRange, type Key, type KeyRange } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import { fanOut, type FanOutWork } from "./fan-out.js";
-import { commandResult, type Kit } from "./call-context.js";
+import { commandResult, type CallContext } from "./call-context.js";
 import { writeList } from "./list-write.js";
 
 /** Which regions to raise (default: all), and how far. Every number defaults to 0, which changes nothing. */
@@ -30,22 +30,22 @@ export interface RaiseCalls {
   ): Promise<void>;
 }
 
-export function createRaiseCalls(kit: Kit): RaiseCalls {
+export function createRaiseCalls(ctx: CallContext): RaiseCalls {
   return {
     async raiseCounters(request) {
       const value = toBytes(Raise, request);
       const work: FanOutWork<{ readonly start: string; readonly end: string }> = {
         name: "raiseCounters",
-        cut: (_, start, end) => ({ start, end }),
+        clip: (_, start, end) => ({ start, end }),
         command: ([part]) => ({
           kind: CommandKind.CMD_RAISE,
           key: fromLatin1(part?.start ?? ""),
           endKey: fromLatin1(part?.end ?? ""),
           value,
         }),
-        onAnswer: (_, result) => void commandResult(result),
+        onResponse: (_, result) => void commandResult(result),
       };
-      const [failure] = await fanOut(kit, [encodeRange(request)], work, request);
+      const [failure] = await fanOut(ctx, [encodeRange(request)], work, request);
       if (failure !== undefined) throw failure.error;
     },
     async raiseSequences(entries, options) {
@@ -54,7 +54,7 @@ export function createRaiseCalls(kit: Kit): RaiseCalls {
         entry.value.writeDoubleLE(next);
         return { index, start: toLatin1(entry.key), entry, ttlMs: undefined };
       });
-      await writeList(kit, pieces, { name: "raiseSequences", kind: CommandKind.CMD_RAISE_SEQUENCES }, options);
+      await writeList(ctx, pieces, { name: "raiseSequences", kind: CommandKind.CMD_RAISE_SEQUENCES }, options);
     },
   };
 }

@@ -1,13 +1,13 @@
 /** Scans: paged over regions, each page linearizable, no snapshot over pages. */
 import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
-import { detach, encodeRange, keyAfter, lastKeyBelow, ownBytes, type KeyRange } from "../keys.js";
+import { detach, encodeRange, keyAfter, lastKeyBelow, copyBytes, type KeyRange } from "../keys.js";
 import { whole } from "../option-range.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
 import { readModeOf, type ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { readResult, type Kit } from "./call-context.js";
+import { readResult, type CallContext } from "./call-context.js";
 import { scanInParallel } from "./parallel-scan.js";
 
 /** A key with its value. */
@@ -60,7 +60,7 @@ interface PageRequest extends Range {
   readonly limit: number;
   readonly isKeysOnly: boolean;
   readonly mode: ReadMode;
-  /** When the call began, if its time is for all pages together. Monotonic. */
+  /** Monotonic start of the call, if one timeout covers all pages. */
   readonly sinceMs?: number;
 }
 
@@ -115,7 +115,12 @@ function decodePage(result: KvResult, operation: Operation): Page {
   return { entries, rest: restAfter(request, route, last) };
 }
 
-function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: AbortSignal | undefined): Promise<Page> {
+function fetchPage(
+  ctx: CallContext,
+  request: PageRequest,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<Page> {
   return new Promise((resolve, reject) => {
     const operation = new Operation({
       name: request.isReverse ? "reverseScan" : "scan",
@@ -128,31 +133,31 @@ function fetchPage(kit: Kit, request: PageRequest, timeoutMs: number, signal: Ab
       resolve,
       reject,
     });
-    kit.sender.submit(operation, timeoutMs, signal ?? undefined, request.sinceMs);
+    ctx.sender.submit(operation, timeoutMs, signal ?? undefined, request.sinceMs);
   });
 }
 
-function firstRequest(kit: Kit, options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
+function firstRequest(ctx: CallContext, options: IteratorOptions | undefined, isReverse: boolean): PageRequest {
   return {
     ...encodeRange(options ?? {}),
     isReverse,
     limit: 0,
     isKeysOnly: options?.returnValue === false,
-    mode: readModeOf(options, kit.options.readFrom),
+    mode: readModeOf(options, ctx.options.readFrom),
   };
 }
 
-async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
+async function scanAll(ctx: CallContext, options: ScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
   const limit = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
-  const sinceMs = kit.clock.monotonicMs();
-  let request: PageRequest = { ...firstRequest(kit, options, isReverse), sinceMs };
-  const deadlineMs = sinceMs + timeoutOf(options, kit.options.timeoutMs);
-  const remainingMs = (): number => Math.max(1, deadlineMs - kit.clock.monotonicMs());
+  const sinceMs = ctx.clock.monotonicMs();
+  let request: PageRequest = { ...firstRequest(ctx, options, isReverse), sinceMs };
+  const deadlineMs = sinceMs + timeoutOf(options, ctx.options.timeoutMs);
+  const remainingMs = (): number => Math.max(1, deadlineMs - ctx.clock.monotonicMs());
   if (limit === Infinity) {
     // Always forwards: a lookup brings the routes that follow a key, not those before it.
     const readPage = (part: Range, signal: AbortSignal): Promise<Page> =>
-      fetchPage(kit, { ...request, ...part, isReverse: false }, remainingMs(), signal);
-    const entries = await scanInParallel(kit, { start: request.start, end: request.end }, readPage, options?.signal);
+      fetchPage(ctx, { ...request, ...part, isReverse: false }, remainingMs(), signal);
+    const entries = await scanInParallel(ctx, { start: request.start, end: request.end }, readPage, options?.signal);
     return isReverse ? entries.reverse() : entries;
   }
   const pages: Entry[][] = [];
@@ -160,7 +165,7 @@ async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: bo
   for (;;) {
     const left = limit - count;
     const page = await fetchPage(
-      kit,
+      ctx,
       { ...request, limit: left > MAX_BUF_SIZE ? 0 : left },
       remainingMs(),
       options?.signal,
@@ -172,13 +177,16 @@ async function scanAll(kit: Kit, options: ScanOptions | undefined, isReverse: bo
   }
 }
 
-async function* iterate(kit: Kit, options: IteratorOptions | undefined): AsyncGenerator<Entry, void, undefined> {
+async function* iterate(
+  ctx: CallContext,
+  options: IteratorOptions | undefined,
+): AsyncGenerator<Entry, void, undefined> {
   const bufSize = whole(options?.bufSize, "bufSize", DEFAULT_BUF_SIZE, 1, MAX_BUF_SIZE);
   let left = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
-  const timeoutMs = timeoutOf(options, kit.options.timeoutMs);
-  let request = firstRequest(kit, options, options?.reverse === true);
+  const timeoutMs = timeoutOf(options, ctx.options.timeoutMs);
+  let request = firstRequest(ctx, options, options?.reverse === true);
   const fetch = (): Promise<Page> =>
-    fetchPage(kit, { ...request, limit: Math.min(left, bufSize) }, timeoutMs, options?.signal);
+    fetchPage(ctx, { ...request, limit: Math.min(left, bufSize) }, timeoutMs, options?.signal);
   let next: Promise<Page> | undefined = fetch();
   while (next !== undefined) {
     const page: Page = await next;
@@ -193,17 +201,17 @@ async function* iterate(kit: Kit, options: IteratorOptions | undefined): AsyncGe
   }
 }
 
-export function createScanCalls(kit: Kit): ScanCalls {
+export function createScanCalls(ctx: CallContext): ScanCalls {
   return {
-    scan: (options) => scanAll(kit, options, false),
-    reverseScan: (options) => scanAll(kit, options, true),
-    // It begins with the first page that is asked for.
+    scan: (options) => scanAll(ctx, options, false),
+    reverseScan: (options) => scanAll(ctx, options, true),
+    // The generator starts lazily, so copy the caller's buffers now.
     iterator: (options) =>
-      iterate(kit, {
+      iterate(ctx, {
         ...options,
-        prefix: ownBytes(options?.prefix),
-        start: ownBytes(options?.start),
-        end: ownBytes(options?.end),
+        prefix: copyBytes(options?.prefix),
+        start: copyBytes(options?.start),
+        end: copyBytes(options?.end),
       }),
   };
 }

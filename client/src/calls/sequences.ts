@@ -5,7 +5,7 @@ import { detach, encodeRange, keyAfter, type KeyRange } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { Route } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
-import { readResult, submit, type Kit } from "./call-context.js";
+import { readResult, submit, type CallContext } from "./call-context.js";
 
 /** A sequence, with the next number that `getSequence` would return. */
 export interface SequenceEntry {
@@ -49,7 +49,7 @@ function decodePage(result: KvResult, { route }: Operation): Page {
   throw new RheaError("INTERNAL", `region ${route.regionId}: an empty page of sequences says that there is more`);
 }
 
-function fetchPage(kit: Kit, { start, end }: Range, options: CallOptions | undefined): Promise<Page> {
+function fetchPage(ctx: CallContext, { start, end }: Range, options: CallOptions | undefined): Promise<Page> {
   const readFor = (_: Operation, route: Route): ReadInit => ({
     kind: ReadKind.READ_SCAN_SEQUENCES,
     key: fromLatin1(start),
@@ -65,25 +65,25 @@ function fetchPage(kit: Kit, { start, end }: Range, options: CallOptions | undef
       resolve,
       reject,
     });
-    submit(kit, operation, options);
+    submit(ctx, operation, options);
   });
 }
 
 async function* iterate(
-  kit: Kit,
+  ctx: CallContext,
   range: Range,
   options: CallOptions | undefined,
 ): AsyncGenerator<SequenceEntry, void, undefined> {
   const { end } = range;
   let start: string | undefined = range.start;
   while (start !== undefined && (end === "" || start < end)) {
-    const page = await fetchPage(kit, { start, end }, options);
+    const page = await fetchPage(ctx, { start, end }, options);
     // In a region with a sequence floor, a reset leaves a row that holds 0.
     yield* page.entries.filter(({ next }) => next > 0);
     start = page.nextStart;
   }
 }
 
-export function createSequenceCalls(kit: Kit): SequenceCalls {
-  return { sequences: (options) => iterate(kit, encodeRange(options ?? {}), options) };
+export function createSequenceCalls(ctx: CallContext): SequenceCalls {
+  return { sequences: (options) => iterate(ctx, encodeRange(options ?? {}), options) };
 }

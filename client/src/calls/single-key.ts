@@ -1,11 +1,18 @@
-/** Calls on one key. Each costs one promise: no timer, no closure beyond the seal, nothing awaited in between. */
+/** The single-key calls (get, put, ...). They are the hot path: each allocates one promise and no timer. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind, type KvResult } from "@rhea/proto";
 import { detach, encodeKey, encodeValue, type Key, type Value } from "../keys.js";
 import { DEFAULT_MAX_OUTSTANDING, ttlOf, type CallOptions, type ReadOptions, type WriteOptions } from "../options.js";
 import { readModeOf } from "../read-mode.js";
 import { Operation } from "../sending/operation.js";
-import { commandResult, readResult, sealCommand, submit, type CommandBody, type Kit } from "./call-context.js";
+import {
+  commandResult,
+  readResult,
+  encodeCommand,
+  submit,
+  type CommandBody,
+  type CallContext,
+} from "./call-context.js";
 
 /** A block of sequence numbers: [start, end). */
 export interface Sequence {
@@ -84,7 +91,7 @@ export interface SingleKeyCalls {
   getSequence(key: Key, step?: number, options?: CallOptions): Promise<Sequence>;
   /** Returns the next number that {@link SingleKeyCalls.getSequence} would give, without taking it. */
   getLatestSequence(key: Key, options?: ReadOptions): Promise<number>;
-  /** Starts the sequence anew at 0. */
+  /** Restarts the sequence at 0. */
   resetSequence(key: Key, options?: CallOptions): Promise<void>;
 }
 
@@ -94,9 +101,9 @@ function checkStep(step: number): number {
 }
 
 /** None of the calls is an async function: that would cost a second promise and three turns of the microtask queue. */
-export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
-  const priority = kit.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
-  const seal = (operation: Operation): void => sealCommand(kit, operation, operation.context as CommandBody);
+export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
+  const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
+  const encode = (operation: Operation): void => encodeCommand(ctx, operation, operation.context as CommandBody);
 
   const write = <T>(key: Key, input: WriteInput, decode: Decode<T>, options: WriteOptions | undefined): Promise<T> =>
     new Promise((resolve, reject) => {
@@ -115,7 +122,7 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
         ttlMs: value === undefined ? undefined : ttlOf(options),
       };
       const routeKey = toLatin1(bytes);
-      submit(kit, new Operation({ name, routeKey, seal, context, priority, decode, resolve, reject }), options);
+      submit(ctx, new Operation({ name, routeKey, encode, context, priority, decode, resolve, reject }), options);
     });
 
   const read = <T>(
@@ -128,10 +135,10 @@ export function createSingleKeyCalls(kit: Kit): SingleKeyCalls {
     new Promise((resolve, reject) => {
       const bytes = encodeKey(key);
       const routeKey = toLatin1(bytes);
-      const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, kit.options.readFrom);
+      const { stale, maxStalenessMs, isStale, prefers } = readModeOf(options, ctx.options.readFrom);
       const request = { kind, key: bytes, stale, maxStalenessMs };
       const init = { name, routeKey, read: request, isStale, prefers, priority, decode, resolve, reject } as const;
-      submit(kit, new Operation(init), options);
+      submit(ctx, new Operation(init), options);
     });
 
   return {

@@ -1,4 +1,4 @@
-/** The addresses of stores in a small file. It is read and written only when the client learns of a store or finds none, so it may block. */
+/** Caches store addresses in a file, so that a client can start while PD is down. It is rarely accessed, so synchronous I/O is fine. */
 import { createHash, randomUUID } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -26,8 +26,8 @@ export interface Connection {
   /** Mutual TLS: the cluster's CA, your certificate and key. The files are read again when they change. Absent: plain text. */
   readonly tls?: TlsFiles | undefined;
   /**
-   * For tunnels: the address to really connect to for one of the cluster's. Certificates are checked, and messages speak, by the cluster's.
-   * Asked before each connection; default: the same.
+   * For tunnels: maps a cluster address to the address to connect to. Certificate checks and messages still use the cluster address. Called before each
+   * connection; default: no mapping.
    */
   readonly dial?: ((address: string) => string) | undefined;
   /**
@@ -71,7 +71,7 @@ export async function connect(
   return client;
 }
 
-/** Makes the administration alone: no store is connected. Throws INVALID_ARGUMENT for wrong options, INVALID_CONFIG for TLS files that are no good. */
+/** Creates only the admin API, without connecting to stores. Throws INVALID_ARGUMENT for wrong options, INVALID_CONFIG for invalid TLS files. */
 export function connectAdmin(
   options: Pick<ConnectOptions, "clusterId" | "timeoutMs"> & Connection & { readonly pd: readonly string[] },
   environment: Partial<ClientEnvironment> = {},

@@ -1,4 +1,4 @@
-/** Leader election: a lock with a watchdog, whose context says who leads. */
+/** Leader election, built on an automatically renewed lock whose context identifies the leader. */
 import { ACQUIRE } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
 import type { Value } from "../keys.js";
@@ -7,7 +7,7 @@ import type { AcquireOptions } from "./lock-options.js";
 import type { LockOwner } from "./lock-requests.js";
 import { InvalidLockAcquirerError, type Lock } from "./lock.js";
 
-/** One term of office. */
+/** One term as leader. */
 export interface Leadership {
   /** Higher than that of every earlier leader. */
   readonly fencingToken: number;

@@ -1,10 +1,10 @@
 /** Where a client's locks and elections are made. */
-import type { Kit } from "../calls/call-context.js";
+import type { CallContext } from "../calls/call-context.js";
 import type { ClientEnvironment } from "../environment.js";
 import { encodeKey, type Key } from "../keys.js";
 import { createElection, type Election } from "./election.js";
 import { resolveLease, type LockOptions } from "./lock-options.js";
-import { Lock, type LockKit } from "./lock.js";
+import { Lock, type LockContext } from "./lock.js";
 
 const ELECTION_LEASE_MS = 10_000;
 
@@ -17,8 +17,11 @@ export interface LockCalls {
 }
 
 /** `close` ends all holds as lost. It releases none: the work under them may still be running. */
-export function createLockCalls(kit: Kit, { scheduler, rng }: ClientEnvironment): { calls: LockCalls; close(): void } {
-  const shared: LockKit = { kit, scheduler, rng, holds: new Set(), isClosed: false };
+export function createLockCalls(
+  ctx: CallContext,
+  { scheduler, rng }: ClientEnvironment,
+): { calls: LockCalls; close(): void } {
+  const shared: LockContext = { ctx, scheduler, rng, holds: new Set(), isClosed: false };
   return {
     calls: {
       lock: (target, options) => new Lock(shared, encodeKey(target), resolveLease(options)),

@@ -1,4 +1,4 @@
-/** What callers say about a lock, and what is in force. */
+/** The options of locks, with their validation and defaults. */
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS } from "@rhea/proto";
 import { encodeValue, type Value } from "../keys.js";

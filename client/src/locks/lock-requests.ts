@@ -2,7 +2,7 @@
 import { toLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, ReadKind, type KvResult, type LockCommandInit } from "@rhea/proto";
 import type { LockOwner as WireOwner } from "@rhea/proto";
-import { commandResult, readResult, sealCommand, submit, type Kit } from "../calls/call-context.js";
+import { commandResult, readResult, encodeCommand, submit, type CallContext } from "../calls/call-context.js";
 import type { CallOptions } from "../options.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
 
@@ -15,8 +15,8 @@ export interface LockOwner {
   readonly remainingMs: number;
 }
 
-/** What a store said to a lock command. */
-export interface LockAnswer {
+/** The result of a lock command. */
+export interface LockResponse {
   readonly isApplied: boolean;
   /** Of a grant: its fencing token. */
   readonly revision: number;
@@ -24,7 +24,7 @@ export interface LockAnswer {
   readonly owner: LockOwner | undefined;
 }
 
-/** A wait whose answer is overdue by so much is given up. */
+/** A long poll is abandoned when its response is this late. */
 const OVERDUE_MS = 1_000;
 const MAX_UINT32 = 0xffff_ffff;
 
@@ -33,17 +33,17 @@ function ownerFrom(wire: WireOwner | null): LockOwner | undefined {
   return { context: Buffer.from(wire.context), fencingToken: wire.fencingToken, remainingMs: wire.remainingMs };
 }
 
-function decodeAnswer(result: KvResult): LockAnswer {
+function decodeResponse(result: KvResult): LockResponse {
   const { applied, revision, lockOwner } = commandResult(result);
   return { isApplied: applied, revision, owner: ownerFrom(lockOwner) };
 }
 
 export class LockRequests {
-  readonly #kit: Kit;
+  readonly #ctx: CallContext;
   readonly #key: Buffer;
 
-  constructor(kit: Kit, key: Buffer) {
-    this.#kit = kit;
+  constructor(ctx: CallContext, key: Buffer) {
+    this.#ctx = ctx;
     this.#key = key;
   }
 
@@ -53,10 +53,10 @@ export class LockRequests {
     kind: CommandKind,
     lock: LockCommandInit,
     options: CallOptions | undefined,
-  ): Promise<LockAnswer> {
-    const seal = (operation: Operation): void => sealCommand(this.#kit, operation, { kind, key: this.#key, lock });
+  ): Promise<LockResponse> {
+    const encode = (operation: Operation): void => encodeCommand(this.#ctx, operation, { kind, key: this.#key, lock });
     const priority = kind === CommandKind.CMD_KEEP_LEASE ? "urgent" : "normal";
-    return this.#send({ name, seal, priority, decode: decodeAnswer }, options);
+    return this.#send({ name, encode, priority, decode: decodeResponse }, options);
   }
 
   owner(options: CallOptions | undefined): Promise<LockOwner | undefined> {
@@ -69,7 +69,7 @@ export class LockRequests {
 
   /** Waits at the leader for a few seconds, at most until `untilMs`; true if the lock seems free. `sinceMs`: when the caller began. Both monotonic. */
   waitUntilFree(sinceMs: number, untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
-    const { clock } = this.#kit;
+    const { clock } = this.#ctx;
     const beganMs = clock.monotonicMs();
     const endMs = Math.min(untilMs, beganMs + LOCK_LIMITS.waitMs);
     const readFor = () => {
@@ -80,7 +80,7 @@ export class LockRequests {
     };
     const decode = (result: KvResult): boolean => !readResult(result).exists;
     const timeoutMs = Math.max(1, Math.min(untilMs, endMs + OVERDUE_MS) - beganMs);
-    return this.#send({ name: "lock", readFor, isParked: true, decode }, { timeoutMs, signal });
+    return this.#send({ name: "lock", readFor, isLongPoll: true, decode }, { timeoutMs, signal });
   }
 
   #send<T>(
@@ -88,7 +88,7 @@ export class LockRequests {
     options: CallOptions | undefined,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      submit(this.#kit, new Operation({ routeKey: toLatin1(this.#key), resolve, reject, ...init }), options);
+      submit(this.#ctx, new Operation({ routeKey: toLatin1(this.#key), resolve, reject, ...init }), options);
     });
   }
 }

@@ -1,23 +1,23 @@
-/** A lock as one acquirer sees it. Nested calls are counted here: a store only knows who holds the lock, so no lost answer can miscount. */
+/** The client side of a distributed lock. Reentrancy is counted here, not by the store, so a lost response cannot corrupt the count. */
 import { EventEmitter } from "node:events";
 import { RheaError, sleep, type ErrorCode, type Rng, type Scheduler } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS } from "@rhea/proto";
 import { ACQUIRE, CALL } from "../arguments/data-options.js";
 import { checkOptions } from "../arguments/signature.js";
-import type { Kit } from "../calls/call-context.js";
+import type { CallContext } from "../calls/call-context.js";
 import { quoteKey } from "../keys.js";
 import { timeoutOf, type CallOptions } from "../options.js";
-import { Hold, type HoldOptions } from "./hold.js";
+import { HeldLease, type HeldLeaseOptions } from "./held-lease.js";
 import { contextOf, refuseMisplaced, waitOf, type AcquireOptions, type Lease } from "./lock-options.js";
 import { LockRequests, type LockOwner } from "./lock-requests.js";
 
 /** What the locks of one client share. */
-export interface LockKit {
-  readonly kit: Kit;
+export interface LockContext {
+  readonly ctx: CallContext;
   readonly scheduler: Scheduler;
   readonly rng: Rng;
-  /** All that are not over. */
-  readonly holds: Set<Hold>;
+  /** The active leases. */
+  readonly holds: Set<HeldLease>;
   isClosed: boolean;
 }
 
@@ -29,10 +29,10 @@ export class InvalidLockAcquirerError extends RheaError {
   }
 }
 
-/** After these a call that has time left asks again. */
-const PASSING: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SESSION_EXPIRED"]);
+/** Acquisition is retried after these errors while time remains. */
+const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SESSION_EXPIRED"]);
 const PAUSE_MS = 25;
-/** A grant that took more than this part of its lease to arrive is asked for anew. */
+/** A grant that took more than this share of its lease to arrive is requested again. */
 const LATE_RATIO = 0.5;
 
 /** One call that acquires. */
@@ -53,7 +53,7 @@ interface Attempt {
  * Emits `lost` with a LOCK_LOST error when its lease ends before the last `unlock`.
  */
 export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
-  readonly #shared: LockKit;
+  readonly #shared: LockContext;
   readonly #requests: LockRequests;
   readonly #lease: Lease;
   readonly #acquirer: Buffer;
@@ -61,16 +61,16 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   /** The number of the newest lock command. Invariant: while the lock is held, that of the grant. */
   #claim = 0;
   /** The newest; it may be over. */
-  #hold: Hold | undefined;
+  #hold: HeldLease | undefined;
   #depth = 0;
   #isAcquiring = false;
   #owner: LockOwner | undefined;
 
   /** @internal */
-  constructor(shared: LockKit, key: Buffer, lease: Lease) {
+  constructor(shared: LockContext, key: Buffer, lease: Lease) {
     super();
     this.#shared = shared;
-    this.#requests = new LockRequests(shared.kit, key);
+    this.#requests = new LockRequests(shared.ctx, key);
     this.#lease = lease;
     this.#acquirer = shared.rng.bytes(LOCK_LIMITS.acquirerBytes);
     this.#name = () => quoteKey(key);
@@ -158,23 +158,23 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
         `lock ${this.#name()}: another call on this object is acquiring it: ${advice}`,
       );
     }
-    const { clock, options: client } = this.#shared.kit;
+    const { clock, options: client } = this.#shared.ctx;
     const sinceMs = clock.monotonicMs();
     const untilMs = sinceMs + (waitMs === 0 ? client.timeoutMs : waitMs);
     const attempt: Attempt = { context, signal, sinceMs, untilMs, next: "claim", isInDoubt: false };
     this.#isAcquiring = true;
     this.#owner = undefined;
     try {
-      return await this.#pursue(attempt, waitMs > 0);
+      return await this.#retryUntilAcquired(attempt, waitMs > 0);
     } finally {
       this.#isAcquiring = false;
-      // Spares others the wait for a lease that nobody uses. If it fails, they do wait.
+      // Best effort, so that others need not wait for an unused lease to expire.
       if (attempt.isInDoubt) this.#release(this.#claim, undefined).catch(() => undefined);
     }
   }
 
-  async #pursue(attempt: Attempt, mayWait: boolean): Promise<boolean> {
-    const { kit, scheduler } = this.#shared;
+  async #retryUntilAcquired(attempt: Attempt, mayWait: boolean): Promise<boolean> {
+    const { ctx, scheduler } = this.#shared;
     for (;;) {
       let failure: RheaError | undefined;
       try {
@@ -186,9 +186,9 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
       } catch (thrown) {
         failure = RheaError.from(thrown);
         attempt.isInDoubt ||= failure.details.maybeApplied === true;
-        if (!PASSING.has(failure.code)) throw failure;
+        if (!RETRYABLE.has(failure.code)) throw failure;
       }
-      if (kit.clock.monotonicMs() + (failure === undefined ? 0 : PAUSE_MS) >= attempt.untilMs) {
+      if (ctx.clock.monotonicMs() + (failure === undefined ? 0 : PAUSE_MS) >= attempt.untilMs) {
         if (failure === undefined || this.#owner !== undefined) return false;
         throw failure;
       }
@@ -198,43 +198,43 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
 
   /** Sends one lock command; true if the lock is held now. */
   async #sendClaim(attempt: Attempt): Promise<boolean> {
-    const { clock, options } = this.#shared.kit;
+    const { clock, options } = this.#shared.ctx;
     const { leaseMs } = this.#lease;
     const { context, signal } = attempt;
-    const askedMs = clock.monotonicMs();
-    const timeoutMs = Math.max(1, Math.min(attempt.untilMs - askedMs, options.timeoutMs));
+    const requestedMs = clock.monotonicMs();
+    const timeoutMs = Math.max(1, Math.min(attempt.untilMs - requestedMs, options.timeoutMs));
     const lock = { acquirer: this.#acquirer, claim: ++this.#claim, leaseMs, context };
-    const answer = await this.#requests.command("lock", CommandKind.CMD_LOCK, lock, { timeoutMs, signal });
-    this.#owner = answer.owner;
-    if (!answer.isApplied) {
+    const response = await this.#requests.command("lock", CommandKind.CMD_LOCK, lock, { timeoutMs, signal });
+    this.#owner = response.owner;
+    if (!response.isApplied) {
       attempt.next = "wait";
       return false;
     }
     attempt.isInDoubt = true;
     if (this.#shared.isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
-    const tookMs = Math.round(clock.monotonicMs() - askedMs);
+    const tookMs = Math.round(clock.monotonicMs() - requestedMs);
     if (tookMs > leaseMs * LATE_RATIO) {
       const why = `its grant took ${tookMs} ms of a lease of ${leaseMs} ms: use a longer lease`;
       throw new RheaError("DEADLINE_EXCEEDED", `lock ${this.#name()}: ${why}`);
     }
     attempt.isInDoubt = false;
-    this.#begin(lock.claim, answer.revision, askedMs);
+    this.#begin(lock.claim, response.revision, requestedMs);
     return true;
   }
 
-  #begin(claim: number, fencingToken: number, askedMs: number): void {
-    const { kit, scheduler, holds } = this.#shared;
+  #begin(claim: number, fencingToken: number, requestedMs: number): void {
+    const { ctx, scheduler, holds } = this.#shared;
     const { leaseMs, intervalMs } = this.#lease;
     const renew = async (timeoutMs: number): Promise<boolean> => {
       const lock = { acquirer: this.#acquirer, claim, leaseMs };
       return (await this.#requests.command("keepLease", CommandKind.CMD_KEEP_LEASE, lock, { timeoutMs })).isApplied;
     };
-    const onEnd: HoldOptions["onEnd"] = (lost) => {
+    const onEnd: HeldLeaseOptions["onEnd"] = (lost) => {
       holds.delete(hold);
       if (lost !== undefined) this.emit("lost", lost);
     };
-    const options = { clock: kit.clock, scheduler, name: this.#name, leaseMs, intervalMs, renew, onEnd };
-    const hold = new Hold(options, fencingToken, askedMs);
+    const options = { clock: ctx.clock, scheduler, name: this.#name, leaseMs, intervalMs, renew, onEnd };
+    const hold = new HeldLease(options, fencingToken, requestedMs);
     holds.add(hold);
     this.#hold = hold;
     this.#depth = 1;

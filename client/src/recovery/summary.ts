@@ -1,4 +1,4 @@
-/** Turns a survey into the plan that runs, and the plan that users see. Pure. */
+/** Turns the stores' reports into the plan that a forced recovery runs, and the summary that users see. Pure. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { defaultMargins } from "@rhea/proto";
 import type { RecoveryOptions, RecoveryPlan, RecoveryStore } from "./api.js";

@@ -11,7 +11,7 @@ export class RangeCache {
   readonly #pair: [string, Route] = ["", undefined as unknown as Route];
   readonly #onGone: (regionId: number) => void;
 
-  /** `onGone` hears of each region whose keys another one has taken over. */
+  /** `onGone` is called for each region whose whole range another region has taken over. */
   constructor(onGone: (regionId: number) => void = () => undefined) {
     this.#onGone = onGone;
   }
@@ -34,8 +34,8 @@ export class RangeCache {
   }
 
   /**
-   * Takes over what is newer than what is known, evicting every entry that it overlaps. Older knowledge is refused, the same one is
-   * kept as it is (the same object). Returns whether the entry is in the cache now, as given or an equal one.
+   * Inserts a newer route, evicting all that it overlaps. An older route is rejected, and an equal one leaves the cached object in place. Returns
+   * whether the cache now has this route or an equal one.
    */
   insert(route: Route): boolean {
     const known = this.#byId.get(route.regionId);

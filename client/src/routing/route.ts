@@ -48,7 +48,7 @@ export function coversRange(route: Route, start: string, end: string): boolean {
   return start >= route.start && (route.end === "" || (end !== "" && end <= route.end));
 }
 
-/** Whether two overlapping or equal regions' knowledge `a` is from a later time than `b`. */
+/** Whether `a` has a later epoch than `b`. The regions must be the same or overlap. */
 export function isNewer(a: Route, b: Route): boolean {
   return a.version !== b.version ? a.version > b.version : a.confVer > b.confVer;
 }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { PeerRole, RegionRoute } from "@rhea/proto";
 import { VirtualTime } from "@rhea/testkit";
-import { Router, type RouteAnswer, type RouteSource } from "./router.js";
+import { Router, type RouteResponse, type RouteSource } from "./router.js";
 
-function answer(...regions: [regionId: number, start: string, end: string, version: number][]): RouteAnswer {
+function response(...regions: [regionId: number, start: string, end: string, version: number][]): RouteResponse {
   return {
     stores: [],
     routes: regions.map(([regionId, start, end, version]) =>
@@ -32,7 +32,7 @@ describe("router", () => {
       name: "PD",
       async routes(key) {
         asked.push(key.toString());
-        return key.toString() < "m" ? answer([1, "", "m", 1]) : answer([2, "m", "", 1]);
+        return key.toString() < "m" ? response([1, "", "m", 1]) : response([2, "m", "", 1]);
       },
     };
     const router = new Router({ clock, scheduler, sources: [source] });
@@ -44,7 +44,7 @@ describe("router", () => {
 
   it("takes the neighbours that come with an answer", async () => {
     const { clock, scheduler } = new VirtualTime();
-    const source = { name: "PD", routes: async () => answer([1, "", "g", 1], [2, "g", "p", 1], [3, "p", "", 1]) };
+    const source = { name: "PD", routes: async () => response([1, "", "g", 1], [2, "g", "p", 1], [3, "p", "", 1]) };
     const router = new Router({ clock, scheduler, sources: [source] });
     await router.lookup("a");
     await router.lookup("z");
@@ -65,7 +65,7 @@ describe("router", () => {
       name: "stores",
       async routes(key) {
         asked.push("stores");
-        return key.toString() < "m" ? answer([1, "", "m", 1]) : answer([2, "m", "", 1]);
+        return key.toString() < "m" ? response([1, "", "m", 1]) : response([2, "m", "", 1]);
       },
     };
     const router = new Router({ clock, scheduler, sources: [broken, stores] });
@@ -79,7 +79,7 @@ describe("router", () => {
     const router = new Router({
       clock,
       scheduler,
-      sources: [{ name: "PD", routes: async () => answer([1, "", "", 1]) }],
+      sources: [{ name: "PD", routes: async () => response([1, "", "", 1]) }],
     });
     const replicas = [{ storeId: 1, isLearner: false }];
     router.learnRegion({ regionId: 1, start: "", end: "m", confVer: 1, version: 2, replicas }, 1);

@@ -1,4 +1,4 @@
-/** What the client knows of the cluster: range cache, leader cache, address book, and the lookups that fill them. */
+/** Maps keys to regions, leaders and store addresses for the sender, like TiKV's region cache. Misses are looked up at PD or the stores. */
 import { RheaError, fromLatin1, type Clock, type ErrorDetails, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute, Store } from "@rhea/proto";
 import { RangeCache } from "./range-cache.js";
@@ -8,15 +8,15 @@ import { covers, isNewer, toRoute, type Route } from "./route.js";
 const PREFETCH = 16;
 /** After a source failed the next one is asked first for this long. */
 const SOURCE_PAUSE_MS = 1_000;
-/** A source that has said nothing for so long is not waited for alone. */
-const PATIENCE_MS = 200;
-/** A region that nobody serves is looked up again this often. */
+/** After this long without a response, the next source is queried in parallel. */
+const HEDGE_DELAY_MS = 200;
+/** Minimum interval between refreshes of one region. */
 const REFRESH_MS = 500;
-/** Lookups that brought only what is older than the cache, after which the cache is what is wrong (a cluster made anew). */
+/** After this many lookups that return only older epochs, the cache is assumed wrong (the cluster was recreated). */
 const MAX_OUTDATED_LOOKUPS = 5;
 
-/** What a lookup answers: regions in key order and the stores they stand on. */
-export interface RouteAnswer {
+/** The result of a lookup: regions in key order, and their stores. */
+export interface RouteResponse {
   readonly routes: readonly RegionRoute[];
   readonly stores: readonly Store[];
 }
@@ -26,7 +26,7 @@ export interface RouteSource {
   /** For messages. */
   readonly name: string;
   /** Returns the region that holds `key` and up to `count` - 1 regions after it. Rejects with a RheaError. */
-  routes(key: Buffer, count: number): Promise<RouteAnswer>;
+  routes(key: Buffer, count: number): Promise<RouteResponse>;
 }
 
 export interface RouterStats {
@@ -43,7 +43,7 @@ interface Failure {
 interface Refresh {
   /** Monotonic. */
   atMs: number;
-  /** Answers that were older than what is known. */
+  /** Consecutive lookups that returned an older epoch. */
   outdated: number;
 }
 
@@ -69,7 +69,7 @@ export class Router {
     readonly clock: Clock;
     readonly scheduler: Scheduler;
     readonly sources: readonly RouteSource[];
-    /** Told when an answer has brought new addresses. */
+    /** Called when a lookup returns new addresses. */
     readonly onStores?: () => void;
   }) {
     this.#onStores = options.onStores;
@@ -121,7 +121,7 @@ export class Router {
     if (storeId !== 0 && address !== "") this.#addresses.set(storeId, address);
   }
 
-  /** Takes a region that a store named in an error. Where nothing better is known, `leader` is taken for its leader: a split's child campaigns at once where its parent leads. */
+  /** Caches a region from an epoch error. `leader` is assumed to lead it if no leader is known: a split's child campaigns on its parent's leader. */
   learnRegion(route: Route, leader: number | undefined): void {
     if (this.#cache.insert(route) && leader !== undefined && !this.#leaders.has(route.regionId))
       this.#leaders.set(route.regionId, leader);
@@ -142,12 +142,12 @@ export class Router {
       flight = this.#fetch(key, count).finally(() => this.#flights.delete(hole));
       this.#flights.set(hole, flight);
     }
-    return flight.then(() => this.lookup(key, count)); // the flight that was joined may have been for another key of the hole
+    return flight.then(() => this.lookup(key, count)); // the shared lookup may have been for another key in the gap
   }
 
   /**
-   * Looks up again a region that is not served where it is thought to be. It stays known until something newer is: who is there can be asked
-   * meanwhile. Does nothing while another region is looked up again, or where that was done a moment ago: an outage is no time for many questions.
+   * Refreshes a route in the background; the cached one stays usable meanwhile. Refreshes are rate-limited and run one at a time, so that an outage
+   * does not flood PD.
    */
   refresh(key: string, route: Route): void {
     const now = this.#clock.monotonicMs();
@@ -164,7 +164,7 @@ export class Router {
     );
   }
 
-  /** Asks one source after the other, the next one also when one takes its time; the first useful answer ends it. */
+  /** Queries the sources in order, hedging to the next when one is slow. The first useful response wins. */
   #fetch(key: string, count: number): Promise<void> {
     const order = this.#order();
     const failures: (Failure | undefined)[] = order.map(() => undefined);
@@ -177,9 +177,9 @@ export class Router {
         const place = asked++;
         if (place >= order.length) return;
         // At first contact the preferred source says which cluster is meant.
-        const isHurried = asked < order.length && this.#addresses.size > 0;
-        if (isHurried) timer = this.#scheduler.setTimer(PATIENCE_MS, next);
-        void this.#ask(order[place] ?? 0, key, count).then((failure) => {
+        const shouldHedge = asked < order.length && this.#addresses.size > 0;
+        if (shouldHedge) timer = this.#scheduler.setTimer(HEDGE_DELAY_MS, next);
+        void this.#query(order[place] ?? 0, key, count).then((failure) => {
           if (failure === undefined) {
             asked = order.length;
             timer?.cancel();
@@ -195,16 +195,16 @@ export class Router {
     });
   }
 
-  /** Asks one source. Returns why that was of no use; undefined: what is known of the key's region is as new as can be. */
-  async #ask(index: number, key: string, count: number): Promise<Failure | undefined> {
+  /** Queries one source. Returns the failure, or undefined if the key's route is now current. */
+  async #query(index: number, key: string, count: number): Promise<Failure | undefined> {
     const source = this.#sources[index];
     if (source === undefined) return { name: "nobody", error: new RheaError("UNAVAILABLE", "there is no source") };
     const before = this.#cache.get(key);
     this.stats.lookups++;
     let failure: RheaError;
     try {
-      const answer = await source.routes(fromLatin1(key), count);
-      const isCurrent = this.#learn(answer, key);
+      const response = await source.routes(fromLatin1(key), count);
+      const isCurrent = this.#learn(response, key);
       const known = this.#cache.get(key);
       if (isCurrent || (known !== undefined && known !== before)) {
         this.#outdatedLookups = 0;
@@ -212,7 +212,7 @@ export class Router {
         if (refresh !== undefined) refresh.outdated = 0;
         return undefined;
       }
-      failure = this.#useless(answer, known);
+      failure = this.#onOutdated(response, known);
     } catch (error) {
       failure = RheaError.from(error);
       this.#pausedUntilMs[index] = this.#clock.monotonicMs() + SOURCE_PAUSE_MS;
@@ -228,16 +228,16 @@ export class Router {
     return [...order.filter((index) => !isPaused(index)), ...order.filter(isPaused)];
   }
 
-  /** Takes an answer in. Returns whether what it says of the key's region is not older than what is known now. */
-  #learn(answer: RouteAnswer, key: string): boolean {
-    const hasNews = answer.stores.some(({ storeId, address }) => this.#addresses.get(storeId) !== address);
-    for (const { storeId, address, labels } of answer.stores) {
+  /** Caches a response. Returns whether its route for the key is at least as new as the cached one. */
+  #learn(response: RouteResponse, key: string): boolean {
+    const hasNewAddress = response.stores.some(({ storeId, address }) => this.#addresses.get(storeId) !== address);
+    for (const { storeId, address, labels } of response.stores) {
       this.learnAddress(storeId, address);
       this.#labels.set(storeId, labels);
     }
-    if (hasNews) this.#onStores?.();
+    if (hasNewAddress) this.#onStores?.();
     const said: Route[] = [];
-    for (const { region, leader } of answer.routes) {
+    for (const { region, leader } of response.routes) {
       if (region === null) continue;
       const route = toRoute(region);
       if (covers(route, key)) said.push(route);
@@ -248,7 +248,7 @@ export class Router {
     return known !== undefined && said.some((route) => route.regionId === known.regionId && !isNewer(known, route));
   }
 
-  /** Takes a region of an answer in; false if it is older than what is known. */
+  /** Caches one route; false if it is older than the cached one. */
   #take(route: Route): boolean {
     const before = this.#cache.region(route.regionId);
     if (!this.#cache.insert(route)) return false;
@@ -257,9 +257,9 @@ export class Router {
     return true;
   }
 
-  /** What is wrong with an answer. Where only such ones ever come, it is the cache that is wrong. */
-  #useless(answer: RouteAnswer, known: Route | undefined): RheaError {
-    if (answer.routes.length === 0) return new RheaError("REGION_NOT_FOUND", "no region holds the key");
+  /** The error for an empty or outdated response. Repeated outdated responses evict the cached routes instead. */
+  #onOutdated(response: RouteResponse, known: Route | undefined): RheaError {
+    if (response.routes.length === 0) return new RheaError("REGION_NOT_FOUND", "no region holds the key");
     const refresh = known === undefined ? undefined : this.#refreshes.get(known);
     if (known !== undefined && refresh !== undefined) {
       if (++refresh.outdated >= MAX_OUTDATED_LOOKUPS) this.evict(known);
@@ -272,8 +272,7 @@ export class Router {
 }
 
 /**
- * One error for all sources: the code of the preferred one, and what each of them said. That PD has lost its records does not count where the stores
- * may know the route in a moment.
+ * Combines the errors of all sources, with the code of the preferred one. PD_RECORDS_LOST is skipped, because a retry at the stores may succeed.
  */
 function combine(failures: readonly Failure[]): RheaError {
   const first = failures.find(({ error }) => error.code !== "PD_RECORDS_LOST") ?? failures[0];

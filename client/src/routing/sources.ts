@@ -3,7 +3,7 @@ import { RheaError, type Net, type RpcChannel, type Scheduler } from "@rhea/comm
 import { KvMethods, PdMethods, type Store } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import type { KnownCluster } from "../known-cluster.js";
-import type { RouteAnswer, RouteSource } from "./router.js";
+import type { RouteResponse, RouteSource } from "./router.js";
 import type { StoreHint } from "./store-hints.js";
 import { searchStores } from "./store-search.js";
 
@@ -12,7 +12,7 @@ const PD_TIMEOUT_MS = 1_500;
 /** Time for one store's answer. */
 const STORE_TIMEOUT_MS = 1_000;
 
-/** Routes from PD. One that has lost its records still says where the stores are: `learn` hears it, and they know the routes. */
+/** Routes from PD. A PD that has lost its metadata still lists the stores; they are passed to `learn`, so that they can be queried instead. */
 export function pdRoutes(pd: PdClient, learn: (stores: readonly Store[]) => void): RouteSource {
   const { header } = pd;
   const options = { timeoutMs: PD_TIMEOUT_MS };
@@ -38,7 +38,7 @@ export interface StoreRoutesOptions {
   readonly cluster: KnownCluster;
   /** Addresses of stores at the time of a lookup. */
   readonly known: () => Iterable<string>;
-  /** Where to look, one after the other, if none of those answers. */
+  /** Fallback addresses, tried in order if no known store responds. */
   readonly hints: () => readonly StoreHint[];
 }
 
@@ -53,10 +53,10 @@ export class StoreRoutes implements RouteSource {
     this.#options = options;
   }
 
-  async routes(key: Buffer, count: number): Promise<RouteAnswer> {
+  async routes(key: Buffer, count: number): Promise<RouteResponse> {
     const { known, hints, scheduler } = this.#options;
     const search = (addresses: Iterable<string>, clusterId: number) =>
-      searchStores(key, addresses, (address) => this.#ask(address, key, count, clusterId), scheduler);
+      searchStores(key, addresses, (address) => this.#query(address, key, count, clusterId), scheduler);
     const first = [...known()];
     try {
       return await search(first, 0);
@@ -81,7 +81,7 @@ export class StoreRoutes implements RouteSource {
   }
 
   /** `hinted`: the cluster to insist on while the client knows none. */
-  async #ask(address: string, key: Buffer, count: number, hinted: number): Promise<RouteAnswer> {
+  async #query(address: string, key: Buffer, count: number, hinted: number): Promise<RouteResponse> {
     const { net, cluster } = this.#options;
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");
     let channel = this.#channels.get(address);
@@ -91,9 +91,9 @@ export class StoreRoutes implements RouteSource {
     }
     try {
       const request = { startKey: key, limit: count, clusterId: cluster.clusterId || hinted };
-      const answer = await channel.unary(KvMethods.Routes, request, { timeoutMs: STORE_TIMEOUT_MS });
-      cluster.meet(answer.clusterId, `the store at ${address}`);
-      return answer;
+      const response = await channel.unary(KvMethods.Routes, request, { timeoutMs: STORE_TIMEOUT_MS });
+      cluster.observe(response.clusterId, `the store at ${address}`);
+      return response;
     } catch (error) {
       if (this.#channels.get(address) === channel) this.#channels.delete(address);
       channel.close(); // the next lookup connects at once

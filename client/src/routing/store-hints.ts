@@ -1,9 +1,9 @@
-/** Where stores may be found when nobody has said so: behind their Service on Kubernetes, and where an earlier client met them. */
+/** Fallback store addresses for route lookups while PD is down: the stores' Kubernetes Service, and addresses cached by an earlier client. */
 import type { StoreCache } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { isAddress } from "../options.js";
 
-/** One that answers names all the others. */
+/** One reachable store is enough: it lists the others. */
 const MAX_CACHED = 64;
 /** PD's Service or one of its pods, as the operator names them. */
 const PD_ON_KUBERNETES = /^(?:[^.]+\.)?([^.]+)-pd\.([^.]+\.svc(?:\.[^:]+)?):7400$/;
@@ -22,7 +22,7 @@ export function serviceHint(pd: readonly string[]): StoreHint {
   return { clusterId: 0, addresses: there.map((address) => address.replace(PD_ON_KUBERNETES, "$1-stores.$2:7410")) };
 }
 
-/** The addresses of stores, kept for the next client. No routes are kept: they hold users' keys, and one question to the stores brings fresh ones. */
+/** Persists store addresses for the next client. Routes are not persisted: they contain user keys, and one lookup restores them. */
 export class CachedStores {
   readonly #cache: StoreCache | undefined;
   readonly #cluster: KnownCluster;
@@ -32,7 +32,7 @@ export class CachedStores {
     this.#cluster = cluster;
   }
 
-  /** What is kept, unless it is damaged or of another cluster than the client's. */
+  /** The cached addresses, unless they are corrupt or belong to another cluster. */
   hint(): StoreHint {
     const kept = parse(this.#cache?.read() ?? "");
     return [0, kept.clusterId].includes(this.#cluster.clusterId) ? kept : NO_HINT;

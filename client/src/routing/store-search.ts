@@ -1,28 +1,27 @@
-/** One lookup among the stores. */
+/** Looks up a key's route by querying stores, for when PD is unavailable. */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import type { RegionRoute } from "@rhea/proto";
-import type { RouteAnswer } from "./router.js";
+import type { RouteResponse } from "./router.js";
 
 /** Stores that are asked at the same time. */
-const AT_ONCE = 32;
-/** So long the other stores are waited for once one has named the key's region without leading it. */
-const SECOND_OPINION_MS = 150;
+const MAX_CONCURRENT = 32;
+/** How long to wait for other stores after a non-leader has returned the key's region. */
+const LEADER_WAIT_MS = 150;
 
 /**
- * Asks the stores at `addresses`, and those that they name. Each knows its own regions, but one that was away, or has an older disk, knows them as
- * they were and cannot tell. So the word of a region's leader ends the search; without it all are asked, and the router takes the newest of what
- * they say. Rejects with the last error if none answers.
+ * Queries the stores at `addresses`, and those that they list. A follower's routes may be stale, so only the response of the region's leader ends the
+ * search early; otherwise the router picks the newest epoch from all responses. Rejects with the last error if no store responds.
  */
 export function searchStores(
   key: Buffer,
   addresses: Iterable<string>,
-  ask: (address: string) => Promise<RouteAnswer>,
+  query: (address: string) => Promise<RouteResponse>,
   scheduler: Scheduler,
-): Promise<RouteAnswer> {
+): Promise<RouteResponse> {
   return new Promise((resolve, reject) => {
     const unasked = new Set(addresses);
     const asked = new Set<string>();
-    const answers: RouteAnswer[] = [];
+    const responses: RouteResponse[] = [];
     let lastError = new RheaError(
       "UNAVAILABLE",
       "no store's address is known: to start without PD, give the option stores or cacheDir",
@@ -34,48 +33,48 @@ export function searchStores(
     const end = (): void => {
       isOver = true;
       timer?.cancel();
-      if (answers.length === 0) reject(lastError);
-      else resolve(joined(answers));
+      if (responses.length === 0) reject(lastError);
+      else resolve(joined(responses));
     };
-    const hear = (answer: RouteAnswer, from: string): void => {
-      answers.push(answer);
-      const route = holding(answer, key);
+    const onResponse = (response: RouteResponse, from: string): void => {
+      responses.push(response);
+      const route = holding(response, key);
       isFound ||= route !== undefined;
-      const leader = answer.stores.find(({ storeId }) => storeId === route?.leader?.storeId)?.address ?? "";
+      const leader = response.stores.find(({ storeId }) => storeId === route?.leader?.storeId)?.address ?? "";
       if (leader === from) {
         end();
         return;
       }
-      for (const { address } of answer.stores) if (address !== "" && !asked.has(address)) unasked.add(address);
+      for (const { address } of response.stores) if (address !== "" && !asked.has(address)) unasked.add(address);
       if (unasked.has(leader)) send(leader);
     };
     const send = (address: string): void => {
       unasked.delete(address);
       asked.add(address);
       open++;
-      void ask(address)
-        .then((answer) => {
-          if (!isOver) hear(answer, address);
+      void query(address)
+        .then((response) => {
+          if (!isOver) onResponse(response, address);
         })
         .catch((error: unknown) => (lastError = RheaError.from(error)))
         .then(() => {
           open--;
-          if (!isOver) goOn();
+          if (!isOver) queryMore();
         });
     };
-    const goOn = (): void => {
+    const queryMore = (): void => {
       for (const address of unasked) {
-        if (open >= AT_ONCE) return;
+        if (open >= MAX_CONCURRENT) return;
         send(address);
       }
       if (open === 0) end();
-      else if (isFound) timer ??= scheduler.setTimer(SECOND_OPINION_MS, end);
+      else if (isFound) timer ??= scheduler.setTimer(LEADER_WAIT_MS, end);
     };
-    goOn();
+    queryMore();
   });
 }
 
-function holding({ routes }: RouteAnswer, key: Buffer): RegionRoute | undefined {
+function holding({ routes }: RouteResponse, key: Buffer): RegionRoute | undefined {
   return routes.find(
     ({ region }) =>
       region !== null &&
@@ -84,10 +83,10 @@ function holding({ routes }: RouteAnswer, key: Buffer): RegionRoute | undefined 
   );
 }
 
-/** All answers as one. The last is the leader's if there is one: it says first who leads, and last where the stores are. */
-function joined(answers: readonly RouteAnswer[]): RouteAnswer {
+/** Merges the responses. The leader's, if any, is last, and must win: the router uses the first leader and the last address that it sees. */
+function joined(responses: readonly RouteResponse[]): RouteResponse {
   return {
-    routes: answers.toReversed().flatMap(({ routes }) => routes),
-    stores: answers.flatMap(({ stores }) => stores),
+    routes: responses.toReversed().flatMap(({ routes }) => routes),
+    stores: responses.flatMap(({ stores }) => stores),
   };
 }

@@ -1,4 +1,4 @@
-/** What an operation went through, for the message of the error that ends it. */
+/** Records an operation's failed attempts, and builds from them the error that the caller sees. */
 import { RheaError, fromLatin1, type ErrorCode } from "@rhea/common";
 import { quoteKey } from "../keys.js";
 import type { Operation } from "./operation.js";
@@ -8,9 +8,9 @@ const MAX_KINDS = 8;
 /** Notes one failed attempt. `storeId` 0: the route lookup. */
 export function noteFailure(operation: Operation, storeId: number, what: string): void {
   const line = storeId === 0 ? `route lookup ${what}` : `store ${storeId} ${what}`;
-  const trail = (operation.trail ??= new Map<string, number>());
-  const count = trail.get(line);
-  if (count !== undefined || trail.size < MAX_KINDS) trail.set(line, (count ?? 0) + 1);
+  const history = (operation.history ??= new Map<string, number>());
+  const count = history.get(line);
+  if (count !== undefined || history.size < MAX_KINDS) history.set(line, (count ?? 0) + 1);
 }
 
 /**
@@ -21,8 +21,8 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
   const { lastError, attempts } = operation;
   const maybeApplied = operation.maybeApplied || (operation.isWrite && operation.state === "sent");
   const parts = [`${operation.name} ${quoteKey(fromLatin1(operation.routeKey))}: ${why}, ${attempts} attempts`];
-  if (operation.trail !== undefined) {
-    const tried = [...operation.trail].map(([line, count]) => (count === 1 ? line : `${line} x${count}`));
+  if (operation.history !== undefined) {
+    const tried = [...operation.history].map(([line, count]) => (count === 1 ? line : `${line} x${count}`));
     parts.push(`(${tried.join(", ")})`);
   }
   if (lastError !== undefined) parts.push(`; last error: ${lastError.code}: ${lastError.message}`);
@@ -38,8 +38,8 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
   });
 }
 
-/** A write's final error says whether it may have been applied, by an earlier attempt too. */
-export function withDoubt(error: RheaError, operation: Operation): RheaError {
+/** Sets `details.maybeApplied` on a write's final error, taking earlier attempts into account. */
+export function withMaybeApplied(error: RheaError, operation: Operation): RheaError {
   const { maybeApplied: said } = error.details;
   const maybeApplied = operation.maybeApplied || said === true;
   if (!operation.isWrite || said === maybeApplied) return error;

@@ -12,8 +12,8 @@ export interface KnownStores {
 }
 
 /**
- * Picks a fresh hint; the known leader; any voter that has not failed in this round; what is left. A store that hangs costs a whole attempt,
- * so it is asked only when nobody else could be. `first`: the replica at which the round begins, counted round and round.
+ * Picks, in order: the leader hint, the cached leader, a voter that has not failed in this round, any other replica. An unresponsive store costs a
+ * whole attempt, so it is the last resort. `first` is the replica to start at, modulo their number.
  */
 export function chooseStore(
   operation: Operation,

@@ -29,7 +29,7 @@ export class ConnectionPool {
   get(storeId: number): StoreConnection | undefined {
     const known = this.#connections.get(storeId);
     const address = this.#deps.router.addressOf(storeId);
-    if (known !== undefined && (address === undefined || known.address === address || known.isSound)) return known;
+    if (known !== undefined && (address === undefined || known.address === address || known.isHealthy)) return known;
     if (address === undefined) return undefined;
     if (known !== undefined) {
       this.#connections.delete(storeId);

@@ -1,7 +1,7 @@
 /** Detects attempts that wait on an unresponsive store or a deposed leader, and fails them over. The sender calls it on every tick. */
 import { RheaError } from "@rhea/common";
 import type { Router } from "../routing/router.js";
-import type { Carrier, Operation } from "./operation.js";
+import type { AttemptConnection, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
 import { isOverdue } from "./replica-reads.js";
 import { noteFailure } from "./attempt-history.js";
@@ -20,7 +20,7 @@ interface Dependencies {
   readonly submit: (search: Operation) => void;
   /** Starts the next attempt at once. */
   readonly retry: (operation: Operation) => void;
-  readonly onFailure: (operation: Operation, error: RheaError, from: Carrier) => void;
+  readonly onFailure: (operation: Operation, error: RheaError, from: AttemptConnection) => void;
 }
 
 export class FailureDetector {
@@ -39,20 +39,20 @@ export class FailureDetector {
   check(operation: Operation, now: number): void {
     const { connection } = operation;
     if (connection === undefined) return;
-    if (operation.isAside) {
+    if (operation.isFollowerRead) {
       if (isOverdue(operation, connection, now)) this.#abandonFollower(operation, connection, now);
       return;
     }
     if (now >= operation.checkAtMs) this.#checkLiveness(operation, connection, now);
     // A failover may have moved the operation to another connection.
-    if (operation.connection !== undefined) this.#searches.look(operation, operation.connection, now);
+    if (operation.connection !== undefined) this.#searches.check(operation, operation.connection, now);
   }
 
   /**
    * Fails over if the store does not respond to pings. A store that does is only slow, so staying in its queue beats starting over; a leader
    * search finds out whether it has been replaced.
    */
-  #checkLiveness(operation: Operation, connection: Carrier, now: number): void {
+  #checkLiveness(operation: Operation, connection: AttemptConnection, now: number): void {
     const wasSent = operation.state === "sent";
     const halfMs = operation.attemptTimeoutMs / 2;
     const pingAgeMs = connection.ping();
@@ -74,7 +74,7 @@ export class FailureDetector {
     }
     const waitedMs = Math.round(now - operation.sentAtMs);
     if (isSilent && pingAgeMs >= SILENCE_MS) {
-      connection.silence(waitedMs); // comes back through onLost, for this operation and all others on it
+      connection.markUnresponsive(waitedMs); // comes back through onLost, for this operation and all others on it
       return;
     }
     connection.abandon(operation);
@@ -87,7 +87,7 @@ export class FailureDetector {
   }
 
   /** Abandons a follower read. Other reads avoid that store until it responds to the ping. */
-  #abandonFollower(operation: Operation, replica: Carrier, now: number): void {
+  #abandonFollower(operation: Operation, replica: AttemptConnection, now: number): void {
     replica.ping();
     replica.abandon(operation);
     const what = `store ${replica.storeId} at ${replica.address} did not answer within ${Math.round(now - operation.sentAtMs)} ms`;
@@ -102,7 +102,7 @@ export class FailureDetector {
    * Resends the region's operations on `silent` after a leader search has succeeded. Either another store leads now, or the same store responded
    * to the search and so has lost the earlier responses, which it sends in order.
    */
-  #onLeaderFound(search: Operation, regionId: number, silent: Carrier): void {
+  #onLeaderFound(search: Operation, regionId: number, silent: AttemptConnection): void {
     const answeredFor = search.route?.regionId ?? regionId;
     const isSame = this.#deps.router.leaderOf(answeredFor) === silent.storeId;
     if (isSame && answeredFor !== regionId) return;

@@ -4,7 +4,7 @@ import { RoundTrip } from "./round-trip.js";
 
 describe("the nearest replica", () => {
   it("shares labels only up to the first that differs", () => {
-    const place = Object.entries({ zone: "a", rack: "1", host: "n" });
+    const location = Object.entries({ zone: "a", rack: "1", host: "n" });
     const stores = [
       { zone: "a", rack: "1", host: "n" },
       { zone: "a", host: "n" },
@@ -13,7 +13,7 @@ describe("the nearest replica", () => {
       undefined,
     ];
     assert.deepEqual(
-      stores.map((labels) => sharedLabels(place, labels)),
+      stores.map((labels) => sharedLabels(location, labels)),
       [3, 2, 1, 0, 0],
     );
   });

@@ -1,7 +1,7 @@
-/** Which replica is the nearest. Pure. */
+/** Ranks replicas by labels and round-trip time, for `readFrom: "nearest"`. Pure. */
 
-/** A place: labels with their values, the widest (zone) first. */
-export type Place = readonly (readonly [label: string, value: string])[];
+/** Location labels with their values, the widest (zone) first. */
+export type Location = readonly (readonly [label: string, value: string])[];
 
 export interface Distance {
   /** See {@link sharedLabels}. */
@@ -11,13 +11,13 @@ export interface Distance {
   readonly isLeader: boolean;
 }
 
-/** A follower has to ask its leader, so it must be nearer by more than the noise of a measurement. */
+/** A follower needs a ReadIndex from its leader, so it must be nearer by more than measurement noise. */
 const LEADER_AHEAD_MS = 1;
 
 /** Counts the labels that agree, up to the first that differs: rack 1 of another zone is another rack. One that the store lacks tells nothing. */
-export function sharedLabels(place: Place, labels: Readonly<Record<string, string>> | undefined): number {
+export function sharedLabels(location: Location, labels: Readonly<Record<string, string>> | undefined): number {
   let shared = 0;
-  for (const [label, value] of place) {
+  for (const [label, value] of location) {
     const theirs = labels?.[label];
     if (theirs === value) shared++;
     else if (theirs !== undefined) break;

@@ -1,4 +1,4 @@
-/** One request to one region, from the call until its answer, over all its attempts. */
+/** The state of one request to one region, across all its attempts. Calls create operations, and the sender drives them. */
 import type { RheaError } from "@rhea/common";
 import type { KvResult, ReadInit } from "@rhea/proto";
 import type { ReadMode } from "../read-mode.js";
@@ -22,8 +22,7 @@ export interface Span {
   /** Whether everything that the operation touches lies in the route's range. */
   fits(route: Route): boolean;
   /**
-   * Takes the operation over because it does not fit (any more): whoever made it makes others out of it, or rejects it. It is off the
-   * sender's books except for its seq, which the taker ends.
+   * Called when the operation does not fit one region. The call must split or reject it, and release its seq; the sender no longer tracks it.
    */
   divide(operation: Operation): void;
 }
@@ -32,20 +31,20 @@ export interface Span {
 export interface WriteIdentity {
   readonly session: Session;
   readonly seq: number;
-  /** Wall clock, Unix ms, of the first attempt: a renewed one could outlive what the stores remember. */
+  /** Unix ms of the first attempt. Retries keep it, or they could outlive the stores' deduplication records. */
   readonly issuedAt: number;
 }
 
-/** The connection that carries an attempt, as those see it who wait for the answer. */
-export interface Carrier {
+/** The connection that an attempt is on, as seen by failure detection. */
+export interface AttemptConnection {
   readonly storeId: number;
   readonly address: string;
-  /** How long its answers have taken lately, ms. */
-  readonly usualMs: number;
-  /** Asks for a sign of life; returns for how long one has been owed, ms. */
+  /** Moving average of the response time. */
+  readonly averageLatencyMs: number;
+  /** Sends a ping unless one is pending. Returns how long it has been pending, in ms. */
   ping(): number;
-  /** Gives the store up as silent: all attempts with it fail over. */
-  silence(waitedMs: number): void;
+  /** Marks the store unresponsive: all its attempts fail over. */
+  markUnresponsive(waitedMs: number): void;
   /** Forgets an attempt. */
   abandon(operation: Operation): void;
 }
@@ -56,7 +55,7 @@ export interface OperationInit {
   /** Latin-1 key by which the operation is routed. */
   readonly routeKey: string;
   /** For writes: fills in `command` and `identity` before the first attempt that fits a region. Throwing rejects the call. */
-  readonly seal?: ((operation: Operation) => void) | undefined;
+  readonly encode?: ((operation: Operation) => void) | undefined;
   /** The read, where it does not depend on the region. */
   readonly read?: ReadInit | undefined;
   /** Makes the read for a region (a scan page ends where its region ends). */
@@ -64,8 +63,8 @@ export interface OperationInit {
   readonly span?: Span | undefined;
   /** May be answered by any replica, also a stale one. */
   readonly isStale?: boolean;
-  /** A read whose answer the store keeps back on purpose: how long it takes says nothing about the store. */
-  readonly isParked?: boolean;
+  /** A read whose response the store delays on purpose, so its latency says nothing about the store's health. */
+  readonly isLongPoll?: boolean;
   /** Under overload, a sheddable operation may be rejected unsent, and an urgent one bypasses the client's queues and limits. Default: normal. */
   readonly priority?: "sheddable" | "normal" | "urgent";
   /** For reads: the replica to ask first; absent: the leader. */
@@ -82,12 +81,12 @@ export interface OperationInit {
 export class Operation {
   readonly name: string;
   readonly routeKey: string;
-  readonly seal: ((operation: Operation) => void) | undefined;
+  readonly encode: ((operation: Operation) => void) | undefined;
   readonly read: ReadInit | undefined;
   readonly readFor: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span: Span | undefined;
   readonly isStale: boolean;
-  readonly isParked: boolean;
+  readonly isLongPoll: boolean;
   readonly priority: OperationInit["priority"];
   readonly context: unknown;
   readonly decode: (result: KvResult, operation: Operation) => unknown;
@@ -95,7 +94,7 @@ export class Operation {
   readonly reject: (error: RheaError) => void;
 
   state: OperationState = "idle";
-  /** Names it while the sender has it. */
+  /** Its key in the sender's table of outstanding operations. */
   serial = 0;
   /** An encoded Command, encoded once: all attempts send the same bytes. */
   command: Uint8Array | undefined = undefined;
@@ -111,15 +110,15 @@ export class Operation {
   load: StoreLoad | undefined = undefined;
   /** The route of the present attempt. */
   route: Route | undefined = undefined;
-  connection: Carrier | undefined = undefined;
+  connection: AttemptConnection | undefined = undefined;
   /** Names the attempt on its connection. */
   requestId = 0;
   attempts = 0;
-  /** When the store is looked at next: whether it still shows life. */
+  /** When to check the store's liveness next. */
   checkAtMs = 0;
-  /** How long a store may say nothing at all; grows, so that an overloaded one is not asked ever more. */
+  /** How long the store may be unresponsive. It grows, so that retries do not add to an overload. */
   attemptTimeoutMs = 0;
-  /** When the present attempt joined the queue; once it has left that: when it left. */
+  /** When the current attempt was queued; once sent, when it was sent. */
   sentAtMs = 0;
   wakeAtMs = 0;
   /** Consecutive back-offs. */
@@ -130,29 +129,29 @@ export class Operation {
   tried: number[] | undefined = undefined;
   /** Dropped once a preferred replica has failed it. */
   prefers: ReadMode["prefers"];
-  /** Whether the present attempt is with a preferred replica that is not taken for the leader: what becomes of it says nothing about who leads. */
-  isAside = false;
+  /** The current attempt deliberately targets a non-leader, so its outcome says nothing about who leads. */
+  isFollowerRead = false;
   /** The store that another one named as the leader. */
   hint = 0;
-  /** A store that was silent, and until when (monotonic ms) not even a hint leads back to it, unless it has said something after `avoidedSinceMs`. */
+  /** An unresponsive store. It is skipped until `avoidedUntilMs` (monotonic), even if hinted, unless it has responded since `avoidedSinceMs`. */
   avoided = 0;
   avoidedSinceMs = 0;
   avoidedUntilMs = 0;
-  /** True once an attempt ended without a certain answer. Never false again: such an attempt may still sit in some queue. */
+  /** Set once an attempt has an ambiguous result. Never cleared: that attempt may still be queued somewhere. */
   maybeApplied = false;
   lastError: RheaError | undefined = undefined;
   /** What failed how often, for the timeout's message; at most a handful of kinds. */
-  trail: Map<string, number> | undefined = undefined;
+  history: Map<string, number> | undefined = undefined;
 
   constructor(init: OperationInit) {
     this.name = init.name;
     this.routeKey = init.routeKey;
-    this.seal = init.seal;
+    this.encode = init.encode;
     this.read = init.read;
     this.readFor = init.readFor;
     this.span = init.span;
     this.isStale = init.isStale ?? false;
-    this.isParked = init.isParked ?? false;
+    this.isLongPoll = init.isLongPoll ?? false;
     this.priority = init.priority;
     this.prefers = init.prefers;
     this.context = init.context;
@@ -162,10 +161,10 @@ export class Operation {
   }
 
   get isWrite(): boolean {
-    return this.seal !== undefined;
+    return this.encode !== undefined;
   }
 
-  /** Gives a write another time of issue. False where an attempt may have been applied: a store that has forgotten that one would apply it again. */
+  /** Changes a write's timestamp. Returns false if an attempt may have been applied: a store that has forgotten it would apply the write twice. */
   reissue(issuedAt: number): boolean {
     if (this.maybeApplied || this.identity === undefined) return false;
     this.identity = { ...this.identity, issuedAt };

@@ -1,56 +1,60 @@
 /**
- * Reads that prefer a replica to the leader: which one they ask, and how long they wait for it. Nothing here bears on what a read may answer:
- * every replica sees to that itself.
+ * Follower reads: chooses the replica for the sender, and decides how long to wait for it. Consistency is enforced by the replica, not here.
  */
 import type { ReadResult } from "@rhea/proto";
 import type { Route } from "../routing/route.js";
 import type { Router } from "../routing/router.js";
 import { isHanging, untried, type KnownStores } from "./choose-store.js";
-import { isNearer, sharedLabels, type Distance, type Place } from "./nearest.js";
-import type { Carrier, Operation } from "./operation.js";
+import { isNearer, sharedLabels, type Distance, type Location } from "./nearest.js";
+import type { AttemptConnection, Operation } from "./operation.js";
 import type { StoreConnection } from "./store-connection.js";
 
-/** A replica is waited for this part of `attemptTimeoutMs`, or so many times as long as its store usually takes. */
-const PATIENCE = { ofAttempt: 1 / 4, ofUsual: 4 } as const;
-/** A replica that failed a read is passed over for so long: else every read would wait for it first. */
-const PASSED_OVER_MS = 5_000;
+/** A follower read times out after this share of `attemptTimeoutMs` or this multiple of the store's average latency, whichever is longer. */
+const TIMEOUT_FACTOR = { ofAttempt: 1 / 4, ofLatency: 4 } as const;
+/** A replica that failed a read is skipped for this long, or every read would wait for it first. */
+const SKIP_MS = 5_000;
 
 export class ReplicaReads {
-  readonly #place: Place;
+  readonly #location: Location;
   readonly #router: Router;
   readonly #stores: KnownStores;
   /** By store: until when, monotonic ms. */
-  readonly #passedOver = new WeakMap<Route, Map<number, number>>();
-  #turn = 0;
+  readonly #skippedUntil = new WeakMap<Route, Map<number, number>>();
+  #roundRobin = 0;
 
-  constructor(place: Place, router: Router, stores: KnownStores) {
-    this.#place = place;
+  constructor(location: Location, router: Router, stores: KnownStores) {
+    this.#location = location;
     this.#router = router;
     this.#stores = stores;
   }
 
-  /** The replica that the read prefers among those in good standing; undefined if there is none. */
+  /** The preferred healthy replica, if any. */
   choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
     if (route.replicas.length < 2) return undefined;
-    const passedOver = this.#passedOver.get(route);
-    const sound: StoreConnection[] = [];
+    const skippedUntil = this.#skippedUntil.get(route);
+    const healthy: StoreConnection[] = [];
     for (const { storeId } of route.replicas) {
       const connection = untried(operation, storeId, this.#stores);
-      if (connection === undefined || now < (passedOver?.get(storeId) ?? now)) continue;
-      if (now >= connection.suspectUntilMs && !connection.owesSignOfLife && !isHanging(operation, connection, now))
-        sound.push(connection);
+      if (connection === undefined || now < (skippedUntil?.get(storeId) ?? now)) continue;
+      if (now >= connection.suspectUntilMs && !connection.hasPendingPing && !isHanging(operation, connection, now))
+        healthy.push(connection);
     }
-    return operation.prefers === "any" ? sound[this.#turn++ % sound.length] : this.#nearest(sound, route, now);
+    return operation.prefers === "any"
+      ? healthy[this.#roundRobin++ % healthy.length]
+      : this.#nearest(healthy, route, now);
   }
 
   /** Notes that a replica did not serve a read. */
-  passOver(route: Route, storeId: number, now: number): void {
-    const stores = this.#passedOver.get(route) ?? new Map<number, number>();
-    this.#passedOver.set(route, stores.set(storeId, now + PASSED_OVER_MS));
+  skip(route: Route, storeId: number, now: number): void {
+    const stores = this.#skippedUntil.get(route) ?? new Map<number, number>();
+    this.#skippedUntil.set(route, stores.set(storeId, now + SKIP_MS));
   }
 
-  /** Learns from an answer who leads, and that there may be replicas, such as a new learner, that the route does not have. */
-  takeNews({ route, routeKey, prefers, isStale }: Operation, { leaderStoreId, membersChanged }: ReadResult): void {
+  /** Updates the cached leader from a read's response, and refreshes the route if the membership has changed. */
+  learnFromResponse(
+    { route, routeKey, prefers, isStale }: Operation,
+    { leaderStoreId, membersChanged }: ReadResult,
+  ): void {
     if (route === undefined || (leaderStoreId === 0 && !membersChanged)) return;
     const isKnown = route.replicas.some(({ storeId }) => storeId === leaderStoreId);
     if (isKnown) this.#router.setLeader(route.regionId, leaderStoreId);
@@ -58,11 +62,11 @@ export class ReplicaReads {
     if (membersChanged && wantsOthers && this.#router.get(routeKey) === route) this.#router.refresh(routeKey, route);
   }
 
-  #nearest(sound: readonly StoreConnection[], route: Route, now: number): StoreConnection | undefined {
+  #nearest(healthy: readonly StoreConnection[], route: Route, now: number): StoreConnection | undefined {
     const leader = this.#stores.leaderOf(route.regionId);
-    const all = sound.map((connection) => ({
+    const all = healthy.map((connection) => ({
       connection,
-      shared: sharedLabels(this.#place, this.#router.labelsOf(connection.storeId)),
+      shared: sharedLabels(this.#location, this.#router.labelsOf(connection.storeId)),
       roundTripMs: connection.roundTrip.ms,
       isLeader: connection.storeId === leader,
     }));
@@ -76,8 +80,11 @@ export class ReplicaReads {
 }
 
 /** Whether a read has waited long enough for a replica. Half of the call's time is always left for the leader. */
-export function isOverdue(operation: Operation, replica: Carrier, now: number): boolean {
-  const dueMs = Math.max(PATIENCE.ofAttempt * operation.attemptTimeoutMs, PATIENCE.ofUsual * replica.usualMs);
+export function isOverdue(operation: Operation, replica: AttemptConnection, now: number): boolean {
+  const dueMs = Math.max(
+    TIMEOUT_FACTOR.ofAttempt * operation.attemptTimeoutMs,
+    TIMEOUT_FACTOR.ofLatency * replica.averageLatencyMs,
+  );
   const halfMs = (operation.deadlineMs - operation.sentAtMs) / 2;
   return now - operation.sentAtMs >= Math.min(dueMs, operation.attemptTimeoutMs, halfMs);
 }

@@ -6,12 +6,12 @@ import { RheaError, type Clock, errorFromWire } from "@rhea/common";
 import type { KvResult } from "@rhea/proto";
 import type { Router } from "../routing/router.js";
 import { toRoute, type Route } from "../routing/route.js";
-import type { Carrier, Operation } from "./operation.js";
+import type { AttemptConnection, Operation } from "./operation.js";
 import type { ReplicaReads } from "./replica-reads.js";
 import type { Sessions } from "./session.js";
 import type { StoreConnection } from "./store-connection.js";
 import { noteFailure } from "./attempt-history.js";
-import { judge, judgeRead, leavesDoubt } from "./retry-policy.js";
+import { classifyError, classifyReadError, isAmbiguous } from "./retry-policy.js";
 
 /** Backoff cap while a region has no leader or no reachable replica: an election takes less than a second. */
 export const MAX_BACKOFF_MS = 100;
@@ -50,7 +50,7 @@ export class ResponseHandler {
       const { regionId } = operation.route;
       if (this.#router.leaderOf(regionId) !== connection.storeId) this.#router.setLeader(regionId, connection.storeId);
     }
-    if (result.read !== null) this.#deps.replicas.takeNews(operation, result.read);
+    if (result.read !== null) this.#deps.replicas.learnFromResponse(operation, result.read);
     let value: unknown;
     try {
       value = operation.decode(result, operation);
@@ -66,30 +66,30 @@ export class ResponseHandler {
   /** Handles an attempt whose connection ended before the response. */
   onLost(operation: Operation, error: RheaError, wasSent: boolean, from: StoreConnection): void {
     if (operation.state === "done") return;
-    if (wasSent && operation.isWrite && leavesDoubt(error.code)) operation.maybeApplied = true;
+    if (wasSent && operation.isWrite && isAmbiguous(error.code)) operation.maybeApplied = true;
     // The store does not support the stream's protocol, so a retry cannot help.
     if (error.code === "VERSION_UNSUPPORTED") this.#deps.reject(operation, error);
     else this.onFailure(operation, error, from);
   }
 
   /** Retries or rejects after a failed attempt, which must already be detached from its connection. */
-  onFailure(operation: Operation, error: RheaError, from: Carrier): void {
+  onFailure(operation: Operation, error: RheaError, from: AttemptConnection): void {
     operation.lastError = error;
     noteFailure(operation, from.storeId, error.code);
     const { route } = operation;
-    const verdict = operation.isWrite ? judge(error.code) : judgeRead(error.code);
-    if (verdict === "final" || route === undefined) {
+    const decision = operation.isWrite ? classifyError(error.code) : classifyReadError(error.code);
+    if (decision === "final" || route === undefined) {
       this.#deps.reject(operation, error);
       return;
     }
-    if (operation.isAside && verdict !== "moved") {
-      if (verdict === "absent") this.#router.refresh(operation.routeKey, route);
+    if (operation.isFollowerRead && decision !== "moved") {
+      if (decision === "absent") this.#router.refresh(operation.routeKey, route);
       // The follower is healthy, and redirected only this read because a key was due to expire.
       const isRedirect = error.code === "NOT_LEADER" && error.details.leader !== undefined;
       this.#fallBack(operation, route, from, isRedirect);
       return;
     }
-    switch (verdict) {
+    switch (decision) {
       case "not-leader":
         this.#onNotLeader(operation, route, error, from);
         return;
@@ -122,12 +122,12 @@ export class ResponseHandler {
         return;
       }
     }
-    if (operation.isWrite && (error.details.maybeApplied === true || leavesDoubt(error.code)))
+    if (operation.isWrite && (error.details.maybeApplied === true || isAmbiguous(error.code)))
       operation.maybeApplied = true;
     this.onFailure(operation, error, connection);
   }
 
-  #onNotLeader(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
+  #onNotLeader(operation: Operation, route: Route, error: RheaError, from: AttemptConnection): void {
     this.#router.clearLeader(route.regionId, from.storeId);
     const { leader } = error.details;
     if (leader !== undefined && leader.storeId !== 0 && leader.storeId !== from.storeId) {
@@ -140,12 +140,12 @@ export class ResponseHandler {
     this.#tryNextReplica(operation, from);
   }
 
-  #onRegionChanged(operation: Operation, route: Route, error: RheaError, from: Carrier): void {
+  #onRegionChanged(operation: Operation, route: Route, error: RheaError, from: AttemptConnection): void {
     const regions = error.details.currentRegions ?? [];
-    const leader = operation.isAside || operation.isStale ? this.#router.leaderOf(route.regionId) : from.storeId;
+    const leader = operation.isFollowerRead || operation.isStale ? this.#router.leaderOf(route.regionId) : from.storeId;
     for (const region of regions) this.#router.learnRegion(toRoute(region), leader);
     if (this.#router.get(operation.routeKey) !== route) this.#deps.retry(operation);
-    else if (operation.isAside) this.#fallBack(operation, route, from);
+    else if (operation.isFollowerRead) this.#fallBack(operation, route, from);
     else {
       // No newer route. If the store sent regions, it lags behind our cache; if it sent none, look the route up again.
       if (regions.length === 0) this.#router.evict(route);
@@ -154,14 +154,14 @@ export class ResponseHandler {
   }
 
   /** Sends a failed follower read to the leader. The follower's leader hint is ignored, because the follower may be stale. */
-  #fallBack(operation: Operation, route: Route, from: Carrier, isHealthy = false): void {
-    if (!isHealthy) this.#deps.replicas.passOver(route, from.storeId, this.#deps.clock.monotonicMs());
+  #fallBack(operation: Operation, route: Route, from: AttemptConnection, isHealthy = false): void {
+    if (!isHealthy) this.#deps.replicas.skip(route, from.storeId, this.#deps.clock.monotonicMs());
     operation.prefers = undefined;
     this.#tryNextReplica(operation, from);
   }
 
   /** Tries another replica at once; backs off when all have failed. */
-  #tryNextReplica(operation: Operation, from: Carrier): void {
+  #tryNextReplica(operation: Operation, from: AttemptConnection): void {
     (operation.tried ??= []).push(from.storeId);
     this.#deps.retry(operation);
   }

@@ -1,20 +1,19 @@
-/** What an error of one attempt means for the operation. Pure. */
+/** Classifies the error of one attempt, so that the sender knows whether and where to retry. Pure. */
 import type { ErrorCode, RheaError } from "@rhea/common";
 
 /**
  * - `not-leader`: the peer is there, another one leads (perhaps with a hint).
  * - `absent`: the store has no such peer.
  * - `moved`: the region's range or members changed; the error may carry the current ones.
- * - `busy`: the same store again, later, and later still while it has too much to do.
- * - `full`: the same store again, later: it gives its leaderships to one that has room, and then names that.
- * - `again`: the same region again, later: certainly not applied.
- * - `unreachable`: this replica cannot serve at the moment; another one may.
- * - `final`: the caller's business.
+ * - `busy`: retry on the same store, with a long backoff.
+ * - `full`: the leader's disk is full. Retry later: it transfers its leaderships and then redirects.
+ * - `again`: certainly not applied; retry after a backoff.
+ * - `unreachable`: this replica cannot serve now; another one may.
+ * - `final`: not retried; the caller gets the error.
  */
-export type Verdict = "not-leader" | "absent" | "moved" | "busy" | "full" | "again" | "unreachable" | "final";
+export type RetryDecision = "not-leader" | "absent" | "moved" | "busy" | "full" | "again" | "unreachable" | "final";
 
-/** Judges the code of an attempt's error. */
-export function judge(code: ErrorCode): Verdict {
+export function classifyError(code: ErrorCode): RetryDecision {
   switch (code) {
     case "NOT_LEADER":
     case "LEADER_NOT_AVAILABLE":
@@ -49,25 +48,19 @@ export function judge(code: ErrorCode): Verdict {
   }
 }
 
-/**
- * Judges the code of a read's attempt. A read may be repeated anywhere, so what only says that this replica is broken is not the caller's
- * business.
- */
-export function judgeRead(code: ErrorCode): Verdict {
-  return code === "OPERATION_REFUSED" || code === "INTERNAL" ? "unreachable" : judge(code);
+/** As {@link classifyError}, but a read can be retried anywhere, so an error that only shows a broken replica is not final. */
+export function classifyReadError(code: ErrorCode): RetryDecision {
+  return code === "OPERATION_REFUSED" || code === "INTERNAL" ? "unreachable" : classifyError(code);
 }
 
-/**
- * The code of a call whose time ran out after `last` was the answer of the last attempt: where that names a state of the cluster that may pass,
- * it says more than that time ran out.
- */
-export function codeAtTheEnd(last: ErrorCode | undefined): ErrorCode {
+/** The error code of a call that timed out. The last attempt's code is used if it names the cause better than DEADLINE_EXCEEDED. */
+export function timeoutCode(last: ErrorCode | undefined): ErrorCode {
   switch (last) {
     case "DISK_FULL":
     case "LEADER_NOT_AVAILABLE":
     case "VERSION_UNSUPPORTED":
       return last;
-    // Whoever is asked has no sound replica of the region: it can be served again once one is repaired or replaced.
+    // No store has a healthy replica; the region is unavailable until one is repaired or replaced.
     case "CORRUPTION":
     case "OPERATION_REFUSED":
     case "INTERNAL":
@@ -78,18 +71,18 @@ export function codeAtTheEnd(last: ErrorCode | undefined): ErrorCode {
 }
 
 /**
- * Whether a store that answers a write with this code may have applied it all the same, where the error itself does not say so.
- * The refusals before the log and at apply are certain; a store that stops, times out or breaks has perhaps proposed it already.
+ * Whether a write that failed with this code may have been applied. A rejection before the proposal or at apply is definite; a store that stops, times
+ * out or fails may already have proposed the write.
  */
-export function leavesDoubt(code: ErrorCode): boolean {
-  if (code === "CLUSTER_MISMATCH") return false; // refused at the hello: not one operation was looked at
-  const verdict = judge(code);
-  return verdict === "unreachable" || code === "SESSION_EXPIRED" || code === "INTERNAL";
+export function isAmbiguous(code: ErrorCode): boolean {
+  if (code === "CLUSTER_MISMATCH") return false; // rejected in the handshake, before any operation was read
+  const decision = classifyError(code);
+  return decision === "unreachable" || code === "SESSION_EXPIRED" || code === "INTERNAL";
 }
 
-/** Errors of a lookup that no repetition mends. */
+/** Whether a failed route lookup is not worth retrying. */
 export function isFinalForLookup(error: RheaError): boolean {
-  // Another cluster has taken PD's address: where ours is now may be heard of in a moment.
+  // CLUSTER_MISMATCH: another cluster has PD's old address, and the new one may be learned soon.
   const isRepeated =
     error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED" || error.code === "CLUSTER_MISMATCH";
   return !error.retryable && !isRepeated;

@@ -1,14 +1,14 @@
-/** How long a store takes to answer a hello, which waits for neither disks nor other stores. Keeps the figures; the connection sends. */
+/** Estimates a store's round-trip time from pings (hello messages), which involve neither disks nor other stores. The connection sends them. */
 
 /** A measurement is repeated this often while reads ask for it. */
 const EVERY_MS = 2_000;
 
 export class RoundTrip {
-  /** The shorter of the last two, so that one pause, or the making of the connection, does not count. Infinity: none yet. */
+  /** The smaller of the last two samples, which filters out a pause or the connection setup. Infinity before the first. */
   ms = Infinity;
   #lastMs = Infinity;
   #dueMs = -Infinity;
-  /** When the hello left that has no answer yet. */
+  /** When the pending ping was sent. */
   #beganMs: number | undefined;
 
   /** Begins a measurement if one is due; then the caller sends a hello. */
@@ -23,7 +23,7 @@ export class RoundTrip {
   /** A hello was answered. */
   end(now: number): void {
     if (this.#beganMs === undefined) return;
-    // One figure alone may be mostly the making of the connection: the second follows at once.
+    // The first sample includes the connection setup, so take another at once.
     if (this.ms === Infinity) this.#dueMs = now;
     this.#note(now - this.#beganMs);
     this.#beganMs = undefined;

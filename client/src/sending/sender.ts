@@ -14,13 +14,13 @@ import { ConcurrencyLimiter } from "./concurrency-limiter.js";
 import { ConnectionPool } from "./connection-pool.js";
 import { FailureDetector } from "./failure-detector.js";
 import type { Operation } from "./operation.js";
-import { PassingMap } from "./transient-map.js";
+import { TransientMap } from "./transient-map.js";
 import { ReplicaReads } from "./replica-reads.js";
 import { MAX_BACKOFF_MS, ResponseHandler } from "./response-handler.js";
 import { Sessions } from "./session.js";
 import type { StoreConnection, ConnectionStats } from "./store-connection.js";
-import { describeFailure, noteFailure, withDoubt } from "./attempt-history.js";
-import { codeAtTheEnd, isFinalForLookup } from "./retry-policy.js";
+import { describeFailure, noteFailure, withMaybeApplied } from "./attempt-history.js";
+import { timeoutCode, isFinalForLookup } from "./retry-policy.js";
 
 /** Deadlines and back-offs are checked this often while operations are outstanding. */
 const TICK_MS = 20;
@@ -51,7 +51,7 @@ export class Sender {
   };
   readonly #replicas: ReplicaReads;
   /** By {@link Operation.serial}. */
-  readonly #outstanding = new PassingMap<number, Operation>();
+  readonly #outstanding = new TransientMap<number, Operation>();
   #serials = 0;
   readonly #limiter = new ConcurrencyLimiter();
   /** Operations in backoff. */
@@ -111,7 +111,7 @@ export class Sender {
   submit(operation: Operation, timeoutMs: number, signal: AbortSignal | undefined, sinceMs?: number): void {
     const now = this.#env.clock.monotonicMs();
     this.#admit(operation, signal);
-    if (operation.priority !== "urgent") this.requireRoom(1);
+    if (operation.priority !== "urgent") this.requireCapacity(1);
     operation.startedMs = sinceMs ?? now;
     operation.timeoutMs = timeoutMs;
     operation.deadlineMs = now + timeoutMs;
@@ -128,7 +128,7 @@ export class Sender {
     operation.timeoutMs = parent.timeoutMs;
     operation.deadlineMs = parent.deadlineMs;
     operation.lastError = parent.lastError;
-    operation.trail = parent.trail;
+    operation.history = parent.history;
     operation.attempts = parent.attempts;
     operation.maybeApplied = parent.maybeApplied && operation.identity?.seq === parent.identity?.seq;
     this.#admit(operation, parent.signal);
@@ -137,12 +137,12 @@ export class Sender {
   }
 
   /** How many operations `submit` would take now. */
-  get room(): number {
+  get capacity(): number {
     return this.#options.maxOutstanding - this.#outstanding.size;
   }
 
   /** Throws SERVER_BUSY unless `submit` would take so many operations now. */
-  requireRoom(count: number): void {
+  requireCapacity(count: number): void {
     const { maxOutstanding } = this.#options;
     const { size } = this.#outstanding;
     if (size + count <= maxOutstanding) return;
@@ -151,9 +151,12 @@ export class Sender {
 
   /** Throws if the client is closed or the call is cancelled. */
   #admit(operation: Operation, signal: AbortSignal | undefined): void {
-    if (this.#closedWith !== undefined) throw withDoubt(this.#closedWith, operation);
+    if (this.#closedWith !== undefined) throw withMaybeApplied(this.#closedWith, operation);
     if (signal?.aborted === true) {
-      throw withDoubt(new RheaError("CANCELLED", "cancelled before it was sent", { cause: signal.reason }), operation);
+      throw withMaybeApplied(
+        new RheaError("CANCELLED", "cancelled before it was sent", { cause: signal.reason }),
+        operation,
+      );
     }
   }
 
@@ -229,7 +232,7 @@ export class Sender {
   #expire(operation: Operation, now: number): void {
     if (operation.load !== undefined) this.#limiter.onDropped();
     if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
-    const code = operation.state === "waiting" ? codeAtTheEnd(operation.lastError?.code) : "DEADLINE_EXCEEDED";
+    const code = operation.state === "waiting" ? timeoutCode(operation.lastError?.code) : "DEADLINE_EXCEEDED";
     if (operation.state === "routing") noteFailure(operation, 0, "no answer");
     else if (operation.connection !== undefined) noteFailure(operation, operation.connection.storeId, "no answer");
     this.#detach(operation);
@@ -264,14 +267,14 @@ export class Sender {
       return;
     }
     if (operation.priority === "sheddable" && operation.load === undefined && this.#shed(operation, route, now)) return;
-    if (operation.command === undefined && operation.seal !== undefined && !this.#seal(operation, operation.seal))
+    if (operation.command === undefined && operation.encode !== undefined && !this.#encode(operation, operation.encode))
       return;
     const connection = this.#choose(operation, route, now);
-    if (connection === undefined || now < connection.restsUntilMs) {
+    if (connection === undefined || now < connection.reconnectAtMs) {
       // No reachable leader. The region may have moved, so refresh the route while retrying the known replicas.
       this.#router.refresh(operation.routeKey, route);
       if (connection === undefined) this.#backOff(operation, MAX_BACKOFF_MS, 0);
-      else this.#backOff(operation, MIN_BACKOFF_MS, connection.restsUntilMs - now);
+      else this.#backOff(operation, MIN_BACKOFF_MS, connection.reconnectAtMs - now);
       return;
     }
     if (operation.attempts++ > 0) this.#retries++;
@@ -290,9 +293,9 @@ export class Sender {
     return true;
   }
 
-  #seal(operation: Operation, seal: (operation: Operation) => void): boolean {
+  #encode(operation: Operation, encode: (operation: Operation) => void): boolean {
     try {
-      seal(operation);
+      encode(operation);
       return true;
     } catch (error) {
       this.#reject(operation, RheaError.from(error));
@@ -328,7 +331,7 @@ export class Sender {
 
   #choose(operation: Operation, route: Route, now: number): StoreConnection | undefined {
     const preferred = operation.prefers === undefined ? undefined : this.#replicas.choose(operation, route, now);
-    operation.isAside = preferred !== undefined && preferred.storeId !== this.#router.leaderOf(route.regionId);
+    operation.isFollowerRead = preferred !== undefined && preferred.storeId !== this.#router.leaderOf(route.regionId);
     const first = operation.isStale ? this.#roundRobin++ : operation.attempts + operation.backoffs;
     const chosen = preferred ?? chooseStore(operation, route, this.#stores, first, now);
     operation.hint = 0;
@@ -377,6 +380,6 @@ export class Sender {
 
   #reject(operation: Operation, error: RheaError): void {
     this.#settle(operation);
-    operation.reject(withDoubt(error, operation));
+    operation.reject(withMaybeApplied(error, operation));
   }
 }

@@ -55,7 +55,7 @@ describe("session", () => {
       assert.equal(sessions.current(0), first);
       first.end(first.begin());
     }
-    assert.ok(!first.takesMore(0));
+    assert.ok(!first.hasCapacity(0));
     const second = sessions.current(0);
     assert.notEqual(second, first);
     assert.notDeepEqual(second.clientId, first.clientId);

@@ -1,10 +1,10 @@
-/** Exactly-once identities: which client id and sequence number a write carries. Pure. */
+/** Client sessions (raft thesis, section 6.3): the client id and sequence number by which stores deduplicate a retried write. Pure. */
 import type { Rng } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 
 /** Seqs between the lowest outstanding and the newest that a store remembers per client. */
 export const SESSION_WINDOW: number = LIMITS.sessionWindow;
-/** A write that has been a session's oldest for so long hangs. Stores store all results behind it again with every write, and limit that. */
+/** A write that is a session's oldest for this long is stuck. Stores rewrite all later results with every write, and limit their size. */
 const STUCK_MS = 1_000;
 
 /**
@@ -16,7 +16,7 @@ export class Session {
   readonly clientId: Buffer;
   #next = 1;
   #lowest = 1;
-  /** The lowest seq as {@link Session.takesMore} saw it last, and since when. */
+  /** The lowest seq as {@link Session.hasCapacity} saw it last, and since when. */
   #seenLowest = 0;
   #seenSinceMs = 0;
   /** How many commands carry a seq (parts of a divided list share one), by seq modulo the window. */
@@ -32,7 +32,7 @@ export class Session {
   }
 
   /** False while its window is full, or a write hangs. */
-  takesMore(nowMs: number): boolean {
+  hasCapacity(nowMs: number): boolean {
     if (this.#seenLowest !== this.#lowest || this.#lowest === this.#next) {
       this.#seenLowest = this.#lowest;
       this.#seenSinceMs = nowMs;
@@ -40,7 +40,7 @@ export class Session {
     return this.#next - this.#lowest < SESSION_WINDOW && nowMs - this.#seenSinceMs < STUCK_MS;
   }
 
-  /** Takes the next seq. Only while it takes more. */
+  /** Allocates the next seq. Requires {@link Session.hasCapacity}. */
   begin(): number {
     const seq = this.#next++;
     this.#holders[seq % SESSION_WINDOW] = 1;
@@ -53,7 +53,7 @@ export class Session {
     this.#holders[slot] = (this.#holders[slot] ?? 0) + 1;
   }
 
-  /** Says that one command with `seq` needs no answer any more. */
+  /** Releases one command's reference to `seq`. */
   end(seq: number): void {
     const slot = seq % SESSION_WINDOW;
     this.#holders[slot] = (this.#holders[slot] ?? 1) - 1;
@@ -62,18 +62,18 @@ export class Session {
 }
 
 /**
- * The sessions of one client. One write that hangs keeps its session's window from moving; further writes then go to another session, so that
- * a region in trouble does not hold up the others. Stores keep a session's last results until a later write of the same session tells them
- * that these have arrived. So no session is left behind: all take turns, and a new one is begun only when none takes more.
+ * The sessions of one client. A stuck write blocks its session's window, so further writes use another session, and an unavailable region does not
+ * block the others. Stores retain a session's last results until a later write of that session acknowledges them, so sessions are used round robin, and
+ * a new one is created only if none has capacity.
  */
 export class Sessions {
-  /** What is added to the wall clock for the time of issue: stores say so when they cannot take the clock's own. */
+  /** Offset added to the wall clock for `issuedAt`. It is set when a store rejects a write because of clock skew. */
   clockErrorMs = 0;
   readonly #rng: Rng;
   #current: Session;
   /** All, in the order in which they were used last. */
   #sessions: readonly Session[];
-  /** Writes that the current one still gets before it is another's turn. */
+  /** Writes left before rotating to the next session. */
   #left = SESSION_WINDOW;
 
   constructor(rng: Rng) {
@@ -87,10 +87,10 @@ export class Sessions {
     return this.#sessions.length;
   }
 
-  /** The session for a write at monotonic `nowMs`; it has room. */
+  /** A session with capacity for a write at monotonic `nowMs`. */
   current(nowMs: number): Session {
-    if (!this.#current.takesMore(nowMs) || this.#left-- === 0) {
-      const next = this.#sessions.find((session) => session.takesMore(nowMs)) ?? new Session(this.#rng.bytes(16));
+    if (!this.#current.hasCapacity(nowMs) || this.#left-- === 0) {
+      const next = this.#sessions.find((session) => session.hasCapacity(nowMs)) ?? new Session(this.#rng.bytes(16));
       this.#sessions = [...this.#sessions.filter((session) => session !== next), next];
       this.#current = next;
       this.#left = SESSION_WINDOW - 1;

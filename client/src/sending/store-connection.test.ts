@@ -17,11 +17,11 @@ describe("a store whose sign of life waits behind other bytes", () => {
       const { clock, scheduler } = time;
       const options = { storeId: 1, address: "s:1", net, clock, scheduler, cluster: new KnownCluster(1) };
       const connection = new StoreConnection(options as ConnectionOptions);
-      connection.silence(0); // opens a stream
+      connection.markUnresponsive(0); // opens a stream
       let mostOwedMs = connection.ping();
-      for (let look = 1; look <= 10; look++) {
+      for (let check = 1; check <= 10; check++) {
         await time.advance(500);
-        traffic = { received: look * 100, sent: look * sentPerLook };
+        traffic = { received: check * 100, sent: check * sentPerLook };
         mostOwedMs = Math.max(mostOwedMs, connection.ping());
       }
       assert.equal(mostOwedMs > 0, isSilent);

@@ -1,6 +1,6 @@
 /**
- * One store as the sender sees it: a channel, one bidirectional stream, a queue. All operations that join the queue in one turn of the
- * event loop leave in one message, grouped by region. It knows nothing of retries: whatever goes wrong is handed to the sender.
+ * The connection to one store: a channel, one bidirectional stream and a send queue. Operations queued in one event-loop iteration are sent in one
+ * message, grouped by region. It never retries: failures go to the sender. The hello message is both handshake and ping.
  */
 import {
   RheaError,
@@ -21,28 +21,28 @@ import {
 import { OPENING_MS } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
 import type { Route } from "../routing/route.js";
-import type { Carrier, Operation } from "./operation.js";
-import { PassingMap } from "./transient-map.js";
+import type { AttemptConnection, Operation } from "./operation.js";
+import { TransientMap } from "./transient-map.js";
 import { RoundTrip } from "./round-trip.js";
 
 /** The protocol that this client speaks on the stream. */
 const PROTOCOL_VERSION = 1;
-/** Pause after a broken connection before the store is asked again; doubles up to the maximum: a dial costs as much as many operations. */
+/** Reconnect backoff, doubling up to the maximum: a dial costs as much as many operations. */
 const MIN_PAUSE_MS = 25;
 const MAX_PAUSE_MS = 200;
-/** Pause after silence: longer than an election in which the others replace a leader that hangs or is cut off. */
+/** How long an unresponsive store is avoided: longer than the election that replaces it as leader. */
 const SILENT_PAUSE_MS = 2_000;
 
-/** What the slowest line to a store is taken to carry. */
+/** The lowest bandwidth assumed for a link to a store. */
 const SLOW_BYTES_PER_MS = 1_000;
 
-/** Traffic that shows life while the sign of it waits in line: more than the network's pings, and more than HTTP/2 sends without the store's consent. */
+/** Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2 sends without a window update. */
 const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
-/** gRPC says that a message has left while up to so many bytes still wait in it. */
+/** gRPC may still buffer this many bytes after it reports them as sent. */
 const HIDDEN_BYTES = 1 << 20;
 const NO_TRAFFIC = { received: 0, sent: 0 };
 
-/** Codes with which a store ends a stream that hold for everything on it. */
+/** Stream errors that apply unchanged to every operation on the stream. */
 const STREAM_CODES: ReadonlySet<string> = new Set([
   "CLUSTER_MISMATCH",
   "VERSION_UNSUPPORTED",
@@ -50,7 +50,6 @@ const STREAM_CODES: ReadonlySet<string> = new Set([
   "UNAVAILABLE",
 ]);
 
-/** What a connection needs and whom it tells. */
 export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "scheduler"> {
   readonly storeId: number;
   readonly address: string;
@@ -60,7 +59,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "
   readonly maxInflight: number;
   readonly isBatching: boolean;
   readonly forRestore: boolean;
-  /** An answer came. The operation is off the connection's books. */
+  /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
   /** An attempt ended without an answer; `wasSent` says whether it may have been applied. */
   readonly onLost: (operation: Operation, error: RheaError, wasSent: boolean, connection: StoreConnection) => void;
@@ -84,20 +83,20 @@ interface Group {
   readonly message: RegionOperationsInit & { timeoutMs: number; readonly operations: KvOperationInit[] };
 }
 
-export class StoreConnection implements Carrier {
+export class StoreConnection implements AttemptConnection {
   readonly storeId: number;
   readonly address: string;
   readonly stats: ConnectionStats = { messages: 0, operations: 0, streams: 0 };
   readonly roundTrip = new RoundTrip();
   /** Monotonic ms of the last message from the store. */
   lastReceivedMs = 0;
-  /** How long its answers have taken lately, ms. */
-  usualMs = 0;
+  /** Moving average of the response time. */
+  averageLatencyMs = 0;
   /** Until then other stores are preferred: it refused or broke a connection. */
   suspectUntilMs = 0;
   /** Until then it is not dialled again. */
-  restsUntilMs = 0;
-  /** Until then not even another store's hint leads here: it did not answer at all, and trying again costs a whole attempt. */
+  reconnectAtMs = 0;
+  /** Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt. */
   silentUntilMs = 0;
 
   readonly #options: ConnectionOptions;
@@ -106,10 +105,10 @@ export class StoreConnection implements Carrier {
   #queue: Operation[] = [];
   /** The request id under which each queued operation joined: an operation that left meanwhile has another one. */
   #queuedIds: number[] = [];
-  #inflight = new PassingMap<number, Operation>();
-  /** How many of those are parked. They take no room: the release that they wait for may be behind them. */
-  #parked = 0;
-  /** When a sign of life was asked for that has not come yet; undefined: none is owed. */
+  #inflight = new TransientMap<number, Operation>();
+  /** In-flight long polls. They do not count towards `maxInflight`, because the unlock that they wait for may be queued behind them. */
+  #longPolls = 0;
+  /** When the pending ping should have reached the store; undefined if none is pending. */
   #pingedMs: number | undefined;
   #atPing = NO_TRAFFIC;
   /** When the present stream was begun. */
@@ -127,13 +126,13 @@ export class StoreConnection implements Carrier {
     this.address = options.address;
   }
 
-  /** Whether the store answers here: then no older address book knows better. */
-  get isSound(): boolean {
+  /** Whether the store responds at this address. If so, a different address from a lookup is stale. */
+  get isHealthy(): boolean {
     if (this.#stream === undefined || this.lastReceivedMs < this.#openedMs) return false;
     return this.#options.clock.monotonicMs() >= this.suspectUntilMs;
   }
 
-  get owesSignOfLife(): boolean {
+  get hasPendingPing(): boolean {
     return this.#pingedMs !== undefined && this.#stream !== undefined;
   }
 
@@ -141,10 +140,10 @@ export class StoreConnection implements Carrier {
   measure(now: number): void {
     if (!this.roundTrip.begin(now)) return;
     if (this.#stream === undefined) this.#open();
-    else this.#greet(this.#stream);
+    else this.#sendHello(this.#stream);
   }
 
-  /** Queues one attempt; it leaves at the end of the turn. */
+  /** Queues one attempt, to be sent at the end of this event-loop iteration. */
   enqueue(operation: Operation, now: number): void {
     operation.connection = this;
     operation.requestId = this.#nextId++;
@@ -162,7 +161,7 @@ export class StoreConnection implements Carrier {
   abandon(operation: Operation): void {
     if (operation.connection !== this) return;
     if (operation.state === "sent") {
-      if (this.#inflight.get(operation.requestId)?.isParked === true) this.#parked--;
+      if (this.#inflight.get(operation.requestId)?.isLongPoll === true) this.#longPolls--;
       this.#inflight.delete(operation.requestId);
       if (this.#queue.length > 0) this.#schedule();
     }
@@ -171,30 +170,29 @@ export class StoreConnection implements Carrier {
   }
 
   /**
-   * Asks for a sign of life unless one is owed already, and returns for how long it has been owed, ms. The answer waits neither for disks nor for
-   * other stores: a store that owes it is not slow but gone.
+   * Sends a ping unless one is pending, and returns how long it has been pending, in ms. A store responds without waiting for disks or other stores, so
+   * a late ping means that it is down, not slow.
    */
   ping(): number {
     const now = this.#options.clock.monotonicMs();
     const moved = this.#channel?.traffic?.() ?? NO_TRAFFIC;
     const isArriving = moved.received - this.#atPing.received >= PROGRESS_BYTES.received;
     if (this.#pingedMs === undefined || isArriving || moved.sent - this.#atPing.sent >= PROGRESS_BYTES.sent) {
-      // During a long download the store needs a sign of life too.
-      const greets = this.#pingedMs === undefined || isArriving;
+      // During a long download the store must hear from the client too.
+      const sendsHello = this.#pingedMs === undefined || isArriving;
       this.#atPing = moved;
-      // Behind what is still on its way there, over a slow line too.
+      // Allow time for the data ahead of the ping, even on a slow link.
       this.#pingedMs = now + this.#backlogBytes() / SLOW_BYTES_PER_MS;
-      if (greets && this.#stream !== undefined) this.#greet(this.#stream);
+      if (sendsHello && this.#stream !== undefined) this.#sendHello(this.#stream);
     }
     return now - this.#pingedMs;
   }
 
   /**
-   * All that is with a store which owes a sign of life for too long fails over together. The stream is given up and a new one opened at once: if only a
-   * region hangs there, the store's hello clears it of the suspicion; if the store hangs, nothing comes. A stream that is still being
-   * made stays: beginning anew would only take a busy store longer.
+   * Fails over all operations after a ping timeout, and reopens the stream at once: if the store is alive, its hello clears the suspicion. A stream
+   * that is still connecting is kept, because restarting the handshake would only delay a busy store.
    */
-  silence(waitedMs: number): void {
+  markUnresponsive(waitedMs: number): void {
     const now = this.#options.clock.monotonicMs();
     this.suspectUntilMs = this.silentUntilMs = now + SILENT_PAUSE_MS;
     const error = new RheaError(
@@ -209,7 +207,7 @@ export class StoreConnection implements Carrier {
     if (this.#stream === undefined && !this.#isClosed) this.#open();
   }
 
-  /** At most. */
+  /** An upper bound on the bytes that have not reached the store yet. */
   #backlogBytes(): number {
     let unanswered = 0;
     for (const { bytes } of this.#inflight.values()) unanswered += bytes;
@@ -217,7 +215,7 @@ export class StoreConnection implements Carrier {
   }
 
   #suspect(): void {
-    this.suspectUntilMs = this.restsUntilMs = this.#options.clock.monotonicMs() + this.#pauseMs;
+    this.suspectUntilMs = this.reconnectAtMs = this.#options.clock.monotonicMs() + this.#pauseMs;
     this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
   }
 
@@ -235,8 +233,8 @@ export class StoreConnection implements Carrier {
 
   #loseAll(error: RheaError): void {
     const lost = this.#inflight.values();
-    this.#inflight = new PassingMap();
-    this.#parked = 0;
+    this.#inflight = new TransientMap();
+    this.#longPolls = 0;
     const queued = this.#takeQueue();
     for (const operation of lost) this.#lose(operation, error, true);
     for (const operation of queued) this.#lose(operation, error, false);
@@ -274,7 +272,7 @@ export class StoreConnection implements Carrier {
     this.#isScheduled = false;
     if (this.#isClosed || this.#isFull || this.#queue.length === 0) return;
     const stream = this.#stream ?? this.#open();
-    if (this.#options.cluster.clusterId === 0) return; // nothing leaves before the store has said whose it is
+    if (this.#options.cluster.clusterId === 0) return; // wait for the store's hello to give the cluster id
     const { maxMessageBytes, maxInflight, clock } = this.#options;
     const now = clock.monotonicMs();
     const queue = this.#queue;
@@ -290,16 +288,16 @@ export class StoreConnection implements Carrier {
       const route = operation?.route;
       if (operation === undefined || route === undefined) continue;
       if (operation.connection !== this || operation.requestId !== ids[next]) continue;
-      if (this.#inflight.size - this.#parked >= maxInflight && operation.priority !== "urgent") break;
+      if (this.#inflight.size - this.#longPolls >= maxInflight && operation.priority !== "urgent") break;
       const size = operation.bytes;
       if (bytes > 0 && bytes + size > maxMessageBytes) {
-        const hasRoom = this.#send(stream, groups, count);
+        const isWritable = this.#send(stream, groups, count);
         groups = [];
         byRoute = new Map();
         group = undefined;
         bytes = 0;
         count = 0;
-        if (!hasRoom) break;
+        if (!isWritable) break;
       }
       if (group?.route !== route) {
         group = byRoute.get(route);
@@ -317,7 +315,7 @@ export class StoreConnection implements Carrier {
       operation.state = "sent";
       operation.sentAtMs = now;
       this.#inflight.set(operation.requestId, operation);
-      if (operation.isParked) this.#parked++;
+      if (operation.isLongPoll) this.#longPolls++;
       bytes += size;
       count++;
     }
@@ -359,11 +357,11 @@ export class StoreConnection implements Carrier {
         if (this.#queue.length > 0) this.#schedule();
       },
     });
-    this.#greet(stream);
+    this.#sendHello(stream);
     return stream;
   }
 
-  #greet(stream: RpcStream<KvResponses, KvRequestsInit>): void {
+  #sendHello(stream: RpcStream<KvResponses, KvRequestsInit>): void {
     const { cluster, clientId, forRestore } = this.#options;
     stream.send({ hello: { protocolVersion: PROTOCOL_VERSION, clusterId: cluster.clusterId, clientId, forRestore } });
   }
@@ -376,8 +374,8 @@ export class StoreConnection implements Carrier {
     for (const result of message.results) {
       const operation = this.#inflight.get(result.id);
       if (operation === undefined) continue; // abandoned
-      if (operation.isParked) this.#parked--;
-      else this.usualMs += (this.lastReceivedMs - operation.sentAtMs - this.usualMs) / 8;
+      if (operation.isLongPoll) this.#longPolls--;
+      else this.averageLatencyMs += (this.lastReceivedMs - operation.sentAtMs - this.averageLatencyMs) / 8;
       this.#inflight.delete(result.id);
       operation.connection = undefined;
       this.#options.onResult(operation, result, this);
@@ -402,7 +400,7 @@ export class StoreConnection implements Carrier {
   #refusal({ error, clusterId, storeId }: NonNullable<KvResponses["hello"]>): RheaError | undefined {
     if (error !== null) return errorFromWire(error);
     try {
-      this.#options.cluster.meet(clusterId, `the store at ${this.address}`);
+      this.#options.cluster.observe(clusterId, `the store at ${this.address}`);
     } catch (thrown) {
       return RheaError.from(thrown);
     }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { PassingMap } from "./transient-map.js";
+import { TransientMap } from "./transient-map.js";
 
 describe("a map of passing entries", () => {
   it("keeps what stays, in order, while thousands come and go", () => {
-    const map = new PassingMap<number, string>();
+    const map = new TransientMap<number, string>();
     for (let i = 0; i < 5_000; i++) {
       map.set(i, `#${i}`);
       if (i > 0 && (i - 1) % 2_000 !== 0) map.delete(i - 1);
@@ -16,7 +16,7 @@ describe("a map of passing entries", () => {
 
   it("takes a new Map about every thousand entries, and more seldom the more it has to copy", () => {
     const mapsFor = (staying: number): number => {
-      const map = new PassingMap<number, number>();
+      const map = new TransientMap<number, number>();
       for (let i = 1; i <= staying; i++) map.set(-i, i);
       let made = 0;
       const real = Map;

@@ -3,7 +3,7 @@
  * generation keeps all later ones alive until a full collection, with the entries that they had. That was a quarter of a busy client's time.
  * A Map that is replaced now and then dies young.
  */
-export class PassingMap<Key, Value> {
+export class TransientMap<Key, Value> {
   #map = new Map<Key, Value>();
   #setsLeft = 0;
 

@@ -16,62 +16,62 @@ async function start(options: { pd?: string[]; stores?: string[] } = { pd: ["pd:
   );
   await server.listen("pd:1");
   const env = { net: net.of("client"), clock: time.clock, scheduler: time.scheduler, rng: createRandom(1) };
-  const answer = async (request: number, physicalMs: number): Promise<void> => {
+  const response = async (request: number, physicalMs: number): Promise<void> => {
     await time.advance(400);
     asked[request]?.stream.send({ physicalMs });
     await time.advance(1);
   };
   const counts = () => asked.map(({ count }) => count);
-  return { time, asked, answer, counts, kv: createClient({ ...options, clusterId: 1 }, env) };
+  return { time, asked, response, counts, kv: createClient({ ...options, clusterId: 1 }, env) };
 }
 
 describe("timestamps in the client", () => {
   it("go in one request per turn, and come back in the order of the calls", async () => {
-    const { kv, answer, counts } = await start();
+    const { kv, response, counts } = await start();
     const all = Promise.all([kv.getTimestamp(), kv.getTimestamps(10), kv.getTimestamp()]);
-    await answer(0, 7);
+    await response(0, 7);
     assert.deepEqual(await all, [timestampOf(7), timestampOf(7, 1), timestampOf(7, 11)]);
     assert.deepEqual(counts(), [12]);
   });
 
   it("never come from a request that was sent before the call", async () => {
-    const { kv, time, answer, counts } = await start();
+    const { kv, time, response, counts } = await start();
     const calls = [kv.getTimestamp()];
     for (const options of [undefined, { timeoutMs: 5_000 }]) {
       await time.advance(10);
       calls.push(kv.getTimestamp(options));
     }
-    await answer(0, 7);
-    await answer(1, 9);
+    await response(0, 7);
+    await response(1, 9);
     assert.deepEqual(await Promise.all(calls), [timestampOf(7), timestampOf(9), timestampOf(9, 1)]);
     assert.deepEqual(counts(), [1, 2]);
   });
 
   it("are divided into requests that PD takes", async () => {
-    const { kv, answer, counts } = await start();
+    const { kv, response, counts } = await start();
     const all = Promise.all([kv.getTimestamps(65_536), kv.getTimestamp()]);
-    await answer(0, 7);
-    await answer(1, 8);
+    await response(0, 7);
+    await response(1, 8);
     await all;
     assert.deepEqual(counts(), [65_536, 1]);
     for (const count of [0, 1.5, 65_537]) await assert.rejects(kv.getTimestamps(count), { code: "INVALID_ARGUMENT" });
   });
 
   it("never go back, even if PD does", async () => {
-    const { kv, answer } = await start();
-    await Promise.all([kv.getTimestamps(2), answer(0, 7)]);
+    const { kv, response } = await start();
+    await Promise.all([kv.getTimestamps(2), response(0, 7)]);
     const next = kv.getTimestamp();
-    await answer(1, 7);
-    await answer(2, 8);
+    await response(1, 7);
+    await response(2, 8);
     assert.equal(await next, timestampOf(8));
   });
 
   it("are asked for on a new stream when an answer takes too long", async () => {
-    const { kv, time, answer } = await start();
+    const { kv, time, response } = await start();
     const call = kv.getTimestamp();
     await time.advance(3_100);
-    await answer(0, 7);
-    await answer(1, 8);
+    await response(0, 7);
+    await response(1, 8);
     assert.equal(await call, timestampOf(8));
   });
 

@@ -1,20 +1,20 @@
-/** Timestamps for callers: those of one turn form a batch, and all batches that wait go in the next request. */
+/** The client of PD's timestamp oracle (TSO). Calls of one event-loop iteration form a batch, and all waiting batches share the next request. */
 import { RheaError, type RpcChannel, type Scheduler } from "@rhea/common";
 import { PdMethods, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { PdClient } from "../admin/pd-client.js";
 import { timeoutOf, type CallOptions } from "../options.js";
-import { TimestampLine } from "./timestamp-stream.js";
+import { TimestampStream } from "./timestamp-stream.js";
 import { timestampOf } from "./timestamp.js";
 
-/** Calls have their own deadlines; PD's leader is looked for in spells of this length for as long as any waits. */
+/** Timeout of one search for PD's leader. Searches repeat while calls wait; calls have their own deadlines. */
 const SEARCH_MS = 60_000;
 
 /** Numbers that order events across all clients of a cluster. They need a majority of PD's members. */
 export interface TimestampCalls {
   /**
    * A timestamp above every one that any client of this cluster received before this call; no two are equal. `timestampParts` takes it apart.
-   * The calls of one turn share a request. Rejects with DEADLINE_EXCEEDED while PD has no leader, PD_RECORDS_LOST until it is rebuilt, and
-   * INVALID_ARGUMENT where no PD was given.
+   * Concurrent calls share a request. Rejects with DEADLINE_EXCEEDED while PD has no leader, PD_RECORDS_LOST until it is rebuilt, and INVALID_ARGUMENT
+   * where no PD was given.
    */
   getTimestamp(options?: CallOptions): Promise<bigint>;
   /** Takes `count` (1 to 65,536) timestamps at once and returns the first. The others are `first + 1n` to `first + BigInt(count - 1)`. */
@@ -32,11 +32,11 @@ export class Timestamps {
   readonly #pd: PdClient;
   readonly #scheduler: Scheduler;
   readonly #timeoutMs: number;
-  /** Without an answer, oldest first. */
+  /** Pending batches, oldest first. */
   readonly #batches = new Set<Batch>();
   /** Takes in further calls without options. Invariant: it has never been sent. */
   #filling: Batch | undefined;
-  #line: TimestampLine | undefined;
+  #stream: TimestampStream | undefined;
   /** The highest that PD has given this client. */
   #highest = 0n;
   #lastError: RheaError | undefined;
@@ -57,7 +57,7 @@ export class Timestamps {
   close(): void {
     this.#closed = new RheaError("SHUTTING_DOWN", "the client was closed");
     this.#failAll(this.#closed);
-    this.#line?.close(this.#closed);
+    this.#stream?.close(this.#closed);
   }
 
   async #take(count: number, options: CallOptions | undefined): Promise<bigint> {
@@ -91,7 +91,7 @@ export class Timestamps {
         else reject(outcome);
       };
     });
-    const timer = this.#scheduler.setTimer(timeoutMs, () => settle(this.#outOfTime(timeoutMs)));
+    const timer = this.#scheduler.setTimer(timeoutMs, () => settle(this.#timeoutError(timeoutMs)));
     const batch: Batch = { count: 0, first, settle };
     signal?.addEventListener("abort", cancel);
     this.#batches.add(batch);
@@ -143,11 +143,11 @@ export class Timestamps {
   }
 
   async #fetch(channel: RpcChannel, count: number, timeoutMs: number): Promise<bigint> {
-    if (this.#line?.isOpenOn(channel) !== true) {
-      this.#line?.close(new RheaError("CANCELLED", "another PD member is asked"));
-      this.#line = new TimestampLine(channel, this.#scheduler);
+    if (this.#stream?.isOpenOn(channel) !== true) {
+      this.#stream?.close(new RheaError("CANCELLED", "another PD member is asked"));
+      this.#stream = new TimestampStream(channel, this.#scheduler);
     }
-    const { physicalMs, logical } = await this.#line.ask({ header: this.#pd.header, count }, timeoutMs);
+    const { physicalMs, logical } = await this.#stream.request({ header: this.#pd.header, count }, timeoutMs);
     const first = timestampOf(physicalMs, logical);
     if (first <= this.#highest) {
       const why = "its records are an old copy; it catches up when a store reaches it";
@@ -161,7 +161,7 @@ export class Timestamps {
     for (const batch of this.#batches) batch.settle(error);
   }
 
-  #outOfTime(timeoutMs: number): RheaError {
+  #timeoutError(timeoutMs: number): RheaError {
     const cause = this.#lastError;
     const last = cause === undefined ? "" : `; last error: ${cause.code}: ${cause.message}`;
     return new RheaError("DEADLINE_EXCEEDED", `no timestamp from PD within ${timeoutMs} ms${last}`, { cause });

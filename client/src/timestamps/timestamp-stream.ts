@@ -2,7 +2,7 @@
 import { RheaError, type RpcChannel, type RpcStream, type Scheduler } from "@rhea/common";
 import { PdMethods, type TimestampsRequestInit, type TimestampsResponse } from "@rhea/proto";
 
-export class TimestampLine {
+export class TimestampStream {
   readonly #channel: RpcChannel;
   readonly #scheduler: Scheduler;
   readonly #stream: RpcStream<TimestampsResponse, TimestampsRequestInit>;
@@ -14,7 +14,7 @@ export class TimestampLine {
     this.#scheduler = scheduler;
     this.#stream = channel.stream(PdMethods.Timestamps);
     this.#stream.listen({
-      onMessage: (answer) => this.#settle?.(answer),
+      onMessage: (response) => this.#settle?.(response),
       onClose: (error) =>
         this.close(RheaError.from(error ?? new RheaError("UNAVAILABLE", `${channel.address} ended the stream`))),
     });
@@ -24,8 +24,8 @@ export class TimestampLine {
     return this.#isOpen && channel === this.#channel;
   }
 
-  /** A timeout ends the stream: a late answer would pass for that of the next request, and be too old for it. */
-  ask(request: TimestampsRequestInit, timeoutMs: number): Promise<TimestampsResponse> {
+  /** A timeout closes the stream. Otherwise a late response would be taken for the next request's, and give it a stale timestamp. */
+  request(request: TimestampsRequestInit, timeoutMs: number): Promise<TimestampsResponse> {
     return new Promise((resolve, reject) => {
       const timer = this.#scheduler.setTimer(timeoutMs, () =>
         this.close(new RheaError("DEADLINE_EXCEEDED", `${this.#channel.address} gave no answer in ${timeoutMs} ms`)),

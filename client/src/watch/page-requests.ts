@@ -1,20 +1,20 @@
 /** The requests of one watch for pages of changes, each with the sender's retries. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { ReadKind, type ChangeMark, type KeyChange, type KvResult } from "@rhea/proto";
-import { readResult, type Kit } from "../calls/call-context.js";
+import { readResult, type CallContext } from "../calls/call-context.js";
 import { coversRange } from "../routing/route.js";
 import { Operation } from "../sending/operation.js";
 import type { Range } from "./position.js";
 
-/** A leader that has been confirmed within so many ms answers a watch without asking the others again. */
+/** A leader that a quorum has confirmed within this time serves a watch without another ReadIndex. */
 const CONFIRMED_MS = 1_000;
 
-/** A range, and the mark from which its changes are wanted; undefined: now. */
-export interface Question extends Range {
+/** A key range, and the change-log position (mark) to read from; undefined: now. */
+export interface PageRequest extends Range {
   readonly from: ChangeMark | undefined;
 }
 
-export interface Terms {
+export interface PollOptions {
   readonly timeoutMs: number;
   /** 0: the answer comes at once, and is linearizable. */
   readonly waitMs: number;
@@ -29,10 +29,10 @@ export interface Page extends Range {
   readonly oldest: ChangeMark | undefined;
 }
 
-/** The range lies in several regions: these are to be asked in its place. */
-export type Halves = readonly [Question, Question];
+/** The range spans several regions, and must be requested as these two. */
+export type Halves = readonly [PageRequest, PageRequest];
 
-/** A mark stays for long, and must not keep its message in memory. */
+/** Copies a mark, which is long-lived and must not pin its message's buffer. */
 const own = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.from(mark.key) });
 
 function decodePage({ start, end }: Range, result: KvResult): Page {
@@ -43,25 +43,25 @@ function decodePage({ start, end }: Range, result: KvResult): Page {
 }
 
 export class PageRequests {
-  readonly #kit: Kit;
+  readonly #ctx: CallContext;
   readonly #withPrevious: boolean;
   readonly #outstanding = new Set<Operation>();
   #isClosed = false;
 
-  constructor(kit: Kit, withPrevious: boolean) {
-    this.#kit = kit;
+  constructor(ctx: CallContext, withPrevious: boolean) {
+    this.#ctx = ctx;
     this.#withPrevious = withPrevious;
   }
 
   /** Rejects as a read does, and with CANCELLED once it is closed. */
-  async ask(question: Question, terms: Terms): Promise<Page | Halves> {
+  async fetchPage(request: PageRequest, poll: PollOptions): Promise<Page | Halves> {
     if (this.#isClosed) throw new RheaError("CANCELLED", "watch: cancelled by the caller");
     let operation: Operation | undefined;
     try {
       return await new Promise((resolve, reject) => {
-        operation = this.#operationFor(question, terms, resolve, reject);
+        operation = this.#operationFor(request, poll, resolve, reject);
         this.#outstanding.add(operation);
-        this.#kit.sender.submit(operation, terms.timeoutMs, undefined);
+        this.#ctx.sender.submit(operation, poll.timeoutMs, undefined);
       });
     } finally {
       if (operation !== undefined) this.#outstanding.delete(operation);
@@ -69,12 +69,12 @@ export class PageRequests {
   }
 
   #operationFor(
-    question: Question,
-    { waitMs, maxBytes }: Terms,
-    resolve: (answer: Page | Halves) => void,
+    request: PageRequest,
+    { waitMs, maxBytes }: PollOptions,
+    resolve: (response: Page | Halves) => void,
     reject: (error: RheaError) => void,
   ): Operation {
-    const { start, end, from } = question;
+    const { start, end, from } = request;
     return new Operation({
       name: "watch",
       routeKey: start,
@@ -85,7 +85,7 @@ export class PageRequests {
         maxStalenessMs: waitMs === 0 ? 0 : CONFIRMED_MS,
         changes: { from, withPrevious: this.#withPrevious, waitMs, maxBytes },
       },
-      isParked: waitMs > 0,
+      isLongPoll: waitMs > 0,
       span: {
         fits: (route) => coversRange(route, start, end),
         divide: ({ route }) => {
@@ -96,7 +96,7 @@ export class PageRequests {
           ]);
         },
       },
-      decode: (result) => decodePage(question, result),
+      decode: (result) => decodePage(request, result),
       resolve,
       reject,
     });
@@ -104,6 +104,6 @@ export class PageRequests {
 
   close(): void {
     this.#isClosed = true;
-    for (const operation of this.#outstanding) this.#kit.sender.cancel(operation);
+    for (const operation of this.#outstanding) this.#ctx.sender.cancel(operation);
   }
 }

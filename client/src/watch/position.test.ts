@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { advance, decodePosition, encodePosition, unite, type Part } from "./position.js";
+import { advance, decodePosition, encodePosition, coalesce, type Part } from "./position.js";
 
 const part = (start: string, end: string, step: number): Part => ({
   start,
@@ -11,7 +11,7 @@ describe("a watch's position", () => {
   it("keeps its other parts when a range is united whose left half was divided off and has had no answer yet", () => {
     const position = [part("", "t", 5), part("t", "", 9)];
     advance(position, part("m", "t", 5));
-    unite(position, part("g", "t", 5));
+    coalesce(position, part("g", "t", 5));
     const { position: resumed } = decodePosition(encodePosition(position, 1));
     assert.deepEqual(
       resumed.map(({ start, end, from }) => `[${start},${end})${from.step}`),

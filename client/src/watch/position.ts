@@ -1,4 +1,7 @@
-/** How far a watch has come: a mark for each part of its range. Pure. */
+/**
+ * The resume position of a watch, and its encoding as a token. Each region has its own change log, so there is one log position (mark) per subrange.
+ * Pure.
+ */
 import { RheaError, crc32, fromLatin1, toLatin1 } from "@rhea/common";
 import { WatchPosition, type ChangeMark } from "@rhea/proto";
 
@@ -21,8 +24,8 @@ const CRC_BYTES = 4;
 const endsBy = (end: string, key: string): boolean => end !== "" && end <= key;
 const lesserEnd = (a: string, b: string): string => (b === "" || endsBy(a, b) ? a : b);
 
-/** What the position says of a range. */
-export function cutTo(position: Position, range: Range): Position {
+/** Clips a position to a range. */
+export function clipTo(position: Position, range: Range): Position {
   return position
     .filter(({ start, end }) => !endsBy(end, range.start) && !endsBy(range.end, start))
     .map(({ start, end, from }) => ({
@@ -46,9 +49,9 @@ export function advance(position: Part[], part: Part): void {
   position.splice(at, 1, ...below, part, ...above);
 }
 
-/** Makes one part of a range that is all at one mark, and ends where a part does; in place. */
-export function unite(position: Part[], part: Part): void {
-  // A range that a split has divided off is no part of its own before its first answer.
+/** Merges, in place, the parts of a range that are all at one mark. The range must end where a part does. */
+export function coalesce(position: Part[], part: Part): void {
+  // A range that was split off has no part of its own before its first response.
   const at = position.findLastIndex(({ start }) => start <= part.start);
   const first = position[at] ?? part;
   const below = first.start < part.start ? [{ ...first, end: part.start }] : [];

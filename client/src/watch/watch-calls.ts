@@ -1,9 +1,9 @@
-/** Begins a watch: every region of its range has answered once before the caller goes on. */
+/** `watch`: starts a watch, and resolves once every region in its range has responded. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { Kit } from "../calls/call-context.js";
+import type { CallContext } from "../calls/call-context.js";
 import type { KnownCluster } from "../known-cluster.js";
 import { timeoutOf } from "../options.js";
-import { askAll } from "./first-pages.js";
+import { fetchFirstPages } from "./first-pages.js";
 import { PageRequests } from "./page-requests.js";
 import { encodePosition } from "./position.js";
 import { planWatch, type WatchOptions } from "./watch-options.js";
@@ -18,24 +18,24 @@ export interface WatchCalls {
   watch(options: WatchOptions): Promise<Watch>;
 }
 
-export function createWatchCalls(kit: Kit, scheduler: Scheduler, cluster: KnownCluster): WatchCalls {
+export function createWatchCalls(ctx: CallContext, scheduler: Scheduler, cluster: KnownCluster): WatchCalls {
   return {
     async watch(options) {
       const plan = planWatch(options);
-      const requests = new PageRequests(kit, plan.withPrevious);
+      const requests = new PageRequests(ctx, plan.withPrevious);
       const cancel = (): void => requests.close();
       plan.signal?.addEventListener("abort", cancel);
       try {
         if (plan.signal?.aborted === true) cancel();
-        const questions = plan.from?.position ?? [{ ...plan.range, from: undefined }];
-        const asked = askAll(kit, requests, questions, timeoutOf(options, kit.options.timeoutMs));
-        // Only now is the cluster known for sure; and whatever else its stores said of another one's position, this is why.
+        const ranges = plan.from?.position ?? [{ ...plan.range, from: undefined }];
+        const asked = fetchFirstPages(ctx, requests, ranges, timeoutOf(options, ctx.options.timeoutMs));
+        // The cluster id is known only now. A position from another cluster explains any other error, so it takes precedence.
         const { pages, position } = await asked.finally(() => requireCluster(plan.from?.clusterId, cluster));
         plan.signal?.throwIfAborted();
         const { clusterId } = cluster;
         if (pages.some(({ oldest }) => oldest !== undefined))
           throw new CompactedError(encodePosition(position, clusterId));
-        return new RunningWatch({ kit, scheduler, requests, plan, clusterId }, position, pages);
+        return new RunningWatch({ ctx, scheduler, requests, plan, clusterId }, position, pages);
       } catch (cause) {
         cancel();
         throw plan.signal?.aborted === true

@@ -1,10 +1,10 @@
-/** What to watch: as callers say it, and checked. */
+/** The options of a watch, and their validation. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange } from "../keys.js";
 import { whole } from "../option-range.js";
 import type { CallOptions } from "../options.js";
-import { cutTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
+import { clipTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
 
 /** What to watch: one of `key`, `prefix` and `range`, or `from` alone. `timeoutMs` is the time for it to begin; `signal` also ends it later. */
 export interface WatchOptions extends CallOptions {
@@ -54,7 +54,7 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   const earlier = options?.from === undefined ? undefined : decodePosition(options.from);
   const range = askedRange(options ?? {}) ?? (earlier && rangeOf(earlier.position));
   if (range === undefined) throw invalid('give one of key, prefix and range; { prefix: "" } watches all keys');
-  const from = earlier && { ...earlier, position: cutTo(earlier.position, range) };
+  const from = earlier && { ...earlier, position: clipTo(earlier.position, range) };
   const known = from === undefined ? range : rangeOf(from.position);
   if (from?.position.length === 0 || known.start !== range.start || known.end !== range.end)
     throw invalid("the position is of other keys: resume with the keys of the watch that gave it, or with fewer");

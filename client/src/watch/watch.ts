@@ -1,12 +1,12 @@
-/** A running watch: pages come from the regions in any order, and wait in one line for the caller. */
+/** A running watch: long-polls each region for pages of changes, and queues them for the caller's iterator. */
 import { RheaError, sleep, type ErrorCode, type Scheduler } from "@rhea/common";
 import { ChangeKind, WATCH_LIMITS, type ChangeMark, type KeyChange } from "@rhea/proto";
-import type { Kit } from "../calls/call-context.js";
+import type { CallContext } from "../calls/call-context.js";
 import { detach } from "../keys.js";
 import { coversRange } from "../routing/route.js";
-import { LEAST_PAGE_BYTES, askAll } from "./first-pages.js";
-import type { Page, PageRequests, Question } from "./page-requests.js";
-import { advance, encodePosition, isSameMark, unite, type Part } from "./position.js";
+import { MIN_PAGE_BYTES, fetchFirstPages } from "./first-pages.js";
+import type { Page, PageRequests, PageRequest } from "./page-requests.js";
+import { advance, encodePosition, isSameMark, coalesce, type Part } from "./position.js";
 import type { WatchPlan } from "./watch-options.js";
 
 /** What all events have. */
@@ -36,7 +36,7 @@ export interface Watch extends AsyncIterable<WatchEvent> {
   close(): void;
 }
 
-/** Changes that a watch has not seen are no longer kept. Begin a new watch, and read the keys again. */
+/** Changes that the watch has not seen were compacted. Start a new watch, and read the keys again. */
 export class CompactedError extends RheaError {
   /** The oldest position from which a watch can go on; what lay before it is left out. */
   readonly oldest: string;
@@ -50,14 +50,14 @@ export class CompactedError extends RheaError {
   }
 }
 
-/** The pages of one watch that wait for its caller have about so many bytes; each region's at least one change. */
+/** Approximate limit on a watch's queued pages. Each region's page holds at least one change. */
 const BUFFER_BYTES = 8 << 20;
 /** A request that ends with one of these is made again. */
-const PASSING: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
+const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
 const PAUSE_MS = 250;
 
 export interface WatchParts {
-  readonly kit: Kit;
+  readonly ctx: CallContext;
   readonly scheduler: Scheduler;
   readonly requests: PageRequests;
   readonly plan: WatchPlan;
@@ -66,21 +66,21 @@ export interface WatchParts {
 
 export class RunningWatch implements Watch {
   readonly #parts: WatchParts;
-  /** Up to the pages that the caller has been given in full. */
+  /** Covers the pages that were fully delivered. */
   readonly #position: Part[];
-  /** Invariant: a region is asked again only when its last page has left this line. */
-  readonly #line: (Page | "progress" | RheaError)[] = [];
-  /** The page that is being given, and its last event so far. */
-  #giving: { readonly page: Page; last: KeyChange | undefined } | undefined;
+  /** Invariant: a region is polled again only after its last page has left this queue. */
+  readonly #queue: (Page | "progress" | RheaError)[] = [];
+  /** The page being delivered, and its last delivered event. */
+  #delivering: { readonly page: Page; last: KeyChange | undefined } | undefined;
   #regions: number;
-  /** Questions whose answer is awaited, by the end of their range. */
-  readonly #asked = new Map<string, Question>();
-  /** Starts of the ranges that have had nothing more to say since the last progress mark. */
+  /** Pending requests, by the end of their range. */
+  readonly #pending = new Map<string, PageRequest>();
+  /** Start keys of the ranges that have caught up since the last progress notification. */
   readonly #confirmed = new Set<string>();
   #progressAtMs: number;
   #wake: (() => void) | undefined;
   #ending: RheaError | "closed" | undefined;
-  readonly #events = this.#give();
+  readonly #events = this.#deliver();
   readonly #onAbort = (): void => {
     this.#end(new RheaError("CANCELLED", "watch: cancelled by the caller", { cause: this.#parts.plan.signal?.reason }));
   };
@@ -90,14 +90,14 @@ export class RunningWatch implements Watch {
     this.#parts = parts;
     this.#position = position;
     this.#regions = first.length;
-    this.#progressAtMs = parts.kit.clock.monotonicMs();
+    this.#progressAtMs = parts.ctx.clock.monotonicMs();
     parts.plan.signal?.addEventListener("abort", this.#onAbort, { once: true });
     for (const page of first) this.#take(page);
   }
 
   get position(): string {
     const position = [...this.#position];
-    const { page, last } = this.#giving ?? {};
+    const { page, last } = this.#delivering ?? {};
     if (page !== undefined && last !== undefined) {
       const from = { ...page.next, step: last.step, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
       advance(position, { start: page.start, end: page.end, from });
@@ -122,21 +122,21 @@ export class RunningWatch implements Watch {
 
   #end(ending: RheaError | "closed"): void {
     this.#ending ??= ending;
-    this.#line.length = 0;
+    this.#queue.length = 0;
     this.#parts.plan.signal?.removeEventListener("abort", this.#onAbort);
     this.#parts.requests.close();
     this.#wake?.();
   }
 
-  async *#give(): AsyncGenerator<WatchEvent, void, undefined> {
+  async *#deliver(): AsyncGenerator<WatchEvent, void, undefined> {
     try {
       while (this.#ending === undefined) {
-        const next = this.#line.shift();
+        const next = this.#queue.shift();
         if (next === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
         else if (next === "progress") this.#parts.plan.onProgress?.(this.position);
         else if (next instanceof RheaError) throw next;
         else if (next.oldest !== undefined) this.#end(await this.#compacted(next, next.oldest));
-        else yield* this.#giveAll(next);
+        else yield* this.#deliverPage(next);
       }
       if (this.#ending !== "closed") throw this.#ending;
     } finally {
@@ -144,49 +144,51 @@ export class RunningWatch implements Watch {
     }
   }
 
-  /** Other regions may have lost changes too: all are asked, so that the oldest position is one for all. */
+  /** Other regions may be compacted too, so all are queried for a position that is valid everywhere. */
   async #compacted({ start, end }: Page, from: ChangeMark): Promise<CompactedError> {
-    const { kit, requests, clusterId } = this.#parts;
+    const { ctx, requests, clusterId } = this.#parts;
     const known = [...this.#position];
     advance(known, { start, end, from });
-    const { position } = await askAll(kit, requests, known, kit.options.timeoutMs).catch(() => ({ position: known }));
+    const { position } = await fetchFirstPages(ctx, requests, known, ctx.options.timeoutMs).catch(() => ({
+      position: known,
+    }));
     return new CompactedError(encodePosition(position, clusterId));
   }
 
-  *#giveAll(page: Page): Generator<WatchEvent, void, undefined> {
+  *#deliverPage(page: Page): Generator<WatchEvent, void, undefined> {
     const { start, end } = page;
-    const giving: { page: Page; last: KeyChange | undefined } = (this.#giving = { page, last: undefined });
+    const delivering: { page: Page; last: KeyChange | undefined } = (this.#delivering = { page, last: undefined });
     void this.#follow({ start, end, from: page.next });
     for (const change of page.changes) {
       if (this.#ending !== undefined) return;
-      giving.last = change;
+      delivering.last = change;
       yield eventOf(change);
     }
-    this.#giving = undefined;
+    this.#delivering = undefined;
     advance(this.#position, { start, end, from: page.next });
   }
 
   /** Gets the next page of a range, however long that takes. */
-  async #follow(question: Question): Promise<void> {
-    const { kit, scheduler, requests, plan } = this.#parts;
-    const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, LEAST_PAGE_BYTES), WATCH_LIMITS.pageBytes);
-    const isWanted = (): boolean => this.#ending === undefined && this.#asked.get(question.end) === question;
-    this.#asked.set(question.end, question);
-    // After a failure it asks linearizably, which tells a position that is wrong from a leader that is behind.
+  async #follow(request: PageRequest): Promise<void> {
+    const { ctx, scheduler, requests, plan } = this.#parts;
+    const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes);
+    const isWanted = (): boolean => this.#ending === undefined && this.#pending.get(request.end) === request;
+    this.#pending.set(request.end, request);
+    // A retry reads linearizably, which distinguishes an invalid position from a stale leader.
     for (let waitMs = plan.progressMs; isWanted(); waitMs = 0) {
       try {
-        const terms = { waitMs, timeoutMs: waitMs + kit.options.timeoutMs, maxBytes: Math.floor(maxBytes) };
-        const answer = await requests.ask(question, terms);
+        const poll = { waitMs, timeoutMs: waitMs + ctx.options.timeoutMs, maxBytes: Math.floor(maxBytes) };
+        const response = await requests.fetchPage(request, poll);
         if (!isWanted()) return;
-        this.#asked.delete(question.end);
-        if ("changes" in answer) this.#take(answer);
-        else this.#divide(answer);
+        this.#pending.delete(request.end);
+        if ("changes" in response) this.#take(response);
+        else this.#divide(response);
         return;
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (!isWanted()) return;
-        if (!PASSING.has(error.code)) {
-          this.#lineUp(error);
+        if (!RETRYABLE.has(error.code)) {
+          this.#enqueue(error);
           return;
         }
       }
@@ -194,7 +196,7 @@ export class RunningWatch implements Watch {
     }
   }
 
-  #divide(halves: readonly Question[]): void {
+  #divide(halves: readonly PageRequest[]): void {
     this.#regions += halves.length - 1;
     for (const half of halves) {
       this.#confirmed.delete(half.start);
@@ -204,9 +206,9 @@ export class RunningWatch implements Watch {
 
   #take(page: Page): void {
     const { start, end, next: from } = page;
-    // It must not pass events of its keys that the caller has not been given.
-    const isIdle = this.#line.length === 0 && this.#giving === undefined;
-    if (page.changes.length > 0 || page.oldest !== undefined || !isIdle) this.#lineUp(page);
+    // The position must not advance past undelivered events.
+    const isIdle = this.#queue.length === 0 && this.#delivering === undefined;
+    if (page.changes.length > 0 || page.oldest !== undefined || !isIdle) this.#enqueue(page);
     else if (this.#ending === undefined) {
       advance(this.#position, { start, end, from });
       if (this.#joinsLeft({ start, end, from })) return;
@@ -215,35 +217,35 @@ export class RunningWatch implements Watch {
     if (!page.more && this.#parts.plan.onProgress !== undefined) this.#confirm(start);
   }
 
-  /** After a merge, two ranges of one region that are at the same mark go on as one: else a watch would keep a request open for every region that ever was. */
+  /** After a region merge, joins two ranges that are at the same mark. Otherwise the watch would keep polling once for every former region. */
   #joinsLeft({ start, end, from }: Part): boolean {
-    const left = start === "" ? undefined : this.#asked.get(start);
+    const left = start === "" ? undefined : this.#pending.get(start);
     if (left === undefined || !isSameMark(left.from, from)) return false;
-    const route = this.#parts.kit.router.get(left.start);
+    const route = this.#parts.ctx.router.get(left.start);
     if (route === undefined || !coversRange(route, left.start, end)) return false;
     const both = { start: left.start, end, from };
-    this.#asked.delete(start);
+    this.#pending.delete(start);
     this.#confirmed.delete(start);
     this.#confirmed.delete(left.start);
     this.#regions--;
-    unite(this.#position, both);
+    coalesce(this.#position, both);
     void this.#follow(both);
     return true;
   }
 
   #confirm(start: string): void {
-    const nowMs = this.#parts.kit.clock.monotonicMs();
-    // Half: a quiet region answers once in each period, and may do so a moment too early.
+    const nowMs = this.#parts.ctx.clock.monotonicMs();
+    // Half, because an idle region responds once per period, and may be slightly early.
     const isDue = nowMs - this.#progressAtMs >= this.#parts.plan.progressMs / 2;
     if (this.#confirmed.add(start).size < this.#regions || !isDue) return;
     this.#confirmed.clear();
     this.#progressAtMs = nowMs;
-    this.#lineUp("progress");
+    this.#enqueue("progress");
   }
 
-  #lineUp(item: Page | "progress" | RheaError): void {
+  #enqueue(item: Page | "progress" | RheaError): void {
     if (this.#ending !== undefined) return;
-    this.#line.push(item);
+    this.#queue.push(item);
     this.#wake?.();
   }
 }

@@ -62,8 +62,8 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "brokenReplicaAnswers",
     file: "client/src/sending/retry-policy.ts",
-    find: '? "unreachable" : judge(code)',
-    replace: '? "final" : judge(code)',
+    find: '? "unreachable" : classifyError(code)',
+    replace: '? "final" : classifyError(code)',
     breaks: "a read fails with the refusal of one broken replica",
     test: ["sim/src/client/sender.test.ts", "reads from a sound replica"],
   },

@@ -1,12 +1,12 @@
-/** One granted lease, from the grant until it is released or lost. Once over, it is over for good. */
+/** Tracks and renews the lease of an acquired `Lock`, from the grant until it is released or lost. An ended lease never resumes. */
 import { RheaError, type Clock, type Scheduler, type TimerHandle } from "@rhea/common";
 
-/** The part of a lease that its holder counts on. The rest is for clocks that run at different rates, and for a timer that is late. */
+/** The share of a lease that the holder relies on. The rest covers clock drift and late timers. */
 const TRUSTED_RATIO = 0.95;
-/** Pause before a renewal that failed is sent anew. */
+/** Delay before a failed renewal is retried. */
 const RETRY_MS = 25;
 
-export interface HoldOptions {
+export interface HeldLeaseOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The lock, for messages. */
@@ -20,29 +20,29 @@ export interface HoldOptions {
   readonly onEnd: (lost: RheaError | undefined) => void;
 }
 
-export class Hold {
+export class HeldLease {
   readonly fencingToken: number;
-  readonly #options: HoldOptions;
+  readonly #options: HeldLeaseOptions;
   /** Monotonic ms. Invariant: the lease ends later than this at the stores. */
   #untilMs = 0;
   #state: "held" | "released" | RheaError = "held";
-  /** Made when somebody asks: most short holds have no listener. */
+  /** Created lazily: most short holds have no listener. */
   #abort: AbortController | undefined;
   #deadline: TimerHandle | undefined;
   #renewal: TimerHandle | undefined;
   /** Why the last renewal failed, if it did. */
   #failure: RheaError | undefined;
 
-  /** `askedMs`: a monotonic time before the request was first sent. The answer may be a remembered one, of any age. */
-  constructor(options: HoldOptions, fencingToken: number, askedMs: number) {
+  /** `requestedMs` is a monotonic time before the request was first sent, because a deduplicated response can be of any age. */
+  constructor(options: HeldLeaseOptions, fencingToken: number, requestedMs: number) {
     this.#options = options;
     this.fencingToken = fencingToken;
-    this.#extend(askedMs);
+    this.#extend(requestedMs);
   }
 
-  /** Reads the clock: a process that has stood still has run no timers yet. */
+  /** Reads the clock, because timers have not fired yet after a process pause. */
   isHeld(): boolean {
-    if (this.#state === "held" && this.#options.clock.monotonicMs() >= this.#untilMs) this.#runOut();
+    if (this.#state === "held" && this.#options.clock.monotonicMs() >= this.#untilMs) this.#expire();
     return this.#state === "held";
   }
 
@@ -54,7 +54,7 @@ export class Hold {
   get signal(): AbortSignal {
     const isHeld = this.isHeld();
     this.#abort ??= new AbortController();
-    if (!isHeld) this.#tell(this.#abort);
+    if (!isHeld) this.#signalEnd(this.#abort);
     return this.#abort.signal;
   }
 
@@ -68,7 +68,7 @@ export class Hold {
     this.#end(new RheaError("LOCK_LOST", message, { cause: this.#failure }));
   }
 
-  #runOut(): void {
+  #expire(): void {
     const { leaseMs, intervalMs } = this.#options;
     const why = intervalMs === undefined ? "is over; use a longer one, or the watchdog" : "was not renewed in time";
     this.lose(`its lease of ${leaseMs} ms ${why}`);
@@ -79,32 +79,32 @@ export class Hold {
     this.#state = state;
     this.#deadline?.cancel();
     this.#renewal?.cancel();
-    if (this.#abort !== undefined) this.#tell(this.#abort);
+    if (this.#abort !== undefined) this.#signalEnd(this.#abort);
     this.#options.onEnd(this.lost);
   }
 
-  #tell(abort: AbortController): void {
+  #signalEnd(abort: AbortController): void {
     if (abort.signal.aborted) return;
     abort.abort(this.lost ?? new RheaError("CANCELLED", `lock ${this.#options.name()} was released`));
   }
 
-  #extend(askedMs: number): void {
+  #extend(requestedMs: number): void {
     const { leaseMs, intervalMs } = this.#options;
-    this.#untilMs = askedMs + leaseMs * TRUSTED_RATIO;
+    this.#untilMs = requestedMs + leaseMs * TRUSTED_RATIO;
     this.#failure = undefined;
     this.#deadline?.cancel();
-    this.#deadline = this.#at(this.#untilMs, () => this.#runOut());
-    if (intervalMs !== undefined) this.#renewal = this.#at(askedMs + intervalMs, () => this.#renew());
+    this.#deadline = this.#at(this.#untilMs, () => this.#expire());
+    if (intervalMs !== undefined) this.#renewal = this.#at(requestedMs + intervalMs, () => this.#renew());
   }
 
   #renew(): void {
     const { clock, renew } = this.#options;
-    const askedMs = clock.monotonicMs();
+    const requestedMs = clock.monotonicMs();
     if (!this.isHeld()) return;
-    renew(this.#untilMs - askedMs).then(
+    renew(this.#untilMs - requestedMs).then(
       (isRenewed) => {
         if (!this.isHeld()) return;
-        if (isRenewed) this.#extend(askedMs);
+        if (isRenewed) this.#extend(requestedMs);
         else this.lose("the cluster refused to renew its lease");
       },
       (error: unknown) => {

@@ -15,10 +15,10 @@ describe("the exports of @rhea/embedded", function () {
       await kv.put("a", "1");
       // The region has kept no previous values so far.
       const options: WatchOptions = { from: first.position, previous: true };
-      const cut = await rejection(kv.watch(options));
-      assert.ok(cut instanceof CompactedError);
+      const abort = await rejection(kv.watch(options));
+      assert.ok(abort instanceof CompactedError);
       await kv.put("a", "2");
-      const second = await kv.watch({ ...options, from: cut.oldest });
+      const second = await kv.watch({ ...options, from: abort.oldest });
       const { value, previous } = (await second[Symbol.asyncIterator]().next()).value as WatchEvent;
       assert.deepEqual([String(value), String(previous)], ["2", "1"]);
     } finally {

@@ -1,44 +1,44 @@
 import assert from "node:assert/strict";
 import { deferred, type RheaError } from "@rhea/common";
 import { TestDisk, VirtualTime } from "@rhea/testkit";
-import { Fuse } from "./kill-switch.js";
-import { fusedDisk } from "./killable-env.js";
+import { KillSwitch } from "./kill-switch.js";
+import { killableDisk } from "./killable-env.js";
 
 describe("a fuse", () => {
   function make() {
     const time = new VirtualTime();
     const thrown: RheaError[] = [];
-    return { time, thrown, fuse: new Fuse(time.scheduler, (error) => thrown.push(error)) };
+    return { time, thrown, killSwitch: new KillSwitch(time.scheduler, (error) => thrown.push(error)) };
   }
 
   it("reports what a scheduled callback throws", async () => {
-    const { time, thrown, fuse } = make();
-    fuse.scheduler.nextTurn(() => assert.fail("a turn"));
-    fuse.scheduler.setTimer(1, () => assert.fail("a timer"));
+    const { time, thrown, killSwitch } = make();
+    killSwitch.scheduler.nextTurn(() => assert.fail("a turn"));
+    killSwitch.scheduler.setTimer(1, () => assert.fail("a timer"));
     await time.advance(1);
     assert.equal(thrown.map(({ message }) => message).join(), "a turn,a timer");
   });
 
   it("runs nothing once it is blown", async () => {
-    const { time, thrown, fuse } = make();
-    fuse.scheduler.nextTurn(() => assert.fail("a turn"));
-    fuse.scheduler.setTimer(1, () => assert.fail("a timer"));
-    await fuse.blow();
-    fuse.scheduler.setTimer(1, () => assert.fail("a later timer"));
+    const { time, thrown, killSwitch } = make();
+    killSwitch.scheduler.nextTurn(() => assert.fail("a turn"));
+    killSwitch.scheduler.setTimer(1, () => assert.fail("a timer"));
+    await killSwitch.kill();
+    killSwitch.scheduler.setTimer(1, () => assert.fail("a later timer"));
     await time.advance(10);
     assert.deepEqual(thrown, []);
   });
 
   it("begins no write, reports none that was under way, and closes files only after it", async () => {
-    const { time, fuse } = make();
+    const { time, killSwitch } = make();
     const disk = new TestDisk();
-    const file = await fusedDisk(fuse, disk).open("log", { create: true });
+    const file = await killableDisk(killSwitch, disk).open("log", { create: true });
     const slow = deferred();
     disk.intercept = () => slow.promise;
     let reports = 0;
     const write = (text: string, at: number) => file.write(at, [Buffer.from(text)]).finally(() => reports++);
     void write("a", 0);
-    const released = fuse.blow();
+    const released = killSwitch.kill();
     void write("b", 1);
     await time.settle();
     assert.equal(disk.openFiles, 1);

@@ -6,22 +6,22 @@
 import { RheaError, type Scheduler } from "@rhea/common";
 
 /** Connections go first and at once; files and engines once the I/O on them has ended. */
-type Holding = "connection" | "storage";
+type ResourceKind = "connection" | "storage";
 
-export class Fuse {
+export class KillSwitch {
   /** Runs nothing once the fuse is blown. */
   readonly scheduler: Scheduler;
-  readonly #held: Record<Holding, Set<() => unknown>> = { connection: new Set(), storage: new Set() };
+  readonly #held: Record<ResourceKind, Set<() => unknown>> = { connection: new Set(), storage: new Set() };
   #pending = 0;
   #onIdle: (() => void) | undefined;
-  #isBlown = false;
+  #isKilled = false;
   #releasing: Promise<RheaError[]> | undefined;
 
   /** `onThrown` hears what a scheduled callback throws, which would else end the process. */
   constructor(scheduler: Scheduler, onThrown: (error: RheaError) => void) {
     const call = (run: () => void): void => {
       try {
-        if (!this.#isBlown) run();
+        if (!this.#isKilled) run();
       } catch (thrown) {
         onThrown(RheaError.from(thrown));
       }
@@ -29,13 +29,13 @@ export class Fuse {
     this.scheduler = {
       nextTurn: (run) => scheduler.nextTurn(() => call(run)),
       setTimer: (delayMs, run) => {
-        if (this.#isBlown) return { cancel: () => undefined };
+        if (this.#isKilled) return { cancel: () => undefined };
         const timer = scheduler.setTimer(delayMs, () => {
           forget();
           call(run);
         });
         // A timer of hours would keep the whole store in memory.
-        const forget = this.hold("connection", () => timer.cancel());
+        const forget = this.register("connection", () => timer.cancel());
         const cancel = (): void => {
           forget();
           timer.cancel();
@@ -45,18 +45,18 @@ export class Fuse {
     };
   }
 
-  get isBlown(): boolean {
-    return this.#isBlown;
+  get isKilled(): boolean {
+    return this.#isKilled;
   }
 
   /** Runs I/O. Once the fuse is blown the result never comes: a rejection might find nobody to catch it, and end the process. */
-  pass<T>(start: () => Promise<T>): Promise<T> {
+  guard<T>(start: () => Promise<T>): Promise<T> {
     return new Promise((resolve) => {
-      if (this.#isBlown) return;
+      if (this.#isKilled) return;
       const running = start();
       this.#pending++;
       const end = (): void => {
-        if (!this.#isBlown) resolve(running);
+        if (!this.#isKilled) resolve(running);
         if (--this.#pending === 0) this.#onIdle?.();
       };
       running.then(end, end);
@@ -64,14 +64,14 @@ export class Fuse {
   }
 
   /** Has something released when the fuse blows. Returns how to take that back. */
-  hold(kind: Holding, release: () => unknown): () => void {
+  register(kind: ResourceKind, release: () => unknown): () => void {
     this.#held[kind].add(release);
     return () => void this.#held[kind].delete(release);
   }
 
   /** Takes effect at once. Resolves when all is released, with the errors of doing so. Idempotent. */
-  blow(): Promise<RheaError[]> {
-    this.#isBlown = true;
+  kill(): Promise<RheaError[]> {
+    this.#isKilled = true;
     return (this.#releasing ??= this.#releaseAll());
   }
 
@@ -81,7 +81,7 @@ export class Fuse {
     return [...errors, ...(await this.#release("connection")), ...(await this.#release("storage"))];
   }
 
-  async #release(kind: Holding): Promise<RheaError[]> {
+  async #release(kind: ResourceKind): Promise<RheaError[]> {
     const releases = [...this.#held[kind]];
     this.#held[kind].clear();
     const outcomes = await Promise.allSettled(releases.map(async (release) => await release()));

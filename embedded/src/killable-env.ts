@@ -1,83 +1,83 @@
 /** Disk, key-value engine and network behind a {@link Fuse}. */
 import type { Disk, DiskFile, Net, RpcChannel, RpcServer } from "@rhea/common";
 import type { KvEngine } from "@rhea/store";
-import type { Fuse } from "./kill-switch.js";
+import type { KillSwitch } from "./kill-switch.js";
 import { LocalServer } from "./local-server.js";
 
 type KvIterator = ReturnType<KvEngine["iterate"]>;
 
 /** Returns how to close a file or an engine in order; until then it is the fuse's to release. */
-function closerOf(fuse: Fuse, opened: { close(): Promise<void> }): () => Promise<void> {
-  const forget = fuse.hold("storage", () => opened.close());
-  return () => fuse.pass(() => opened.close().finally(forget));
+function closerOf(killSwitch: KillSwitch, opened: { close(): Promise<void> }): () => Promise<void> {
+  const forget = killSwitch.register("storage", () => opened.close());
+  return () => killSwitch.guard(() => opened.close().finally(forget));
 }
 
-function fusedFile(fuse: Fuse, file: DiskFile): DiskFile {
+function killableFile(killSwitch: KillSwitch, file: DiskFile): DiskFile {
   return {
-    read: (offset, length) => fuse.pass(() => file.read(offset, length)),
+    read: (offset, length) => killSwitch.guard(() => file.read(offset, length)),
     readSync: (offset, length) => file.readSync(offset, length),
-    write: (offset, chunks) => fuse.pass(() => file.write(offset, chunks)),
-    datasync: () => fuse.pass(() => file.datasync()),
-    size: () => fuse.pass(() => file.size()),
-    truncate: (length) => fuse.pass(() => file.truncate(length)),
-    close: closerOf(fuse, file),
+    write: (offset, chunks) => killSwitch.guard(() => file.write(offset, chunks)),
+    datasync: () => killSwitch.guard(() => file.datasync()),
+    size: () => killSwitch.guard(() => file.size()),
+    truncate: (length) => killSwitch.guard(() => file.truncate(length)),
+    close: closerOf(killSwitch, file),
   };
 }
 
-export function fusedDisk(fuse: Fuse, disk: Disk): Disk {
+export function killableDisk(killSwitch: KillSwitch, disk: Disk): Disk {
   return {
-    open: (path, options) => fuse.pass(async () => fusedFile(fuse, await disk.open(path, options))),
-    stat: (path) => fuse.pass(() => disk.stat(path)),
-    list: (path) => fuse.pass(() => disk.list(path)),
-    mkdir: (path) => fuse.pass(() => disk.mkdir(path)),
-    rename: (from, to) => fuse.pass(() => disk.rename(from, to)),
-    remove: (path) => fuse.pass(() => disk.remove(path)),
-    removeTree: (path) => fuse.pass(() => disk.removeTree(path)),
-    syncDir: (path) => fuse.pass(() => disk.syncDir(path)),
-    space: (path) => fuse.pass(() => disk.space(path)),
+    open: (path, options) => killSwitch.guard(async () => killableFile(killSwitch, await disk.open(path, options))),
+    stat: (path) => killSwitch.guard(() => disk.stat(path)),
+    list: (path) => killSwitch.guard(() => disk.list(path)),
+    mkdir: (path) => killSwitch.guard(() => disk.mkdir(path)),
+    rename: (from, to) => killSwitch.guard(() => disk.rename(from, to)),
+    remove: (path) => killSwitch.guard(() => disk.remove(path)),
+    removeTree: (path) => killSwitch.guard(() => disk.removeTree(path)),
+    syncDir: (path) => killSwitch.guard(() => disk.syncDir(path)),
+    space: (path) => killSwitch.guard(() => disk.space(path)),
   };
 }
 
 /** The engine uses the disk directly: closing it writes nothing but the batches that it has taken already. */
-export function openFusedKv(fuse: Fuse, open: () => Promise<KvEngine>): Promise<KvEngine> {
-  const fused = (iterator: KvIterator): KvIterator => ({
-    next: (max) => fuse.pass(() => iterator.next(max)),
-    close: () => fuse.pass(() => iterator.close()),
+export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEngine>): Promise<KvEngine> {
+  const killable = (iterator: KvIterator): KvIterator => ({
+    next: (max) => killSwitch.guard(() => iterator.next(max)),
+    close: () => killSwitch.guard(() => iterator.close()),
   });
-  return fuse.pass(async (): Promise<KvEngine> => {
+  return killSwitch.guard(async (): Promise<KvEngine> => {
     const kv = await open();
     return {
       get: (key) => kv.get(key),
       batch: () => kv.batch(),
-      write: (batch) => fuse.pass(() => kv.write(batch)),
-      iterate: (range) => fused(kv.iterate(range)),
+      write: (batch) => killSwitch.guard(() => kv.write(batch)),
+      iterate: (range) => killable(kv.iterate(range)),
       snapshot: () => {
         const snapshot = kv.snapshot();
         return {
           get: (key) => snapshot.get(key),
-          iterate: (range) => fused(snapshot.iterate(range)),
-          close: () => fuse.pass(() => snapshot.close()),
+          iterate: (range) => killable(snapshot.iterate(range)),
+          close: () => killSwitch.guard(() => snapshot.close()),
         };
       },
-      clearRange: (start, end) => fuse.pass(() => kv.clearRange(start, end)),
-      reclaim: (start, end) => fuse.pass(() => kv.reclaim(start, end)),
-      close: closerOf(fuse, kv),
+      clearRange: (start, end) => killSwitch.guard(() => kv.clearRange(start, end)),
+      reclaim: (start, end) => killSwitch.guard(() => kv.reclaim(start, end)),
+      close: closerOf(killSwitch, kv),
     };
   });
 }
 
-export function fusedNet(fuse: Fuse, net: Net): Net {
+export function killableNet(killSwitch: KillSwitch, net: Net): Net {
   // On the fuse's scheduler: once that is blown, calls to it are never answered.
-  const nobody = new LocalServer(fuse.scheduler);
+  const nobody = new LocalServer(killSwitch.scheduler);
   return {
     connect: (address): RpcChannel => {
-      if (fuse.isBlown) return nobody.connect(address);
+      if (killSwitch.isKilled) return nobody.connect(address);
       const channel = net.connect(address);
-      const forget = fuse.hold("connection", () => channel.close());
+      const forget = killSwitch.register("connection", () => channel.close());
       return {
         address,
-        unary: (method, request, options) => fuse.pass(() => channel.unary(method, request, options)),
-        stream: (method) => (fuse.isBlown ? nobody.connect(address) : channel).stream(method),
+        unary: (method, request, options) => killSwitch.guard(() => channel.unary(method, request, options)),
+        stream: (method) => (killSwitch.isKilled ? nobody.connect(address) : channel).stream(method),
         ...(channel.traffic && { traffic: channel.traffic.bind(channel) }),
         close: () => {
           forget();
@@ -92,13 +92,13 @@ export function fusedNet(fuse: Fuse, net: Net): Net {
         unary: (method, handler) => server.unary(method, handler),
         stream: (method, handler) => server.stream(method, handler),
         listen: (address) =>
-          fuse.pass(async () => {
+          killSwitch.guard(async () => {
             const bound = await server.listen(address);
-            forget = fuse.hold("connection", () => server.close(0));
+            forget = killSwitch.register("connection", () => server.close(0));
             return bound;
           }),
         close: (graceMs) =>
-          fuse.pass(() => {
+          killSwitch.guard(() => {
             forget();
             return server.close(graceMs);
           }),

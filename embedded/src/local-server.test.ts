@@ -124,7 +124,7 @@ describe("a call within the process", () => {
     const cut = rejection(channel.unary(UNARY, request, within));
     await time.settle();
     abort.abort();
-    server.cut("its disk failed");
+    server.abort("its disk failed");
     assert.deepEqual([(await cancelled).code, (await cut).code], ["CANCELLED", "UNAVAILABLE"]);
     await assert.rejects(time.finish(channel.unary(UNARY, request, within)), { message: /its disk failed/ });
   });

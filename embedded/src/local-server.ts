@@ -61,11 +61,11 @@ export class LocalServer implements RpcServer {
   }
 
   async close(): Promise<void> {
-    this.cut("it was closed");
+    this.abort("it was closed");
   }
 
   /** Ends all calls and refuses new ones, for good. The first reason stays. */
-  cut(why: string): void {
+  abort(why: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const refusal = (this.#refusal = new RheaError("UNAVAILABLE", `the store in this process has stopped: ${why}`));
@@ -140,7 +140,7 @@ export class LocalServer implements RpcServer {
   ): RpcStream<Res, ReqInit> {
     const service = this.#streams.get(method.path);
     const served: StreamService["method"] = service?.method ?? method;
-    const { caller, server, cut } = openLocalStream<ReqInit, unknown, unknown, Res>(
+    const { caller, server, abort } = openLocalStream<ReqInit, unknown, unknown, Res>(
       this.#scheduler,
       {
         caller: {
@@ -156,8 +156,8 @@ export class LocalServer implements RpcServer {
       },
       () => leave(),
     );
-    const leave = enter(cut);
-    if (isOpen && service === undefined) cut(unknownCall(method.path));
+    const leave = enter(abort);
+    if (isOpen && service === undefined) abort(unknownCall(method.path));
     else if (isOpen) service?.serve(server);
     return caller;
   }

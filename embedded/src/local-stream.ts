@@ -16,7 +16,7 @@ export interface Codec<In, Out> {
 }
 
 /** One direction. Invariant: `bytes` is the length of all `messages`. */
-interface Lane {
+interface Queue {
   messages: Uint8Array[];
   bytes: number;
   /** Nothing follows the messages. */
@@ -43,8 +43,8 @@ class Link {
 interface EndParts<In, Out> {
   readonly scheduler: Scheduler;
   readonly link: Link;
-  readonly incoming: Lane;
-  readonly outgoing: Lane;
+  readonly incoming: Queue;
+  readonly outgoing: Queue;
   readonly codec: Codec<In, Out>;
   readonly onClosed: () => void;
 }
@@ -105,10 +105,10 @@ class StreamEnd<In, Out> implements RpcStream<In, Out> {
   wake(): void {
     if (this.#isDue || this.#isClosed || this.#listener === undefined) return;
     const { scheduler, link, incoming } = this.#parts;
-    const hasNews = incoming.messages.length > 0 ? !this.#isHeld : incoming.hasEnded;
-    if (!hasNews && !this.#hasDrained() && link.error === undefined) return;
+    const hasEvents = incoming.messages.length > 0 ? !this.#isHeld : incoming.hasEnded;
+    if (!hasEvents && !this.#hasDrained() && link.error === undefined) return;
     this.#isDue = true;
-    scheduler.nextTurn(this.#turn);
+    scheduler.nextTurn(this.#dispatch);
   }
 
   #hasDrained(): boolean {
@@ -116,7 +116,7 @@ class StreamEnd<In, Out> implements RpcStream<In, Out> {
     return outgoing.isFull && outgoing.bytes < HIGH_WATER_BYTES / 2;
   }
 
-  readonly #turn = (): void => {
+  readonly #dispatch = (): void => {
     const { link, incoming, outgoing, onClosed } = this.#parts;
     const listener = this.#listener;
     if (listener === undefined) return;
@@ -158,7 +158,7 @@ export interface LocalStream<ReqInit, Req, ResInit, Res> {
   readonly caller: RpcStream<Res, ReqInit>;
   readonly server: RpcStream<Req, ResInit>;
   /** Ends both at once, as a lost connection does. */
-  readonly cut: (error: Error) => void;
+  readonly abort: (error: Error) => void;
 }
 
 /** `onClosed`: the caller's end has heard of the end. */
@@ -167,12 +167,12 @@ export function openLocalStream<ReqInit, Req, ResInit, Res>(
   codecs: { readonly caller: Codec<Res, ReqInit>; readonly server: Codec<Req, ResInit> },
   onClosed: () => void,
 ): LocalStream<ReqInit, Req, ResInit, Res> {
-  const lane = (): Lane => ({ messages: [], bytes: 0, hasEnded: false, isFull: false });
-  const [link, up, down] = [new Link(), lane(), lane()];
+  const queue = (): Queue => ({ messages: [], bytes: 0, hasEnded: false, isFull: false });
+  const [link, up, down] = [new Link(), queue(), queue()];
   const both = { scheduler, link };
   return {
     caller: new StreamEnd({ ...both, incoming: down, outgoing: up, codec: codecs.caller, onClosed }),
     server: new StreamEnd({ ...both, incoming: up, outgoing: down, codec: codecs.server, onClosed: () => undefined }),
-    cut: (error) => link.break(error),
+    abort: (error) => link.break(error),
   };
 }

@@ -116,12 +116,12 @@ export function settingsOf(options: EmbedOptions, expandPath?: (path: string) =>
     others: ["logger", "client", "onFatal"],
     expandPath,
   });
-  const flaw = flawOf(options, settings);
-  if (flaw !== undefined) throw new RheaError("INVALID_CONFIG", `embed: ${flaw}`);
+  const problem = problemOf(options, settings);
+  if (problem !== undefined) throw new RheaError("INVALID_CONFIG", `embed: ${problem}`);
   return settings;
 }
 
-function flawOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
+function problemOf({ tls, logger, client, onFatal }: EmbedOptions, settings: Settings): string | undefined {
   // Paths from environment variables that are not set must not mean plain text.
   if (tls !== undefined && settings["tls.caFile"] === undefined) return "tls has no caFile: give it, or leave tls out";
   if (client && (typeof client !== "object" || Array.isArray(client)))

@@ -83,7 +83,7 @@ export function planNode(settings: Settings): NodePlan {
     layout,
     fakePd: { clusterId, stores, regions, initialState: "new", featureLevel: FIRST_FEATURE_LEVEL },
     security: own === undefined ? { kind: "closed" } : securityOf(settings, servers),
-    client: { clusterId, ...readsOf(settings), ...patienceOf(settings) },
+    client: { clusterId, ...readsOf(settings), ...timeoutOf(settings) },
   };
 }
 
@@ -93,7 +93,7 @@ function readsOf({ onlyLeaderRead = true }: Settings): ConnectOptions {
 }
 
 /** The client counts time, not attempts: two quick retries would be over long before an election is. */
-function patienceOf({ failoverRetries }: Settings): ConnectOptions {
+function timeoutOf({ failoverRetries }: Settings): ConnectOptions {
   return failoverRetries === undefined ? {} : { timeoutMs: (failoverRetries + 1) * ATTEMPT_MS };
 }
 

@@ -6,7 +6,7 @@ const SHOWN_BEFORE = 8;
 const SHOWN_AFTER = 12;
 
 /** Writes a dead end down for a person. */
-export function witnessOf<Op, Result, State>(
+export function describeCounterexample<Op, Result, State>(
   key: string,
   operations: readonly Operation<Op, Result>[],
   model: Model<Op, Result, State>,

@@ -1,7 +1,7 @@
 import type { Model } from "./model.js";
 import type { History, Operation } from "./record.js";
 import { searchLinearization } from "./search.js";
-import { witnessOf } from "./counterexample.js";
+import { describeCounterexample } from "./counterexample.js";
 
 /** The judgement over a history. `undecided` means that the search was given up: neither proof nor violation. */
 export type Verdict =
@@ -40,7 +40,7 @@ export function checkLinearizable<Op, Result, State>(
     const end = searchLinearization(ofKey, model, limits.maxStepsPerKey ?? DEFAULT_MAX_STEPS);
     if (end === undefined) continue;
     const kind = end.gaveUpAfter === undefined ? "violation" : "undecided";
-    return { ok: false, kind, key, witness: witnessOf(key, ofKey, model, end) };
+    return { ok: false, kind, key, witness: describeCounterexample(key, ofKey, model, end) };
   }
   return { ok: true };
 }

@@ -21,7 +21,7 @@ interface Choice<State> {
 }
 
 /** One place in the order under trial, and what may come next there. */
-interface Place<State> {
+interface Frame<State> {
   readonly state: State;
   /** The state before the open operation just taken; undefined after a completed one. */
   readonly withoutOpen: { readonly state: State } | undefined;
@@ -45,41 +45,41 @@ export function searchLinearization<Op, Result, State>(
   model: Model<Op, Result, State>,
   maxSteps: number,
 ): DeadEnd<Op, Result, State> | undefined {
-  const situation = new Situation(operations, model);
+  const searchState = new SearchState(operations, model);
   /** Invariant: `order[i]` is the choice taken at `places[i]`; one place more than choices taken, the last is being tried. */
   const order: Choice<State>[] = [];
-  const places: Place<State>[] = [situation.placeAt(model.initial, undefined)];
+  const stack: Frame<State>[] = [searchState.frameAt(model.initial, undefined)];
   let furthest: DeadEnd<Op, Result, State> = { order: [], state: model.initial };
   const noteDeadEnd = (state: State): void => {
     if (order.length <= furthest.order.length) return;
-    furthest = { order: order.map((choice) => situation.operationOf(choice)), state };
+    furthest = { order: order.map((choice) => searchState.operationOf(choice)), state };
   };
 
-  for (let place = places.at(-1); place !== undefined; place = places.at(-1)) {
-    if (situation.isComplete) return undefined;
-    if (place.tried === place.choices.length && !place.hasOpen) situation.addOpenChoices(place);
-    const choice = place.choices[place.tried++];
+  for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
+    if (searchState.isComplete) return undefined;
+    if (frame.tried === frame.choices.length && !frame.hasOpen) searchState.addOpenChoices(frame);
+    const choice = frame.choices[frame.tried++];
     if (choice === undefined) {
-      noteDeadEnd(place.state);
-      if (situation.steps > maxSteps) return { ...furthest, gaveUpAfter: maxSteps };
-      places.pop();
+      noteDeadEnd(frame.state);
+      if (searchState.steps > maxSteps) return { ...furthest, gaveUpAfter: maxSteps };
+      stack.pop();
       const last = order.pop();
-      if (last !== undefined) situation.giveBack(last);
+      if (last !== undefined) searchState.undo(last);
       continue;
     }
-    situation.take(choice);
-    if (situation.isNew(choice.state)) {
+    searchState.take(choice);
+    if (searchState.isNew(choice.state)) {
       order.push(choice);
-      places.push(situation.placeAt(choice.state, choice.isOpen ? place : undefined));
+      stack.push(searchState.frameAt(choice.state, choice.isOpen ? frame : undefined));
     } else {
-      situation.giveBack(choice);
+      searchState.undo(choice);
     }
   }
   return furthest;
 }
 
 /** Which operations the order under trial has used up, and what may come next. */
-class Situation<Op, Result, State> {
+class SearchState<Op, Result, State> {
   readonly #model: Model<Op, Result, State>;
   readonly #completed: Operation<Op, Result>[];
   readonly #open: Operation<Op, Result>[];
@@ -97,33 +97,33 @@ class Situation<Op, Result, State> {
     this.#isUsed = this.#open.map(() => false);
   }
 
-  placeAt(state: State, withoutOpen: Place<State>["withoutOpen"]): Place<State> {
-    const place: Place<State> = { state, withoutOpen, choices: [], tried: 0, hasOpen: false };
+  frameAt(state: State, withoutOpen: Frame<State>["withoutOpen"]): Frame<State> {
+    const frame: Frame<State> = { state, withoutOpen, choices: [], tried: 0, hasOpen: false };
     for (const index of this.#pending.candidates()) {
       const operation = this.#completed[index] as Operation<Op, Result>;
       if (operation.outcome.kind !== "ok") continue;
       this.steps++;
       const step = this.#model.step(state, operation.op, operation.outcome);
-      if (!step.ok || this.#isBlindTo(withoutOpen, operation, step.state)) continue;
+      if (!step.ok || this.#isUnaffectedBy(withoutOpen, operation, step.state)) continue;
       const choice = { index, isOpen: false, state: step.state };
       if (this.#model.isReadOnly(operation.op, operation.outcome))
-        return { ...place, choices: [choice], hasOpen: true };
-      place.choices.push(choice);
+        return { ...frame, choices: [choice], hasOpen: true };
+      frame.choices.push(choice);
     }
-    return place;
+    return frame;
   }
 
-  addOpenChoices(place: Place<State>): void {
-    place.hasOpen = true;
+  addOpenChoices(frame: Frame<State>): void {
+    frame.hasOpen = true;
     const before = this.#pending.firstReturn();
     for (const [index, operation] of this.#open.entries()) {
       if (operation.invokedAt > before) break;
       if (this.#isUsed[index]) continue;
       this.steps++;
-      const step = this.#model.step(place.state, operation.op, undefined);
-      if (!step.ok || this.#model.identify(step.state) === this.#model.identify(place.state)) continue;
-      if (this.#isBlindTo(place.withoutOpen, operation, step.state)) continue;
-      place.choices.push({ index, isOpen: true, state: step.state });
+      const step = this.#model.step(frame.state, operation.op, undefined);
+      if (!step.ok || this.#model.identify(step.state) === this.#model.identify(frame.state)) continue;
+      if (this.#isUnaffectedBy(frame.withoutOpen, operation, step.state)) continue;
+      frame.choices.push({ index, isOpen: true, state: step.state });
     }
   }
 
@@ -137,7 +137,7 @@ class Situation<Op, Result, State> {
     }
   }
 
-  giveBack({ index, isOpen }: Choice<State>): void {
+  undo({ index, isOpen }: Choice<State>): void {
     if (isOpen) {
       this.#isUsed[index] = false;
       this.#visited.flipOpen(index);
@@ -162,7 +162,11 @@ class Situation<Op, Result, State> {
   }
 
   /** Whether `op` comes to the same end without the open operation before it. */
-  #isBlindTo(withoutOpen: Place<State>["withoutOpen"], { op, outcome }: Operation<Op, Result>, after: State): boolean {
+  #isUnaffectedBy(
+    withoutOpen: Frame<State>["withoutOpen"],
+    { op, outcome }: Operation<Op, Result>,
+    after: State,
+  ): boolean {
     if (withoutOpen === undefined) return false;
     this.steps++;
     const step = this.#model.step(withoutOpen.state, op, outcome.kind === "ok" ? outcome : undefined);

@@ -11,7 +11,7 @@ export interface Visited {
   remember(state: string | number): boolean;
 }
 
-interface Situation {
+interface SearchState {
   readonly state: string | number;
   /** The first word of the completed set that is not all ones, and the words from there to the last that is not zero. */
   readonly from: number;
@@ -27,7 +27,7 @@ interface Situation {
 export function createVisited(completedCount: number, openCount: number): Visited {
   const completed = new Int32Array((completedCount >>> 5) + 1);
   const open = new Int32Array(Math.ceil(openCount / 32));
-  const seen = new Map<number, Situation[]>();
+  const seen = new Map<number, SearchState[]>();
   let hash = 0;
 
   return {
@@ -42,16 +42,16 @@ export function createVisited(completedCount: number, openCount: number): Visite
       let to = completed.length;
       while (to > from && completed[to - 1] === 0) to--;
       const bucket = seen.get(hash);
-      const isAsGood = (other: Situation): boolean =>
+      const isAsGood = (other: SearchState): boolean =>
         other.state === state &&
         other.from === from &&
         other.completed.length === to - from &&
         other.completed.every((word, at) => word === completed[from + at]) &&
         other.open.every((word, at) => (word & ~(open[at] ?? 0)) === 0);
       if (bucket?.some(isAsGood)) return false;
-      const situation = { state, from, completed: completed.slice(from, to), open: open.slice() };
-      if (bucket === undefined) seen.set(hash, [situation]);
-      else bucket.push(situation);
+      const searchState = { state, from, completed: completed.slice(from, to), open: open.slice() };
+      if (bucket === undefined) seen.set(hash, [searchState]);
+      else bucket.push(searchState);
       return true;
     },
   };

@@ -4,8 +4,8 @@ import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, typ
 import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
 import { openStoreKv, readProcedures } from "@rhea/store/env-node";
-import { Fuse } from "../kill-switch.js";
-import { fusedDisk, fusedNet, openFusedKv } from "../killable-env.js";
+import { KillSwitch } from "../kill-switch.js";
+import { killableDisk, killableNet, openKillableKv } from "../killable-env.js";
 import { LocalServer, alsoOnPort } from "../local-server.js";
 import type { NodePlan } from "../plan.js";
 import { defaultKeyFile, takeFolders, type Folders } from "./folders.js";
@@ -33,26 +33,33 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   const keepAlive = setInterval(() => undefined, FOR_EVER_MS);
   let releasing: Promise<void> | undefined;
   const release = async (): Promise<void> => {
-    for (const { code, message } of await fuse.blow()) logger.log("warn", `while stopping: ${message}`, { code });
+    for (const { code, message } of await killSwitch.kill()) logger.log("warn", `while stopping: ${message}`, { code });
     await folders.release().catch((error: unknown) => logger.log("warn", `while stopping: ${String(error)}`));
     clearInterval(keepAlive);
   };
   const onFatal = (error: RheaError): void => {
-    if (fuse.isBlown) return;
-    local.cut(`${error.code}: ${error.message}`);
+    if (killSwitch.isKilled) return;
+    local.abort(`${error.code}: ${error.message}`);
     releasing = release();
     failure.reject(error);
   };
-  const fuse = new Fuse(nodeScheduler, onFatal);
+  const killSwitch = new KillSwitch(nodeScheduler, onFatal);
   /** A store that has failed finishes nothing. */
   const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
 
   let store: RunningStore;
   try {
     const config = configOf(plan, folders);
-    const net = fusedNet(fuse, await netOf(plan, folders, local, logger));
-    const env = { clock: nodeClock, scheduler: fuse.scheduler, rng: nodeRng, disk: fusedDisk(fuse, disk), net, logger };
-    const openKv = (directory: string) => openFusedKv(fuse, () => openStoreKv(config, directory));
+    const net = killableNet(killSwitch, await netOf(plan, folders, local, logger));
+    const env = {
+      clock: nodeClock,
+      scheduler: killSwitch.scheduler,
+      rng: nodeRng,
+      disk: killableDisk(killSwitch, disk),
+      net,
+      logger,
+    };
+    const openKv = (directory: string) => openKillableKv(killSwitch, () => openStoreKv(config, directory));
     store = await unlessFailed(
       startStore(config, { env, openKv, procedures, fakePd: plan.fakePd, statusAddress: "", onFatal }),
     );
@@ -62,7 +69,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
   }
   const close = async (): Promise<void> => {
     try {
-      if (!fuse.isBlown) await unlessFailed(store.close());
+      if (!killSwitch.isKilled) await unlessFailed(store.close());
     } catch (thrown) {
       throw writeError("closing", thrown);
     } finally {

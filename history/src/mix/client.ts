@@ -1,12 +1,12 @@
 /** What a mix needs of Rhea's client, which this package does not import. */
-import type { Bytes, Reading, RegisterCalls, Writing } from "../models/register.js";
+import type { Bytes, ReadOptions, RegisterCalls, WriteOptions } from "../models/register.js";
 
 export interface Entry {
   readonly key: Bytes;
   readonly value: Bytes;
 }
 
-export interface Range extends Reading {
+export interface Range extends ReadOptions {
   readonly start: string;
   readonly end: string;
   readonly limit?: number;
@@ -33,17 +33,17 @@ interface Comparison {
 }
 
 export interface MixClient extends RegisterCalls {
-  multiGet(keys: readonly string[], options: Reading): Promise<(Bytes | undefined)[]>;
+  multiGet(keys: readonly string[], options: ReadOptions): Promise<(Bytes | undefined)[]>;
   scan(range: Range): Promise<Entry[]>;
   reverseScan(range: Range): Promise<Entry[]>;
   iterator(range: Range & { readonly bufSize: number }): AsyncIterable<Entry>;
-  putAll(entries: readonly { readonly key: string; readonly value: string }[], options: Writing): Promise<void>;
-  compareAndPutAll(entries: readonly Comparison[], options: Writing): Promise<boolean>;
+  putAll(entries: readonly { readonly key: string; readonly value: string }[], options: WriteOptions): Promise<void>;
+  compareAndPutAll(entries: readonly Comparison[], options: WriteOptions): Promise<boolean>;
   execute(call: { name: string; version: number; keys: readonly string[]; args: string }): Promise<string | undefined>;
   deleteAll(keys: readonly string[]): Promise<void>;
   deleteRange(start: string, end: string): Promise<void>;
   getSequence(key: string, step: number): Promise<{ readonly start: number }>;
-  getLatestSequence(key: string, options?: Reading): Promise<number>;
+  getLatestSequence(key: string, options?: ReadOptions): Promise<number>;
   resetSequence(key: string): Promise<void>;
   lock(key: string, options: { readonly leaseMs: number; readonly watchdog: boolean }): Acquirer;
 }

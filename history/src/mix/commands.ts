@@ -1,15 +1,15 @@
 /** The client's calls on values and sequences, and what each means for the keys that it touches. */
-import { runRegisterOp, type Reading, type RegisterOp, type RegisterResult } from "../models/register.js";
+import { runRegisterOp, type ReadOptions, type RegisterOp, type RegisterResult } from "../models/register.js";
 import type { SequenceOp } from "../models/sequence.js";
 import type { Entry, MixClient, Range } from "./client.js";
 
 /** What chance has given for one call. */
-export interface Draw {
+export interface RandomArgs {
   /** The first of `keys`. */
   readonly key: string;
   /** One to three neighbours in rising order. No other key lies between them. */
   readonly keys: readonly string[];
-  readonly reading: Reading;
+  readonly reading: ReadOptions;
   readonly ttlMs: number | undefined;
   /** Gives a value that was never used. */
   readonly fresh: () => string;
@@ -27,26 +27,26 @@ export interface Call<Op, Result> {
 
 type ValueCall = Call<RegisterOp, RegisterResult>;
 
-export function callOf(op: RegisterOp, reading?: Reading): ValueCall {
+export function callOf(op: RegisterOp, reading?: ReadOptions): ValueCall {
   return { ops: [op], run: async (client) => [await runRegisterOp(client, op, reading)] };
 }
 
-const read = (kind: "get" | "contains" | "ttl") => (draw: Draw) => callOf({ kind, key: draw.key }, draw.reading);
+const read = (kind: "get" | "contains" | "ttl") => (draw: RandomArgs) => callOf({ kind, key: draw.key }, draw.reading);
 
 const write =
   (kind: "put" | "putIfAbsent" | "getAndPut" | "merge") =>
-  ({ key, fresh, ttlMs }: Draw) =>
+  ({ key, fresh, ttlMs }: RandomArgs) =>
     callOf({ kind, key, value: fresh(), ttlMs });
 
-function comparison({ guess, fresh, chance, ttlMs }: Draw, key: string) {
+function comparison({ guess, fresh, chance, ttlMs }: RandomArgs, key: string) {
   return { kind: "cas", key, expected: guess(key), value: chance(0.25) ? null : fresh(), ttlMs } as const;
 }
 
-function rangeOf({ key, keys, reading }: Draw): Range {
+function rangeOf({ key, keys, reading }: RandomArgs): Range {
   return { start: key, end: `${keys.at(-1) ?? key}\0`, ...reading };
 }
 
-function scanning(draw: Draw, scan: (client: MixClient, range: Range) => Promise<readonly Entry[]>): ValueCall {
+function scanning(draw: RandomArgs, scan: (client: MixClient, range: Range) => Promise<readonly Entry[]>): ValueCall {
   return {
     ops: draw.keys.map((key) => ({ kind: "get", key })),
     async run(client) {
@@ -60,7 +60,7 @@ function writing(ops: readonly RegisterOp[], run: (client: MixClient) => Promise
   return { ops, run: (client) => run(client).then(() => ops.map(() => null)) };
 }
 
-const deletions = ({ keys }: Draw) => keys.map((key) => ({ kind: "delete", key }) as const);
+const deletions = ({ keys }: RandomArgs) => keys.map((key) => ({ kind: "delete", key }) as const);
 
 /** The module that `execute` needs in the stores. */
 export const MIX_PROCEDURE = `
@@ -124,7 +124,7 @@ export const VALUE_COMMANDS = {
     const { start, end } = rangeOf(draw);
     return writing(deletions(draw), (client) => client.deleteRange(start, end));
   },
-} satisfies Record<string, (draw: Draw) => ValueCall>;
+} satisfies Record<string, (draw: RandomArgs) => ValueCall>;
 
 /** By the name of the client's call. */
 export const SEQUENCE_COMMANDS = {
@@ -139,4 +139,4 @@ export const SEQUENCE_COMMANDS = {
     ops: [{ kind: "reset", key }],
     run: (client) => client.resetSequence(key).then(() => [0]),
   }),
-} satisfies Record<string, (draw: Draw) => Call<SequenceOp, number>>;
+} satisfies Record<string, (draw: RandomArgs) => Call<SequenceOp, number>>;

@@ -1,14 +1,14 @@
 /** The client's calls on locks. One that fails stays open, which the lock model needs no more than a failed one. */
 import type { Grant, LockOp, LockResult } from "../models/lock.js";
 import type { MixClient, Owner } from "./client.js";
-import type { Draw } from "./commands.js";
+import type { RandomArgs } from "./commands.js";
 
 const LEASE_MS = 400;
 /** A long hold looks so often in a lease, and so often in all. */
-const LOOKS = { inLease: 4, inAll: 6 } as const;
+const POLLS = { inLease: 4, inAll: 6 } as const;
 
 /** What a use of a lock works with. */
-export interface LockScene {
+export interface LockContext {
   readonly client: MixClient;
   readonly sleep: (ms: number) => Promise<void>;
   /** Notes that an operation begins. Gives the function that notes its answer. */
@@ -20,7 +20,7 @@ function grantOf(owner: Owner | undefined): Grant | null {
 }
 
 /** Takes a lock, holds it and releases it. Some holds outlast the lease, which then ends or is renewed. */
-async function lock({ key, fresh, chance }: Draw, { client, sleep, begin }: LockScene): Promise<boolean> {
+async function lock({ key, fresh, chance }: RandomArgs, { client, sleep, begin }: LockContext): Promise<boolean> {
   const [acquirer, holder] = [client.lock(key, { leaseMs: LEASE_MS, watchdog: chance(0.6) }), fresh()];
   const answer = begin({ kind: "lock", key, holder });
   const isGranted = await acquirer.tryLock({ context: holder, timeoutMs: chance(0.8) ? 0 : LEASE_MS });
@@ -28,8 +28,8 @@ async function lock({ key, fresh, chance }: Draw, { client, sleep, begin }: Lock
   answer(isGranted ? token : grantOf(acquirer.owner));
   if (!isGranted) return false;
   const isLong = chance(0.15);
-  for (let looks = isLong ? LOOKS.inAll : 1; looks > 0; looks--) {
-    await sleep(isLong ? LEASE_MS / LOOKS.inLease : 5);
+  for (let polls = isLong ? POLLS.inAll : 1; polls > 0; polls--) {
+    await sleep(isLong ? LEASE_MS / POLLS.inLease : 5);
     if (!acquirer.isHeld) return true;
     begin({ kind: "keep", key, token })(null);
   }
@@ -39,7 +39,7 @@ async function lock({ key, fresh, chance }: Draw, { client, sleep, begin }: Lock
   return true;
 }
 
-async function readOwner({ key }: Draw, { client, begin }: LockScene): Promise<boolean> {
+async function readOwner({ key }: RandomArgs, { client, begin }: LockContext): Promise<boolean> {
   const answer = begin({ kind: "owner", key });
   answer(grantOf(await client.lock(key, { leaseMs: LEASE_MS, watchdog: false }).readOwner()));
   return false;

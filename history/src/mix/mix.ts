@@ -6,13 +6,13 @@ import { registerModel, type RegisterOp, type RegisterResult } from "../models/r
 import { sequenceModel, type SequenceOp } from "../models/sequence.js";
 import { createHistory, type History } from "../record.js";
 import type { MixClient } from "./client.js";
-import { SEQUENCE_COMMANDS, VALUE_COMMANDS, callOf, type Call, type Draw } from "./commands.js";
-import { LOCK_COMMANDS, type LockScene } from "./lock-commands.js";
+import { SEQUENCE_COMMANDS, VALUE_COMMANDS, callOf, type Call, type RandomArgs } from "./commands.js";
+import { LOCK_COMMANDS, type LockContext } from "./lock-commands.js";
 
 type Command = keyof typeof VALUE_COMMANDS | keyof typeof SEQUENCE_COMMANDS | keyof typeof LOCK_COMMANDS;
 
 /** How often each is drawn. */
-const SHARES: Readonly<Record<Command, number>> = {
+const WEIGHTS: Readonly<Record<Command, number>> = {
   get: 10,
   containsKey: 1,
   ttl: 3,
@@ -39,9 +39,9 @@ const SHARES: Readonly<Record<Command, number>> = {
 };
 
 /** The client's calls that a mix makes. `lock` stands for renewing and releasing too. */
-export const MIX_COMMANDS = Object.keys(SHARES) as readonly Command[];
-const LOTS = MIX_COMMANDS.flatMap((command) => Array.from({ length: SHARES[command] }, () => command));
-const LOTS_WITHOUT_EXECUTE = LOTS.filter((command) => command !== "execute");
+export const MIX_COMMANDS = Object.keys(WEIGHTS) as readonly Command[];
+const WEIGHTED = MIX_COMMANDS.flatMap((command) => Array.from({ length: WEIGHTS[command] }, () => command));
+const WEIGHTED_WITHOUT_EXECUTE = WEIGHTED.filter((command) => command !== "execute");
 
 /** A value with this TTL never goes while it is looked at. One with a shorter TTL may go at any time. */
 const LONG_TTL_MS = 30 * 86_400_000;
@@ -77,7 +77,7 @@ export interface Called {
 }
 
 /** A history with its model. */
-interface Book<Op, Result> {
+interface Recorder<Op, Result> {
   readonly history: History<Op, Result>;
   readonly model: Pick<Model<Op, Result, never>, "isReadOnly">;
   /** Hears each answer. */
@@ -92,8 +92,8 @@ export class Mix {
   /** Of its sequences and locks. Deleting the keys removes neither. */
   readonly names: readonly string[];
   readonly #options: MixOptions;
-  #values: Book<RegisterOp, RegisterResult>;
-  #sequences: Book<SequenceOp, number>;
+  #values: Recorder<RegisterOp, RegisterResult>;
+  #sequences: Recorder<SequenceOp, number>;
   #locks: History<LockOp, LockResult>;
   /** What was heard last. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
   readonly #held = new Map<string, string | null>();
@@ -117,7 +117,7 @@ export class Mix {
 
   /** Draws one call and runs it. Throws only what is no RheaError. */
   async call(caller: MixCaller): Promise<Called> {
-    const command = this.#pick(this.#options.hasProcedure === true ? LOTS : LOTS_WITHOUT_EXECUTE);
+    const command = this.#pick(this.#options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_EXECUTE);
     const draw = this.#draw();
     const ofName = { ...draw, key: this.#pick(this.names) };
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
@@ -190,7 +190,7 @@ export class Mix {
     return items[Math.floor(this.#options.random() * items.length)] as T;
   }
 
-  #draw(): Draw {
+  #draw(): RandomArgs {
     const { keys, random } = this.#options;
     const key = this.#pick(keys);
     const from = keys.indexOf(key);
@@ -219,10 +219,10 @@ export class Mix {
   async #run<Op extends { readonly kind: string }, Result>(
     command: Command,
     { name, client }: MixCaller,
-    book: Book<Op, Result>,
+    recorder: Recorder<Op, Result>,
     call: Call<Op, Result>,
   ): Promise<Called> {
-    const { history, model } = book;
+    const { history, model } = recorder;
     const begun = call.ops.map((op) => ({ op, id: history.invoke(name, op) }));
     let results: readonly Result[];
     try {
@@ -240,15 +240,15 @@ export class Mix {
       if (result === undefined) history.fail(id);
       else {
         history.complete(id, result);
-        book.learn(op, result);
+        recorder.learn(op, result);
         hasWritten ||= !model.isReadOnly(op, { result });
       }
     }
     return { command, outcome: hasWritten ? "written" : "read" };
   }
 
-  async #useLock(command: keyof typeof LOCK_COMMANDS, { name, client }: MixCaller, draw: Draw): Promise<Called> {
-    const begin: LockScene["begin"] = (op) => {
+  async #useLock(command: keyof typeof LOCK_COMMANDS, { name, client }: MixCaller, draw: RandomArgs): Promise<Called> {
+    const begin: LockContext["begin"] = (op) => {
       const id = this.#locks.invoke(name, op);
       return (result) => {
         this.#locks.complete(id, result);

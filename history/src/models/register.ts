@@ -106,33 +106,37 @@ export interface Bytes {
 }
 
 /** The options of a read that keep it linearizable. */
-export interface Reading {
+export interface ReadOptions {
   readonly readFrom: "leader" | "nearest" | "any";
 }
 
 /** The options of a write. */
-export type Writing = Pick<Write, "ttlMs">;
+export type WriteOptions = Pick<Write, "ttlMs">;
 
 /** What a client must be able to do to be driven by register operations: the calls of Rhea's client. */
 export interface RegisterCalls {
-  get(key: string, options?: Reading): Promise<Bytes | undefined>;
-  containsKey(key: string, options?: Reading): Promise<boolean>;
-  ttl(key: string, options?: Reading): Promise<number | undefined>;
-  put(key: string, value: string, options?: Writing): Promise<void>;
-  merge(key: string, value: string, options?: Writing): Promise<void>;
+  get(key: string, options?: ReadOptions): Promise<Bytes | undefined>;
+  containsKey(key: string, options?: ReadOptions): Promise<boolean>;
+  ttl(key: string, options?: ReadOptions): Promise<number | undefined>;
+  put(key: string, value: string, options?: WriteOptions): Promise<void>;
+  merge(key: string, value: string, options?: WriteOptions): Promise<void>;
   delete(key: string): Promise<void>;
-  getAndPut(key: string, value: string, options?: Writing): Promise<Bytes | undefined>;
-  putIfAbsent(key: string, value: string, options?: Writing): Promise<Bytes | undefined>;
+  getAndPut(key: string, value: string, options?: WriteOptions): Promise<Bytes | undefined>;
+  putIfAbsent(key: string, value: string, options?: WriteOptions): Promise<Bytes | undefined>;
   compareAndPut(
     key: string,
     expect: string | undefined,
     update: string | undefined,
-    options?: Writing,
+    options?: WriteOptions,
   ): Promise<boolean>;
 }
 
 /** Runs a register operation on a client and gives its answer in the model's terms. Rejects as the client does. */
-export async function runRegisterOp(client: RegisterCalls, op: RegisterOp, reading?: Reading): Promise<RegisterResult> {
+export async function runRegisterOp(
+  client: RegisterCalls,
+  op: RegisterOp,
+  reading?: ReadOptions,
+): Promise<RegisterResult> {
   const writing = "ttlMs" in op ? { ttlMs: op.ttlMs } : undefined;
   switch (op.kind) {
     case "get":

@@ -41,12 +41,12 @@ const LINES: { readonly [K in RaftEvent["kind"]]: Line<RaftEvent & { readonly ki
   votesCounted: (e, id) =>
     `${id} has received ${e.granted} ${messageName(e.type)} votes and ${e.rejected} vote rejections`,
   voteCast: (e) =>
-    `${judged(e)} cast ${messageName(e.type)} for ${hex(e.from)} ${at(e.candidateLast)} at term ${e.term}`,
+    `${voter(e)} cast ${messageName(e.type)} for ${hex(e.from)} ${at(e.candidateLast)} at term ${e.term}`,
   voteRejected: (e) =>
-    `${judged(e)} rejected ${messageName(e.type)} from ${hex(e.from)} ${at(e.candidateLast)} at term ${e.term}`,
+    `${voter(e)} rejected ${messageName(e.type)} from ${hex(e.from)} ${at(e.candidateLast)} at term ${e.term}`,
   voteIgnoredInLease: (e) => {
     const what = `ignored ${messageName(e.type)} from ${hex(e.from)} ${at(e.candidateLast)} at term ${e.term}`;
-    return `${judged(e)} ${what}: lease is not expired (remaining ticks: ${e.remainingTicks})`;
+    return `${voter(e)} ${what}: lease is not expired (remaining ticks: ${e.remainingTicks})`;
   },
   quorumLost: (_, id) => `${id} stepped down to follower since quorum is not active`,
   higherTermReceived: (e, id) => {
@@ -160,7 +160,7 @@ function indexed(p: LogPosition): string {
   return `[index: ${p.index}, term: ${p.term}]`;
 }
 
-function judged(e: { readonly id: number; readonly last: LogPosition; readonly vote: number }): string {
+function voter(e: { readonly id: number; readonly last: LogPosition; readonly vote: number }): string {
   return `${hex(e.id)} [logterm: ${e.last.term}, index: ${e.last.index}, vote: ${hex(e.vote)}]`;
 }
 

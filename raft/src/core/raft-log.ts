@@ -198,10 +198,10 @@ export class RaftLog {
   /** Returns the next entries to apply; with `allowUnstable` also those storage does not have yet. */
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return NO_ENTRIES;
-    const room = this.maxApplyingBytes - this.#applyingBytes;
-    if (room <= 0)
+    const budget = this.maxApplyingBytes - this.#applyingBytes;
+    if (budget <= 0)
       throw new InvariantError(`no room to apply: ${this.#applyingBytes} of ${this.maxApplyingBytes} bytes are out`);
-    return this.slice(this.applying + 1, this.#maxAppliable(allowUnstable) + 1, room);
+    return this.slice(this.applying + 1, this.#maxAppliable(allowUnstable) + 1, budget);
   }
 
   snapshot(): Snapshot {

@@ -62,7 +62,7 @@ export class Raft extends Peer {
       }
       case "vote":
       case "preVote":
-        this.#judgeCandidate(m);
+        this.#handleVoteRequest(m);
         return "ok";
       default:
         if (this.state === "leader") return stepLeader(this, m);
@@ -138,7 +138,7 @@ export class Raft extends Peer {
       if (inLease && !forced) {
         const elapsed = this.#mayOweLease() ? this.ticks : this.electionElapsed;
         const remainingTicks = this.config.electionTick - elapsed;
-        this.emit?.({ kind: "voteIgnoredInLease", remainingTicks, ...this.#judgement(m) });
+        this.emit?.({ kind: "voteIgnoredInLease", remainingTicks, ...this.#voteDetails(m) });
         return false;
       }
     }
@@ -164,7 +164,7 @@ export class Raft extends Peer {
       // term. (Without checkQuorum and preVote its vote requests would do that.)
       this.send({ type: "appResp", to: m.from });
     } else if (m.type === "preVote") {
-      this.emit?.({ kind: "voteRejected", ...this.#judgement(m) });
+      this.emit?.({ kind: "voteRejected", ...this.#voteDetails(m) });
       this.send({ type: "preVoteResp", to: m.from, term: this.term, reject: true });
     } else if (m.type === "storageAppendResp") {
       // Entries written in an earlier term may have been replaced since, with their replacement still being written: they do not
@@ -178,18 +178,18 @@ export class Raft extends Peer {
   }
 
   /** Casts or refuses a vote. Learners vote too: the candidate may know of a promotion that this peer has not heard of yet. */
-  #judgeCandidate(m: Message): void {
+  #handleVoteRequest(m: Message): void {
     const canVote =
       this.vote === m.from ||
       (this.vote === NO_PEER && this.lead === NO_PEER) ||
       (m.type === "preVote" && m.term > this.term);
     const type = m.type === "vote" ? "voteResp" : "preVoteResp";
     if (!canVote || !this.log.isUpToDate(m.index, m.logTerm)) {
-      this.emit?.({ kind: "voteRejected", ...this.#judgement(m) });
+      this.emit?.({ kind: "voteRejected", ...this.#voteDetails(m) });
       this.send({ type, to: m.from, term: this.term, reject: true });
       return;
     }
-    this.emit?.({ kind: "voteCast", ...this.#judgement(m) });
+    this.emit?.({ kind: "voteCast", ...this.#voteDetails(m) });
     // The message's term, not ours: they differ for a pre-vote, and the candidate ignores terms that are not its own.
     this.send({ type, to: m.from, term: m.term });
     if (m.type === "vote") {
@@ -198,7 +198,7 @@ export class Raft extends Peer {
     }
   }
 
-  #judgement(m: Message) {
+  #voteDetails(m: Message) {
     const candidateLast = { index: m.index, term: m.logTerm };
     return { last: this.log.last(), vote: this.vote, type: m.type, from: m.from, candidateLast, term: this.term };
   }

@@ -92,8 +92,8 @@ export function logEndAfter(
   { incarnation, boot }: { readonly incarnation: number; readonly boot: string | undefined },
 ): number {
   const next = unprovenOf(life.bootNonce).find((each) => {
-    const wasInVain = each.incarnation === incarnation && boot !== undefined && boot !== each.activeBoot;
-    return each.logEnd > 0 && (each.incarnation > incarnation || wasInVain);
+    const wasInactive = each.incarnation === incarnation && boot !== undefined && boot !== each.activeBoot;
+    return each.logEnd > 0 && (each.incarnation > incarnation || wasInactive);
   });
   return (next ?? life).logEnd ?? 0;
 }

@@ -1,7 +1,7 @@
 /** The form of the small files that say who a process is and whom it knows: a line of JSON with the content as text, and that text's CRC. */
 import { RheaError, crc32 } from "@rhea/common";
 
-export function sealJson(content: object): Buffer {
+export function encodeChecksummedJson(content: object): Buffer {
   const body = JSON.stringify(content);
   return Buffer.from(`${JSON.stringify({ crc: crc32(Buffer.from(body)), body })}\n`);
 }
@@ -10,7 +10,7 @@ export function sealJson(content: object): Buffer {
  * Returns the content without its version; undefined if the bytes are damaged. `path` is for messages.
  * @throws RheaError VERSION_UNSUPPORTED when it is intact but not of `knownVersion`.
  */
-export function unsealJson(path: string, bytes: Buffer, knownVersion: number): object | undefined {
+export function decodeChecksummedJson(path: string, bytes: Buffer, knownVersion: number): object | undefined {
   let sealed: { readonly version: number };
   try {
     const { crc, body } = JSON.parse(bytes.toString()) as { crc?: unknown; body?: unknown };

@@ -40,7 +40,7 @@ export function watchIdentity(
   let timer: TimerHandle | undefined;
   let isClosed = false;
   const later = (): void => {
-    timer = scheduler.setTimer(INTERVAL_MS, () => void look());
+    timer = scheduler.setTimer(INTERVAL_MS, () => void poll());
   };
   const fail = (error: RheaError): void => {
     if (!isOfDisk(error)) {
@@ -53,7 +53,7 @@ export function watchIdentity(
       onFatal(found?.code === "DISK_LOST" ? found : error);
     });
   };
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const error = await verify();
     if (isClosed) return;
     if (error === undefined) later();

@@ -5,7 +5,7 @@
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { addBoot, addUnproven, marksOf, namedBoots, type UnprovenBoots, type VainBoots } from "./boots.js";
-import { sealJson, unsealJson } from "./checksummed-json.js";
+import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
 const FILE = "identity.json";
 const VERSION = 1;
@@ -180,16 +180,16 @@ export function identityVerifier(
   identity: Identity,
 ): () => Promise<RheaError | undefined> {
   let verified: string | undefined;
-  const stampOf = async (directory: string): Promise<string | undefined> => {
+  const fingerprintOf = async (directory: string): Promise<string | undefined> => {
     // If that fails, reading says why.
     const found = await places.disk.stat(`${directory}/${FILE}`).catch(() => undefined);
     return found?.changedMs === undefined ? undefined : `${found.inode} ${found.size} ${found.changedMs}`;
   };
   return async () => {
-    const stamps = await Promise.all([places.logDirectory, places.dataDirectory].map(stampOf));
-    if (stamps.join() === verified) return undefined;
+    const fingerprints = await Promise.all([places.logDirectory, places.dataDirectory].map(fingerprintOf));
+    if (fingerprints.join() === verified) return undefined;
     const error = await verifyIdentity(places, identity);
-    verified = error === undefined && !stamps.includes(undefined) ? stamps.join() : undefined;
+    verified = error === undefined && !fingerprints.includes(undefined) ? fingerprints.join() : undefined;
     return error;
   };
 }
@@ -219,13 +219,13 @@ async function writeBoth(places: IdentityDirectories, identity: Identity): Promi
 
 /** Makes no directory: one that is taken away from a running process must stay away. */
 async function writeFile(disk: Disk, directory: string, identity: Identity): Promise<void> {
-  await replaceFile(disk, directory, FILE, sealJson({ version: VERSION, ...identity }));
+  await replaceFile(disk, directory, FILE, encodeChecksummedJson({ version: VERSION, ...identity }));
 }
 
 async function readFile(disk: Disk, directory: string): Promise<Identity | undefined> {
   const path = `${directory}/${FILE}`;
   if ((await disk.stat(path)) === undefined) return undefined;
-  const identity = unsealJson(path, await readWholeFile(disk, path), VERSION);
+  const identity = decodeChecksummedJson(path, await readWholeFile(disk, path), VERSION);
   if (identity !== undefined) return identity as Identity;
   throw new RheaError("CORRUPTION", `${path}: the identity file is damaged; replace this store under a new name`, {
     details: { file: path },

@@ -4,7 +4,7 @@
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
-import { sealJson, unsealJson } from "./checksummed-json.js";
+import { encodeChecksummedJson, decodeChecksummedJson } from "./checksummed-json.js";
 
 const FILE = "lives.json";
 const VERSION = 1;
@@ -12,7 +12,7 @@ const VERSION = 1;
 const BANNED: Life = { incarnation: 2 ** 33, bootNonce: new Uint8Array(0) };
 
 /** How far the log of a store was durable, as it said in this life of it. */
-interface HeardLog {
+interface ReportedLog {
   readonly incarnation: number;
   readonly frame: number;
   /** Mark of the boot, in hex; undefined: written down by a version that had one boot for each incarnation. */
@@ -51,9 +51,9 @@ export interface LifeBookPlace {
 export class LifeBook {
   readonly #place: LifeBookPlace | undefined;
   readonly #newest = new Map<number, Life>();
-  readonly #logs = new Map<number, HeardLog>();
-  #hasNewsOfLogs = false;
-  #isStamped = false;
+  readonly #logs = new Map<number, ReportedLog>();
+  #hasUnsavedLogs = false;
+  #hasBirthTime = false;
   #doubt = NO_DOUBT;
   #doubtAtNextStart = NO_DOUBT;
   /** Stores whose newest life is not durable yet. */
@@ -73,18 +73,18 @@ export class LifeBook {
   /** Opens the book of a directory; none there: nobody was met. Throws CORRUPTION, VERSION_UNSUPPORTED. */
   static async open(place: LifeBookPlace): Promise<LifeBook> {
     const path = `${place.directory}/${FILE}`;
-    const book = new LifeBook(place);
+    const registry = new LifeBook(place);
     const file = await place.disk.stat(path);
-    if (file === undefined) return book;
+    if (file === undefined) return registry;
     const { lives, bornMs, doubt = NO_DOUBT } = decode(path, await readWholeFile(place.disk, path));
     const isCopy = doubt.isCopy || (bornMs !== undefined && bornMs !== file.bornMs);
-    book.#isStamped = bornMs !== undefined;
-    book.#doubt = book.#doubtAtNextStart = { ...doubt, isCopy };
+    registry.#hasBirthTime = bornMs !== undefined;
+    registry.#doubt = registry.#doubtAtNextStart = { ...doubt, isCopy };
     for (const [id, incarnation, nonce, heardIn, frame, boot] of lives) {
-      book.#newest.set(id, { incarnation, bootNonce: Buffer.from(nonce, "hex") });
-      if (heardIn !== undefined && frame !== undefined) book.#logs.set(id, { incarnation: heardIn, frame, boot });
+      registry.#newest.set(id, { incarnation, bootNonce: Buffer.from(nonce, "hex") });
+      if (heardIn !== undefined && frame !== undefined) registry.#logs.set(id, { incarnation: heardIn, frame, boot });
     }
-    return book;
+    return registry;
   }
 
   /** As found at this start. It is handed on from start to start until {@link LifeBook.endDoubt}. */
@@ -94,7 +94,7 @@ export class LifeBook {
 
   /** Sees to it that there is a file by which a copy shows, also where nobody has been met. */
   stamp(): void {
-    if (!this.#isStamped) void this.#save();
+    if (!this.#hasBirthTime) void this.#save();
   }
 
   /** All groups take part. The disk says so with the next {@link LifeBook.noteWitnesses}. */
@@ -105,8 +105,8 @@ export class LifeBook {
   /** Writes down whom the next start has to ask, beside those that this one is still in doubt about. */
   noteWitnesses(witnesses: readonly number[]): void {
     const open = witnessSets(this.#doubt);
-    const isNews = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
-    const [first = [], ...later] = isNews ? [...open, witnesses] : open;
+    const isNew = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
+    const [first = [], ...later] = isNew ? [...open, witnesses] : open;
     const next = { isCopy: this.#doubt.isCopy, witnesses: first, ...(later.length > 0 && { later }) };
     if (JSON.stringify(next) === JSON.stringify(this.#doubtAtNextStart)) return;
     this.#doubtAtNextStart = next;
@@ -161,12 +161,12 @@ export class LifeBook {
     const heard = this.#logs.get(storeId);
     if (heard !== undefined && (incarnation < heard.incarnation || frame <= heard.frame)) return;
     this.#logs.set(storeId, { incarnation, frame, boot: bootMark(bootNonce) });
-    this.#hasNewsOfLogs = true;
+    this.#hasUnsavedLogs = true;
   }
 
   /** Writes down what was heard of logs, if there is news. For every some seconds. */
   keepLogs(): void {
-    if (this.#hasNewsOfLogs && this.#place !== undefined) void this.#save();
+    if (this.#hasUnsavedLogs && this.#place !== undefined) void this.#save();
   }
 
   /** Forgets the lives of a store that may begin anew, with an empty disk. */
@@ -205,10 +205,12 @@ export class LifeBook {
     if (place === undefined) return;
     const saved = [...this.#unsaved];
     const written = new Map(this.#newest);
-    this.#hasNewsOfLogs = false;
+    this.#hasUnsavedLogs = false;
     const content = { version: VERSION, lives: rowsOf(written, this.#logs), doubt: this.#doubtAtNextStart };
     try {
-      await replaceFile(place.disk, place.directory, FILE, (file) => sealJson({ ...content, bornMs: file?.bornMs }));
+      await replaceFile(place.disk, place.directory, FILE, (file) =>
+        encodeChecksummedJson({ ...content, bornMs: file?.bornMs }),
+      );
     } catch (cause) {
       const { message } = RheaError.from(cause);
       const file = `${place.directory}/${FILE}`;
@@ -222,7 +224,7 @@ export class LifeBook {
 }
 
 /** Whether a log was heard of in an earlier start than this one. */
-function isEarlier(heard: HeardLog, { incarnation, bootNonce }: Life): boolean {
+function isEarlier(heard: ReportedLog, { incarnation, bootNonce }: Life): boolean {
   if (heard.incarnation !== incarnation) return heard.incarnation < incarnation;
   return heard.boot !== undefined && heard.boot !== bootMark(bootNonce);
 }
@@ -242,7 +244,7 @@ interface Content {
   readonly bornMs?: number | undefined;
 }
 
-function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, HeardLog>): Row[] {
+function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, ReportedLog>): Row[] {
   return [...newest].map(([id, { incarnation, bootNonce }]): Row => {
     const log = logs.get(id);
     const nonce = Buffer.from(bootNonce).toString("hex");
@@ -255,7 +257,7 @@ function rowsOf(newest: ReadonlyMap<number, Life>, logs: ReadonlyMap<number, Hea
 }
 
 function decode(path: string, bytes: Buffer): Content {
-  const content = unsealJson(path, bytes, VERSION);
+  const content = decodeChecksummedJson(path, bytes, VERSION);
   if (content !== undefined) return content as Content;
   const advice = "this disk cannot be trusted, replace the store under a new name";
   throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { details: { file: path } });

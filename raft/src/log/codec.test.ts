@@ -80,7 +80,7 @@ describe("record codec", () => {
         const bytes = Buffer.from(out.slice());
         const decoded = decodeState(bytes, offset);
         assert.deepEqual(decoded.record, record);
-        assert.equal(decoded.condemnedPeer, record.kind === "condemned" ? peer : 0);
+        assert.equal(decoded.corruptPeer, record.kind === "condemned" ? peer : 0);
       }),
     );
   });

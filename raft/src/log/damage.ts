@@ -12,7 +12,7 @@ import {
 import { isRecordIntact, recordBytesAt, recordGroupAt, RECORD_HEADER_BYTES } from "./record-codec.js";
 
 /** Where no good frame stands although one was due. */
-export interface BadPlace {
+export interface DamageSite {
   /** All bytes of the segment. */
   readonly segment: Buffer;
   readonly salt: number;
@@ -33,7 +33,7 @@ export interface BadPlace {
  * k+1 may be there, but it cannot say that k was durable and nothing can stand behind it. Then everything from the place on may be cut. Where
  * frames were not synced, any number may be missing.
  */
-export function isTorn(place: BadPlace): boolean {
+export function isTorn(place: DamageSite): boolean {
   const { segment, salt, offset, sequence } = place;
   if (sequence <= place.markedFrame) return false;
   if (!place.isSynced) return place.later.every((frame) => frame.durable < sequence);
@@ -57,7 +57,7 @@ export interface Salvage {
  * forward, lists backward.
  * @throws RheaError CORRUPTION when a frame in between cannot be bounded: any group may have been in it.
  */
-export function boundDamage(place: BadPlace, end: number, endSequence: number | undefined): FrameBounds[] {
+export function boundDamage(place: DamageSite, end: number, endSequence: number | undefined): FrameBounds[] {
   const { segment, salt } = place;
   const view = viewOf(segment);
   const frames: FrameBounds[] = [];
@@ -96,7 +96,7 @@ export function boundDamage(place: BadPlace, end: number, endSequence: number | 
  * be bounded.
  * @throws RheaError CORRUPTION when both group lists are damaged.
  */
-export function salvageFrame(place: BadPlace, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {
+export function salvageFrame(place: DamageSite, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {
   const { segment, salt } = place;
   const listed = readLists(segment, frame, salt);
   if (listed === undefined) throw unreadable(place, frame.offset, "both of its group lists are unreadable");
@@ -156,6 +156,6 @@ export function refuseLog(path: string, offset: number, what: string): RheaError
   );
 }
 
-function unreadable(place: BadPlace, offset: number, why: string): RheaError {
+function unreadable(place: DamageSite, offset: number, why: string): RheaError {
   return refuseLog(place.path, offset, `frame ${place.sequence} (or one soon after it) is damaged and ${why}`);
 }

@@ -68,7 +68,7 @@ export class EntryIndex {
   push(term: number, segment: number, offset: number, length: number): void {
     const slot = this.#head + this.#count;
     if (slot === this.#terms.length) {
-      this.#makeRoom();
+      this.#grow();
       this.push(term, segment, offset, length);
       return;
     }
@@ -83,7 +83,7 @@ export class EntryIndex {
   pushUncounted(term: number, segment: number, offset: number, length: number): void {
     const slot = this.#head + this.#count;
     if (slot === this.#terms.length) {
-      this.#makeRoom();
+      this.#grow();
       this.pushUncounted(term, segment, offset, length);
       return;
     }
@@ -172,7 +172,7 @@ export class EntryIndex {
   }
 
   /** Moves the window to the front, into larger arrays if it fills more than half: so copying stays constant per push. */
-  #makeRoom(): void {
+  #grow(): void {
     const capacity = this.#terms.length;
     this.#reallocate(this.#count * 2 > capacity ? capacity * 2 : Math.max(capacity, INITIAL_CAPACITY));
   }

@@ -13,11 +13,11 @@ import {
   GROUPS,
   groupsOf,
   headTargets,
-  makeWorld,
+  makeFixture,
   SEGMENT_BYTES,
   SEGMENT_FAULTS,
   type Target,
-  type World,
+  type Fixture,
 } from "./testing/fault-matrix.js";
 import { frameEnd } from "./frame-codec.js";
 import { dumpGroup, entries, openTestLog, segmentFile, truncate } from "./testing/test-log.js";
@@ -41,7 +41,7 @@ const LABELS: Record<Outcome, string> = {
  * its cell, also watch over later processes.
  */
 async function judge(
-  world: World,
+  fixture: Fixture,
   disk: TestDisk,
   concerned: readonly number[],
   label: string,
@@ -57,7 +57,7 @@ async function judge(
     return "store refused";
   }
   const condemned: number[] = [];
-  let possible = world.states.map((_, i) => i);
+  let possible = fixture.states.map((_, i) => i);
   for (const groupId of GROUPS) {
     const group = log.group(groupId);
     assert.ok(group, `${label}: group ${groupId} is forgotten`);
@@ -69,12 +69,12 @@ async function judge(
       continue;
     }
     const found = JSON.stringify(dumpGroup(group));
-    possible = possible.filter((i) => JSON.stringify(world.states[i]?.[groupId - 1]) === found);
+    possible = possible.filter((i) => JSON.stringify(fixture.states[i]?.[groupId - 1]) === found);
     assert.ok(possible.length > 0, `${label}: group ${groupId} is none of what it was: ${found}`);
   }
   if (isFirst) await assertStaysCondemned(disk, log, condemned, label);
   if (condemned.length > 0) return "groups refused";
-  return possible.includes(world.states.length - 1) ? "right" : "cut";
+  return possible.includes(fixture.states.length - 1) ? "right" : "cut";
 }
 
 /** A condemned group is refused by every later process, also when all segments of the damage are purged or rewritten. */
@@ -148,18 +148,18 @@ class Table {
 }
 
 /** Where a segment stands, as the rows call it. */
-function placeOf(world: World, sequence: number): string {
-  if (sequence !== world.segments.at(-1)) return "older segment";
-  return { closed: "newest, closed", crashed: "newest, crashed", "crashed twice": "newest, empty" }[world.name];
+function placeOf(fixture: Fixture, sequence: number): string {
+  if (sequence !== fixture.segments.at(-1)) return "older segment";
+  return { closed: "newest, closed", crashed: "newest, crashed", "crashed twice": "newest, empty" }[fixture.name];
 }
 
 /** All groups with a record in the frames that a fault of `target` can reach. */
-function concernedBy(world: World, target: Target, fault: string): number[] {
+function concernedBy(fixture: Fixture, target: Target, fault: string): number[] {
   const { path, start, end } = target;
   const isTail = fault === "truncate" || fault === "zero to the end";
   const [from, to] = isTail ? [start, Infinity] : [start - 512, end + 512];
-  const frames = framesOf(world.disk, path).filter((frame) => frameEnd(frame) > from && frame.offset < to);
-  return [...new Set(frames.flatMap((frame) => groupsOf(world.disk, path, frame)))];
+  const frames = framesOf(fixture.disk, path).filter((frame) => frameEnd(frame) > from && frame.offset < to);
+  return [...new Set(frames.flatMap((frame) => groupsOf(fixture.disk, path, frame)))];
 }
 
 /** Makes something once, whoever asks first. */
@@ -172,40 +172,40 @@ function once<T>(make: () => Promise<T>): () => Promise<T> {
 const bytesTable = once(async (): Promise<string> => {
   const table = new Table();
   const columns = FAULTS.map(({ what }) => what);
-  const tries: { what: string; place: string; world: World; target: Target; isInFlight: boolean }[] = [];
+  const tries: { what: string; place: string; fixture: Fixture; target: Target; isInFlight: boolean }[] = [];
   for (const name of ["closed", "crashed", "crashed twice"] as const) {
-    const world = await makeWorld(name);
-    const older = name === "closed" ? world.segments.slice(0, 2) : [];
-    for (const sequence of [...older, world.segments.at(-1)]) {
+    const fixture = await makeFixture(name);
+    const older = name === "closed" ? fixture.segments.slice(0, 2) : [];
+    for (const sequence of [...older, fixture.segments.at(-1)]) {
       if (sequence === undefined) continue;
       const path = segmentFile(sequence);
-      const place = placeOf(world, sequence);
-      for (const target of headTargets(world.disk, path))
-        tries.push({ what: target.what, place, world, target, isInFlight: false });
-      const frames = framesOf(world.disk, path);
-      const acknowledged = frames.filter(({ sequence: frame }) => !world.inFlight.includes(frame));
+      const place = placeOf(fixture, sequence);
+      for (const target of headTargets(fixture.disk, path))
+        tries.push({ what: target.what, place, fixture, target, isInFlight: false });
+      const frames = framesOf(fixture.disk, path);
+      const acknowledged = frames.filter(({ sequence: frame }) => !fixture.inFlight.includes(frame));
       const middle = acknowledged[Math.floor(acknowledged.length / 2)];
       const chosen = new Set([acknowledged[0], middle, acknowledged.at(-1), ...frames.slice(acknowledged.length)]);
       for (const frame of chosen) {
         if (frame === undefined) continue;
-        const isInFlight = world.inFlight.includes(frame.sequence);
-        for (const target of frameTargets(world.disk, path, frame))
-          tries.push({ what: target.what, place: isInFlight ? "in flight" : place, world, target, isInFlight });
+        const isInFlight = fixture.inFlight.includes(frame.sequence);
+        for (const target of frameTargets(fixture.disk, path, frame))
+          tries.push({ what: target.what, place: isInFlight ? "in flight" : place, fixture, target, isInFlight });
       }
     }
   }
   tries.sort((a, b) => placeRank(a.place) - placeRank(b.place));
   let count = 0;
-  for (const { what, place, world, target, isInFlight } of tries) {
+  for (const { what, place, fixture, target, isInFlight } of tries) {
     for (const fault of FAULTS) {
-      for (const damage of fault.variants(world, target)) {
-        const disk = world.disk.clone();
+      for (const damage of fault.variants(fixture, target)) {
+        const disk = fixture.disk.clone();
         damage(disk);
-        const label = `${world.name}, ${place}, ${what} at ${target.path} ${target.start}, ${fault.what}`;
+        const label = `${fixture.name}, ${place}, ${what} at ${target.path} ${target.start}, ${fault.what}`;
         const row = `${place}: ${what}`;
         const isFirst = !table.has(row, fault.what, "groups refused");
-        const outcome = await judge(world, disk, concernedBy(world, target, fault.what), label, isFirst);
-        if (outcome === "cut") assert.ok(world.inFlight.length > 0, label);
+        const outcome = await judge(fixture, disk, concernedBy(fixture, target, fault.what), label, isFirst);
+        if (outcome === "cut") assert.ok(fixture.inFlight.length > 0, label);
         const isTear = ["flip", "zero", "truncate", "zero to the end"].includes(fault.what);
         if (isInFlight && isTear && fault.what !== "zero") assert.match(outcome, /right|cut/, label);
         table.add(row, fault.what, outcome);
@@ -221,14 +221,14 @@ const bytesTable = once(async (): Promise<string> => {
 const filesTable = once(async (): Promise<string> => {
   const table = new Table();
   for (const name of ["closed", "crashed", "crashed twice"] as const) {
-    const world = await makeWorld(name);
-    for (const [i, sequence] of world.segments.entries()) {
-      const isNewest = sequence === world.segments.at(-1);
-      const which = isNewest ? placeOf(world, sequence) : i === 0 ? "oldest" : "in between";
+    const fixture = await makeFixture(name);
+    for (const [i, sequence] of fixture.segments.entries()) {
+      const isNewest = sequence === fixture.segments.at(-1);
+      const which = isNewest ? placeOf(fixture, sequence) : i === 0 ? "oldest" : "in between";
       for (const fault of SEGMENT_FAULTS) {
-        const disk = world.disk.clone();
-        fault.apply(world, disk, sequence);
-        table.add(which, fault.what, await judge(world, disk, GROUPS, `${name}, ${which}: ${fault.what}`, true));
+        const disk = fixture.disk.clone();
+        fault.apply(fixture, disk, sequence);
+        table.add(which, fault.what, await judge(fixture, disk, GROUPS, `${name}, ${which}: ${fault.what}`, true));
       }
     }
   }
@@ -242,10 +242,10 @@ const directoryTable = once(async (): Promise<string> => {
   const names = ["closed", "crashed", "crashed twice"] as const;
   for (const fault of DIRECTORY_FAULTS) {
     for (const name of names) {
-      const world = await makeWorld(name);
-      const disk = world.disk.clone();
-      fault.apply(world, disk);
-      table.add(fault.what, name, await judge(world, disk, [], `${name}: ${fault.what}`, true));
+      const fixture = await makeFixture(name);
+      const disk = fixture.disk.clone();
+      fault.apply(fixture, disk);
+      table.add(fault.what, name, await judge(fixture, disk, [], `${name}: ${fault.what}`, true));
     }
   }
   return `### The directory\n\n${table.render("fault", names)}`;

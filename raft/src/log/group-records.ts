@@ -26,7 +26,7 @@ export class GroupTable {
   }
 
   /** Applies a record that is no entry. It must have passed {@link checkRecord} when it was written. Returns its group. */
-  apply(record: StateRecord, condemnedPeer = 0): GroupState {
+  apply(record: StateRecord, corruptPeer = 0): GroupState {
     const group = this.#obtain(record.groupId);
     switch (record.kind) {
       case "created":
@@ -57,14 +57,14 @@ export class GroupTable {
         destroy(group, record);
         break;
       case "condemned":
-        this.condemn(record.groupId, record.reason, condemnedPeer);
+        this.markCorrupt(record.groupId, record.reason, corruptPeer);
         break;
     }
     return group;
   }
 
   /** Forbids a group to start; the first reason stays. Its entries are dropped so that they pin no segment. */
-  condemn(groupId: number, reason: string, peerId = 0): void {
+  markCorrupt(groupId: number, reason: string, peerId = 0): void {
     const group = this.#obtain(groupId);
     if (group.lifecycle.state === "condemned") return;
     group.lifecycle = { state: "condemned", peerId: peerId === 0 ? group.lifecycle.peerId : peerId, reason };

@@ -43,14 +43,14 @@ export async function inspectLog(disk: Disk, directory: string): Promise<LogInsp
     },
   };
   const table = new GroupTable({ segments, reader });
-  const judged = { segments: sequences.length, findings };
+  const summary = { segments: sequences.length, findings };
   try {
     const logger = collect(findings);
     const recovered = await recover({ disk: withoutWrites(disk), directory, logger, segments, table });
     const groups = [...table.all()].map((group) => group.summary()).sort((a, b) => a.groupId - b.groupId);
-    return { ...judged, refusal: undefined, groups, wasClosedCleanly: recovered.wasClosedCleanly };
+    return { ...summary, refusal: undefined, groups, wasClosedCleanly: recovered.wasClosedCleanly };
   } catch (error) {
-    return { ...judged, refusal: RheaError.from(error), groups: [], wasClosedCleanly: false };
+    return { ...summary, refusal: RheaError.from(error), groups: [], wasClosedCleanly: false };
   } finally {
     for (const segment of segments.all()) await segment.file?.close();
   }

@@ -39,7 +39,7 @@ export function encodeEntry(out: ByteWriter, salt: number, groupId: number, entr
 }
 
 /** Writes a record that is no entry. `condemnedPeer`: the peer a `condemned` record is about, 0 if unknown. */
-export function encodeState(out: ByteWriter, salt: number, record: StateRecord, condemnedPeer: number): void {
+export function encodeState(out: ByteWriter, salt: number, record: StateRecord, corruptPeer: number): void {
   const start = out.skip(RECORD_HEADER_BYTES);
   switch (record.kind) {
     case "hardState":
@@ -65,7 +65,7 @@ export function encodeState(out: ByteWriter, salt: number, record: StateRecord, 
       out.u64(record.version);
       break;
     case "condemned":
-      out.u64(condemnedPeer);
+      out.u64(corruptPeer);
       out.text(record.reason);
       break;
   }
@@ -141,7 +141,7 @@ export function decodeEntry(record: Buffer, salt: number, groupId: number, index
 /** What a record other than an entry says, with the peer of a `condemned` one. */
 export interface DecodedState {
   readonly record: StateRecord;
-  readonly condemnedPeer: number;
+  readonly corruptPeer: number;
 }
 
 /**
@@ -153,7 +153,7 @@ export function decodeState(bytes: Buffer, offset: number): DecodedState {
   const body = new ByteReader(bytes, offset + RECORD_HEADER_BYTES, offset + recordBytesAt(view, offset));
   const groupId = recordGroupAt(view, offset);
   const kind = recordKindAt(view, offset);
-  const known = (record: StateRecord): DecodedState => ({ record, condemnedPeer: 0 });
+  const known = (record: StateRecord): DecodedState => ({ record, corruptPeer: 0 });
   switch (kind) {
     case KIND.hardState:
       return known({ kind: "hardState", groupId, hardState: decodeHardState(body) });
@@ -168,8 +168,8 @@ export function decodeState(bytes: Buffer, offset: number): DecodedState {
     case KIND.destroyed:
       return known({ kind: "destroyed", groupId, peerId: body.u64(), confVer: body.u64(), version: body.u64() });
     case KIND.condemned: {
-      const condemnedPeer = body.u64();
-      return { record: { kind: "condemned", groupId, reason: body.text() }, condemnedPeer };
+      const corruptPeer = body.u64();
+      return { record: { kind: "condemned", groupId, reason: body.text() }, corruptPeer };
     }
     default:
       throw new RheaError(

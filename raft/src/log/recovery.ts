@@ -4,7 +4,7 @@ import { findFrameHeaders } from "./frame-codec.js";
 import { refuseLog } from "./damage.js";
 import type { GroupTable } from "./group-records.js";
 import { Replay } from "./replay.js";
-import { keepCut, listSegments, segmentPath } from "./segment-files.js";
+import { saveTornTail, listSegments, segmentPath } from "./segment-files.js";
 import {
   HEAD_BYTES,
   readSegmentHead,
@@ -111,7 +111,7 @@ async function recoverSegments(
     const { isSynced } = reading.head;
     const headBytes = reading.bytes;
     const cut = replay.frames({ sequence, path, salt, headBytes, bytes, mayBeTorn, isSynced, markedFrame });
-    if (cut !== undefined) await cutSegment(options, counted, bytes, cut);
+    if (cut !== undefined) await truncateSegment(options, counted, bytes, cut);
     const { incarnation, framesOf } = reading.head;
     const hasFrames = replay.nextFrame > reading.head.firstFrame;
     newestIncarnation = Math.max(newestIncarnation, framesOf, hasFrames ? incarnation : 0);
@@ -135,13 +135,13 @@ async function makeDurable({ file, bytes: end }: Segment, bytes: Buffer, from: n
   await file?.datasync();
 }
 
-async function cutSegment(
+async function truncateSegment(
   { disk, directory, logger }: RecoveryOptions,
   segment: Segment,
   bytes: Buffer,
   offset: number,
 ): Promise<void> {
-  const copy = await keepCut(disk, directory, segment.sequence, offset, bytes.subarray(offset));
+  const copy = await saveTornTail(disk, directory, segment.sequence, offset, bytes.subarray(offset));
   await segment.file?.truncate(offset);
   segment.bytes = offset;
   logger.log(
@@ -227,7 +227,7 @@ async function setAside(
   { sequence, path, file, bytes }: LoadedSegment,
 ): Promise<void> {
   await file.close();
-  const copy = await keepCut(disk, directory, sequence, 0, bytes);
+  const copy = await saveTornTail(disk, directory, sequence, 0, bytes);
   await disk.remove(path);
   await disk.syncDir(directory);
   logger.log("warn", `${path}: removed, its head was never finished; its ${bytes.length} bytes are kept in ${copy}`);

@@ -1,7 +1,7 @@
 import { InvariantError, type Logger } from "@rhea/common";
 import type { HardState } from "../core/types.js";
 import { viewOf } from "./byte-io.js";
-import { boundDamage, isTorn, refuseLog, salvageFrame, type BadPlace } from "./damage.js";
+import { boundDamage, isTorn, refuseLog, salvageFrame, type DamageSite } from "./damage.js";
 import { MISSING } from "./entry-index.js";
 import {
   findFrameHeaders,
@@ -68,7 +68,7 @@ export class Replay {
     }
     for (const group of this.#table.all()) {
       if (!listed.has(group.groupId))
-        this.#condemn(group.groupId, `${path} offset 0: the segment's head does not know the group`);
+        this.#markCorrupt(group.groupId, `${path} offset 0: the segment's head does not know the group`);
     }
   }
 
@@ -95,7 +95,7 @@ export class Replay {
       }
       const later = findFrameHeaders(bytes, offset + 1, salt).filter((frame) => frame.sequence > this.nextFrame);
       const sequence = this.nextFrame;
-      const place: BadPlace = { segment: bytes, salt, path, offset, sequence, markedFrame, isSynced, later };
+      const place: DamageSite = { segment: bytes, salt, path, offset, sequence, markedFrame, isSynced, later };
       const isAfterClose = this.endsClean && this.nextFrame > firstFrame;
       if (segment.mayBeTorn && !isAfterClose && isTorn(place)) {
         this.endsClean = false;
@@ -111,7 +111,7 @@ export class Replay {
       if (group.lifecycle.state !== "live") continue;
       const missing = group.firstMissing();
       if (missing !== undefined) {
-        this.#condemn(
+        this.#markCorrupt(
           group.groupId,
           `entry ${missing} of (${group.truncatedIndex}, ${group.lastIndex}] is in no segment`,
         );
@@ -121,7 +121,7 @@ export class Replay {
     }
   }
 
-  #passDamage(segment: ReplaySegment, place: BadPlace): number {
+  #passDamage(segment: ReplaySegment, place: DamageSite): number {
     const next = place.later[0];
     const end = next?.offset ?? segment.bytes.length;
     const damaged = boundDamage(place, end, next?.sequence);
@@ -133,7 +133,7 @@ export class Replay {
         lostGroups: lostGroups.slice(0, 20),
       });
       for (const groupId of lostGroups)
-        if (groupId !== 0) this.#condemn(groupId, `${where} and a record of the group in it is lost`);
+        if (groupId !== 0) this.#markCorrupt(groupId, `${where} and a record of the group in it is lost`);
       this.endsClean = false;
       for (const offset of records) this.#applyRecord(segment, offset);
       this.nextFrame = frame.sequence + 1;
@@ -195,14 +195,14 @@ export class Replay {
       return length;
     }
     try {
-      const { record, condemnedPeer } = decodeState(segment.bytes, offset);
+      const { record, corruptPeer } = decodeState(segment.bytes, offset);
       if (group?.lifecycle.state === "condemned" && record.kind !== "destroyed") return length;
       checkRecord(group, record);
-      this.#table.apply(record, condemnedPeer);
+      this.#table.apply(record, corruptPeer);
     } catch (error) {
       // RangeError: the body is shorter than its kind needs.
       if (!(error instanceof InvariantError || error instanceof RangeError)) throw error;
-      this.#condemn(groupId, `${segment.path} offset ${offset}: ${error.message}`);
+      this.#markCorrupt(groupId, `${segment.path} offset ${offset}: ${error.message}`);
     }
     return length;
   }
@@ -210,7 +210,7 @@ export class Replay {
   #applyEntry(segment: ReplaySegment, offset: number, length: number, group: GroupState): void {
     const index = entryIndexAt(this.#view, offset);
     if (index <= group.truncatedIndex) {
-      this.#condemn(
+      this.#markCorrupt(
         group.groupId,
         `${segment.path} offset ${offset}: entry ${index} comes after the log was truncated at ${group.truncatedIndex}`,
       );
@@ -230,7 +230,10 @@ export class Replay {
   }
 
   #refuseEntry(segment: ReplaySegment, offset: number, groupId: number): void {
-    this.#condemn(groupId, `${segment.path} offset ${offset}: an entry of a group that does not exist at this place`);
+    this.#markCorrupt(
+      groupId,
+      `${segment.path} offset ${offset}: an entry of a group that does not exist at this place`,
+    );
   }
 
   #reconcile(summary: GroupSummary, path: string): void {
@@ -248,7 +251,7 @@ export class Replay {
     }
     const difference = group === undefined ? "the group is unknown before it" : differenceOf(group, summary);
     if (group === undefined || difference !== undefined) {
-      this.#condemn(
+      this.#markCorrupt(
         groupId,
         `${path} offset 0: the segment's head differs from the log before it: ${String(difference)}`,
         lifecycle.peerId,
@@ -258,12 +261,12 @@ export class Replay {
     group.hardState = summary.hardState;
   }
 
-  #condemn(groupId: number, reason: string, peerId = 0): void {
+  #markCorrupt(groupId: number, reason: string, peerId = 0): void {
     const group = this.#table.get(groupId);
     if (group?.lifecycle.state === "condemned") return;
     const peer = peerId === 0 ? (group?.lifecycle.peerId ?? 0) : peerId;
     const text = `${reason}: remove peer ${peer} of group ${groupId} and add a new one`;
-    this.#table.condemn(groupId, text, peer);
+    this.#table.markCorrupt(groupId, text, peer);
     this.#logger.log("error", `group ${groupId} is condemned: ${text}`, { groupId });
   }
 }

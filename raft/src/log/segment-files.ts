@@ -4,7 +4,7 @@ const SEGMENT_NAME = /^(\d{16})\.wal$/;
 const CUT_NAME = /^\d{16}-\d+\.cut$/;
 
 /** How many copies of what recovery cut off are kept. */
-const KEPT_CUTS = 8;
+const RETAINED_TORN_TAILS = 8;
 
 /** Path of a segment: 16 decimal digits, so that names sort. */
 export function segmentPath(directory: string, sequence: number): string {
@@ -33,7 +33,7 @@ export async function createSegmentFile(disk: Disk, directory: string, path: str
 }
 
 /** Keeps a durable copy of what is about to be cut from a segment at `offset`; drops the oldest copies. Returns its path. */
-export async function keepCut(
+export async function saveTornTail(
   disk: Disk,
   directory: string,
   sequence: number,
@@ -41,7 +41,8 @@ export async function keepCut(
   bytes: Buffer,
 ): Promise<string> {
   const old = (await disk.list(directory)).filter((name) => CUT_NAME.test(name)).sort();
-  for (const name of old.slice(0, Math.max(0, old.length - KEPT_CUTS + 1))) await disk.remove(`${directory}/${name}`);
+  for (const name of old.slice(0, Math.max(0, old.length - RETAINED_TORN_TAILS + 1)))
+    await disk.remove(`${directory}/${name}`);
   const path = `${directory}/${digits(sequence)}-${offset}.cut`;
   await disk.remove(path);
   const file = await disk.open(path, { create: true });

@@ -125,9 +125,9 @@ export class WriteAheadLog implements RaftLog {
   #putState(record: StateRecord): void {
     const { pipeline, table } = this.#parts;
     const frame = pipeline.frameFor(STATE_RECORD_BYTES);
-    const condemnedPeer = table.get(record.groupId)?.lifecycle.peerId ?? 0;
-    encodeState(frame.out, frame.segment.salt, record, condemnedPeer);
-    frame.count(table.apply(record, condemnedPeer));
+    const corruptPeer = table.get(record.groupId)?.lifecycle.peerId ?? 0;
+    encodeState(frame.out, frame.segment.salt, record, corruptPeer);
+    frame.count(table.apply(record, corruptPeer));
   }
 
   #putEntries(groupId: number, entries: readonly Entry[]): void {

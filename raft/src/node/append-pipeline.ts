@@ -1,16 +1,16 @@
 /** Appends of turns: several may be in flight; responses leave when the records they depend on are durable. */
 import type { LogRecord, RaftLog } from "../log/api.js";
 
-interface Flight<T> {
+interface InflightAppend<T> {
   readonly awaited: T[];
 }
 
 /** Writes each turn's records with one append and delivers what waited for it. */
-export class TurnLog<T> {
+export class AppendPipeline<T> {
   readonly #log: RaftLog;
   readonly #deliver: (awaited: readonly T[]) => void;
   readonly #onFailed: (error: unknown) => void;
-  #newest: Flight<T> | undefined;
+  #newest: InflightAppend<T> | undefined;
   #last: Promise<void> = Promise.resolve();
 
   constructor(log: RaftLog, deliver: (awaited: readonly T[]) => void, onFailed: (error: unknown) => void) {
@@ -33,7 +33,7 @@ export class TurnLog<T> {
       else for (const item of awaited) this.#newest.awaited.push(item);
       return;
     }
-    const flight: Flight<T> = { awaited };
+    const flight: InflightAppend<T> = { awaited };
     this.#newest = flight;
     this.#last = this.#log.append(records).then(() => {
       if (this.#newest === flight) this.#newest = undefined;

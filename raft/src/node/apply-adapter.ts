@@ -19,17 +19,17 @@ export interface AppliedGroup {
   readonly log: GroupLog;
   readonly host: {
     readonly options: { readonly clock: Clock; onRemoved?(groupId: number): void };
-    forgetStores(storeIds: readonly number[]): void;
+    readonly registry: { forgetStores(storeIds: readonly number[]): void };
   };
   /** The core; undefined before it starts. */
   readonly startedCore: RawNode | undefined;
-  respond(responses: readonly Message[]): void;
+  readonly ready: { respond(responses: readonly Message[]): void };
   wake(): void;
   fail(error: RheaError): void;
 }
 
 /** Spreads what applying brings about over the parts of a group that wait for it. */
-export class ApplyPort implements ApplyTarget {
+export class ApplyAdapter implements ApplyTarget {
   readonly groupId: number;
   readonly stateMachine: StateMachine;
   readonly members: MemberList;
@@ -50,8 +50,8 @@ export class ApplyPort implements ApplyTarget {
     return this.#requests.take(entry);
   }
 
-  tellCommitted(task: Task, index: number, term: number): void {
-    this.#requests.tellCommitted(task, index, term);
+  notifyCommitted(task: Task, index: number, term: number): void {
+    this.#requests.notifyCommitted(task, index, term);
   }
 
   applyConfChange(change: ConfChangeV2): ConfState {
@@ -70,12 +70,12 @@ export class ApplyPort implements ApplyTarget {
 
   onChangeApplied(entry: Entry, wasAccepted: boolean): void {
     this.#group.admin.onChangeApplied(entry, wasAccepted);
-    this.#role.lookAtReplicators();
+    this.#role.updateReplicators();
   }
 
   onLeft(members: readonly PeerInfo[]): void {
     const { host, groupId, peerId } = this.#group;
-    host.forgetStores(members.map(({ storeId }) => storeId));
+    host.registry.forgetStores(members.map(({ storeId }) => storeId));
     if (members.some((member) => member.peerId === peerId)) host.options.onRemoved?.(groupId);
   }
 
@@ -89,7 +89,7 @@ export class ApplyPort implements ApplyTarget {
   }
 
   respond(responses: readonly Message[]): void {
-    this.#group.respond(responses);
+    this.#group.ready.respond(responses);
   }
 
   wake(): void {

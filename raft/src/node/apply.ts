@@ -43,7 +43,7 @@ export interface ApplyTarget {
   /** The task of an entry that was proposed here. */
   takeTask(entry: Entry): Task | undefined;
   /** Tells the proposer of an entry that it is committed, before it is applied. */
-  tellCommitted(task: Task, index: number, term: number): void;
+  notifyCommitted(task: Task, index: number, term: number): void;
   /** Puts a change into effect in the core. */
   applyConfChange(change: ConfChangeV2): ConfState;
   /** Puts a whole configuration into effect in the core. */
@@ -66,7 +66,7 @@ export interface ApplyTarget {
 }
 
 /** Figures of applying, since the start. */
-export interface ApplyFigures {
+export interface ApplyStats {
   /** Calls of `onApply`, the entries in them, their bytes and the ms until they were over. */
   readonly batches: number;
   readonly entries: number;
@@ -116,7 +116,7 @@ export class Applier {
     return this.#queue.length === 0 && this.#state === "free";
   }
 
-  get figures(): ApplyFigures {
+  get stats(): ApplyStats {
     const { appliedBytes: bytes } = this;
     return { batches: this.#batches, entries: this.#entries, bytes, ms: this.#applyMs, loaded: this.#loaded };
   }
@@ -191,7 +191,7 @@ export class Applier {
       const { index, term, data } = entry;
       this.appliedBytes += data.length;
       const task = this.#target.takeTask(entry);
-      if (task?.onCommitted !== undefined) this.#target.tellCommitted(task, index, term);
+      if (task?.onCommitted !== undefined) this.#target.notifyCommitted(task, index, term);
       batch.push({ index, term, data, context: task?.context });
       this.#position++;
     }

@@ -2,7 +2,7 @@
 import type { RaftStatus } from "../core/types.js";
 
 /** The pace of a group, as its leader sees it. Until it was watched for as long as followers may be behind, all of them keep up. */
-export class CommitPace {
+export class CommitWatermark {
   readonly #withinMs: number;
   #due = 0;
   /** What is due once this is old enough. */

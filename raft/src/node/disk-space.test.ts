@@ -1,101 +1,101 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
+import { TestCluster, type TestStore } from "./testing/test-store.js";
 
 const GROUPS = [31, 32, 33, 34, 35, 36];
 
 describe("processes that are short of disk space", () => {
-  let world: TestWorld;
-  const leaders = () => world.stores.map(({ host }) => host.stats().leaders);
+  let cluster: TestCluster;
+  const leaders = () => cluster.stores.map(({ host }) => host.stats().leaders);
 
   beforeEach(async () => {
-    world = new TestWorld();
-    await world.start(3, GROUPS);
-    for (const groupId of GROUPS) await world.elected(groupId);
-    await world.time.advance(3_000); // groups have come to rest
+    cluster = new TestCluster();
+    await cluster.start(3, GROUPS);
+    for (const groupId of GROUPS) await cluster.elected(groupId);
+    await cluster.time.advance(3_000); // groups have come to rest
   });
 
   afterEach(async () => {
-    for (const { fatal, host } of world.stores) {
+    for (const { fatal, host } of cluster.stores) {
       deepEqual(fatal, []);
       await host.close();
     }
   });
 
   it("lead nothing that others with room can lead, at once and also after an election", async () => {
-    for (const low of world.stores) {
+    for (const low of cluster.stores) {
       low.host.setDiskSpace("low");
-      await world.time.advance(400);
+      await cluster.time.advance(400);
       equal(low.host.stats().leaders, 0, low.name);
       equal(
         leaders().reduce((sum, count) => sum + count, 0),
         GROUPS.length,
       );
-      const [other] = world.others(low) as [TestStore];
-      const leader = await world.elected(31);
+      const [other] = cluster.others(low) as [TestStore];
+      const leader = await cluster.elected(31);
       await rejects(leader.node(31).transferLeadershipTo(10 + low.storeId), /short of disk space/);
       // One of the others falls silent: of the two that are left the one with room leads in the end.
-      world.net.isolate(other.name, world.names);
-      await world.time.advance(3_000);
+      cluster.net.isolate(other.name, cluster.names);
+      await cluster.time.advance(3_000);
       equal(low.host.stats().leaders, 0, `${low.name} after an election`);
-      world.net.heal();
-      await world.time.advance(2_000);
+      cluster.net.heal();
+      await cluster.time.advance(2_000);
       low.host.setDiskSpace("enough");
-      await world.time.advance(500);
+      await cluster.time.advance(500);
     }
   });
 
   it("keep their leaderships where nobody has more room, and none moves", async () => {
-    for (const { host } of world.stores) host.setDiskSpace("low");
-    await world.time.advance(500);
-    const terms = () => GROUPS.map((groupId) => world.leader(groupId)?.node(groupId).term);
+    for (const { host } of cluster.stores) host.setDiskSpace("low");
+    await cluster.time.advance(500);
+    const terms = () => GROUPS.map((groupId) => cluster.leader(groupId)?.node(groupId).term);
     const before = terms();
-    await world.time.advance(5_000);
+    await cluster.time.advance(5_000);
     deepEqual(terms(), before);
-    for (const groupId of GROUPS) await world.write("still works", world.stores, groupId);
-    ok(GROUPS.every((groupId) => world.leader(groupId)?.host.isShortOfSpace(groupId) === true));
+    for (const groupId of GROUPS) await cluster.write("still works", cluster.stores, groupId);
+    ok(GROUPS.every((groupId) => cluster.leader(groupId)?.host.isShortOfSpace(groupId) === true));
   });
 
   it("stop their groups' growth once they are a majority", async () => {
-    const [first, second, third] = world.stores as [TestStore, TestStore, TestStore];
+    const [first, second, third] = cluster.stores as [TestStore, TestStore, TestStore];
     first.host.setDiskSpace("low");
-    await world.time.advance(500);
-    ok(GROUPS.every((groupId) => world.leader(groupId)?.host.isShortOfSpace(groupId) === false));
+    await cluster.time.advance(500);
+    ok(GROUPS.every((groupId) => cluster.leader(groupId)?.host.isShortOfSpace(groupId) === false));
     second.host.setDiskSpace("low");
-    await world.time.advance(500);
+    await cluster.time.advance(500);
     equal(third.host.stats().leaders, GROUPS.length);
     ok(GROUPS.every((groupId) => third.host.isShortOfSpace(groupId)));
   });
 
   it("get no entries with the last of it, unless their groups need them, and catch up later", async () => {
-    const [full, second, third] = world.stores as [TestStore, TestStore, TestStore];
+    const [full, second, third] = cluster.stores as [TestStore, TestStore, TestStore];
     full.host.setDiskSpace("none");
-    await world.time.advance(500);
+    await cluster.time.advance(500);
     const before = full.node(31).status().lastIndex;
-    for (let i = 0; i < 5; i++) await world.write(`w${i}`, [second, third], 31);
-    await world.time.advance(2_000);
+    for (let i = 0; i < 5; i++) await cluster.write(`w${i}`, [second, third], 31);
+    await cluster.time.advance(2_000);
     equal(full.node(31).status().lastIndex, before);
     // The other follower dies: now every entry needs the full one.
-    const leader = await world.elected(31);
+    const leader = await cluster.elected(31);
     const other = leader === second ? third : second;
-    world.net.isolate(other.name, world.names);
-    await world.time.advance(1_500);
-    await world.write("needed", [leader, full], 31);
-    world.net.heal();
+    cluster.net.isolate(other.name, cluster.names);
+    await cluster.time.advance(1_500);
+    await cluster.write("needed", [leader, full], 31);
+    cluster.net.heal();
     full.host.setDiskSpace("enough");
-    await world.write("all", world.stores, 31);
+    await cluster.write("all", cluster.stores, 31);
   });
 
   it("get what their groups need while another follower answers but stores nothing", async () => {
-    const [full, second, third] = world.stores as [TestStore, TestStore, TestStore];
+    const [full, second, third] = cluster.stores as [TestStore, TestStore, TestStore];
     full.host.setDiskSpace("none");
-    await world.time.advance(500);
-    const leader = await world.elected(31);
+    await cluster.time.advance(500);
+    const leader = await cluster.elected(31);
     const hanging = leader === second ? third : second;
     const release = hanging.holdSyncs();
     for (const text of ["one", "two"]) {
-      const sinceMs = world.time.nowMs;
-      await world.write(text, [leader], 31);
-      const tookMs = world.time.nowMs - sinceMs;
+      const sinceMs = cluster.time.nowMs;
+      await cluster.write(text, [leader], 31);
+      const tookMs = cluster.time.nowMs - sinceMs;
       ok(tookMs < 2_000, `"${text}" took ${tookMs} ms`);
     }
     release();
@@ -110,37 +110,37 @@ describe("processes that are short of disk space", () => {
     /** How long an fsync of a store takes from now on. */
     const slowDown = (store: TestStore, ms: number): void => {
       store.disk.intercept = (call) =>
-        call === "datasync" ? new Promise((resolve) => void world.time.plan(ms, resolve)) : undefined;
+        call === "datasync" ? new Promise((resolve) => void cluster.time.plan(ms, resolve)) : undefined;
     };
     /** Lets time pass and says how much the full store and the group grew in it. */
     const growth = async (ms: number): Promise<{ full: number; group: number }> => {
       const [stored, applied] = [full.node(31).status().lastIndex, leader.node(31).applied];
-      await world.time.advance(ms);
+      await cluster.time.advance(ms);
       return { full: full.node(31).status().lastIndex - stored, group: leader.node(31).applied - applied };
     };
 
     beforeEach(async () => {
-      [leader, full, other] = await world.leaderFirst(31);
+      [leader, full, other] = await cluster.leaderFirst(31);
       isWriting = true;
       const write = (): void => {
         if (!isWriting) return;
         leader.node(31).apply({ data: Buffer.from("w") });
-        world.time.plan(5, write);
+        cluster.time.plan(5, write);
       };
       write();
     });
 
     afterEach(async () => {
       isWriting = false;
-      await world.time.advance(100);
+      await cluster.time.advance(100);
     });
 
     for (const slow of ["the other follower", "the leader"]) {
       it(`get no entries where ${slow} is slower than they are`, async () => {
         slowDown(slow === "the leader" ? leader : other, 20);
-        await world.time.advance(1_000);
+        await cluster.time.advance(1_000);
         full.host.setDiskSpace("none");
-        await world.time.advance(100);
+        await cluster.time.advance(100);
         const grown = await growth(2_000);
         equal(grown.full, 0);
         ok(grown.group > 300, `the group grew by ${grown.group}`);
@@ -150,13 +150,13 @@ describe("processes that are short of disk space", () => {
     it("get no more entries once another follower that hung goes on", async () => {
       slowDown(other, 5);
       full.host.setDiskSpace("none");
-      await world.time.advance(1_000);
+      await cluster.time.advance(1_000);
       slowDown(other, 3_000);
-      await world.time.advance(1_000);
+      await cluster.time.advance(1_000);
       slowDown(other, 5);
       const hanging = await growth(1_500);
       ok(hanging.full > 150, `${hanging.full} entries while they were needed`);
-      await world.time.advance(2_000);
+      await cluster.time.advance(2_000);
       const grown = await growth(2_000);
       equal(grown.full, 0);
       ok(grown.group > 300, `the group grew by ${grown.group}`);

@@ -2,7 +2,7 @@
 import type { LogStats } from "../log/api.js";
 
 /** Looks at the log once per tick. */
-export class DiskWatch {
+export class DiskStallDetector {
   readonly #limitTicks: number;
   readonly #limitMs: number;
   #syncs = -1;

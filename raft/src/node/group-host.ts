@@ -21,7 +21,7 @@ export interface AwaitedAppend<Group> {
 }
 
 /** What the host gathers from the groups it visits in one turn. */
-export interface TurnOutput<Group> {
+export interface ReadyBatch<Group> {
   readonly records: LogRecord[];
   readonly awaited: AwaitedAppend<Group>[];
 }
@@ -30,6 +30,22 @@ export interface TurnOutput<Group> {
 export interface Membership {
   readonly groupId: number;
   readonly members: MemberList;
+}
+
+/** The calls that a group makes on its `GroupRegistry`. */
+export interface GroupLifecycleHost<Group> {
+  /** Takes a group out of the host. */
+  retire(group: Group): void;
+  /** Excludes a peer for good; returns the error to tell. */
+  markCorrupt(groupId: number, reason: string): RheaError;
+  /** Writes the `installed` record and removes the staged files. */
+  finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void;
+  /** Reads the staged snapshot of an install that a crash interrupted. */
+  readStaged(file: string): Promise<InstalledSnapshot>;
+  /** Removes staged files that the core did not want. */
+  discardStaged(snapshot: InstalledSnapshot): void;
+  /** A member on each of these stores left a group: a store with no member of any group here may come back as a new one. */
+  forgetStores(storeIds: readonly number[]): void;
 }
 
 export interface GroupHost<Group> {
@@ -44,7 +60,7 @@ export interface GroupHost<Group> {
   /** Puts the group on the list of the next turn, and ends its rest. */
   markDirty(group: Group): void;
   /** Puts the group on the list of the next turn for something that leaves its core alone: a rest goes on. */
-  markForUpkeep(group: Group): void;
+  markForMaintenance(group: Group): void;
   /** Ends a group's rest because of a message from this store, before its core is touched. */
   wake(group: Group, byStore: number): void;
   /** Whether a group may campaign now: not while too many do, nor when this process stops. If it may, it is counted. */
@@ -52,19 +68,18 @@ export interface GroupHost<Group> {
   /** What this process and the others can take on. */
   readonly conditions: {
     readonly takesLeadership: boolean;
-    mayGive(storeId: number): boolean;
+    mayTransferTo(storeId: number): boolean;
     hasSpace(storeId: number): boolean;
     yields(group: Membership): boolean;
     setLoading(groupId: number, isLoading: boolean): void;
     isLoading(storeId: number, groupId: number): boolean;
     hasLoading(group: Membership): boolean;
   };
-  send(group: Group, message: Message): void;
-  sendSnapshot(group: Group, message: Message): void;
-  /** Writes the `installed` record and removes the staged files. */
-  finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void;
-  /** Reads the staged snapshot of an install that a crash interrupted. */
-  readStaged(file: string): Promise<InstalledSnapshot>;
+  readonly transport: {
+    send(group: Group, message: Message): void;
+    sendSnapshot(group: Group, message: Message): void;
+  };
+  readonly registry: GroupLifecycleHost<Group>;
   /** Limits the snapshots saved at once in this process. */
   readonly saveSlots: SaveSlots;
   /** Bounds the proposals of all groups of this process. */
@@ -73,19 +88,11 @@ export interface GroupHost<Group> {
   readonly loads: StoreLoads;
   /** Saves snapshots when they are due. */
   readonly snapshotSchedule: SnapshotSchedule;
-  /** Excludes a peer for good; returns the error to tell. */
-  condemn(groupId: number, reason: string): RheaError;
-  /** Removes staged files that the core did not want. */
-  discardStaged(snapshot: InstalledSnapshot): void;
-  /** Takes a group out of the host. */
-  retire(group: Group): void;
   countReadRound(): void;
-  /** A member on each of these stores left a group: a store with no member of any group here may come back as a new one. */
-  forgetStores(storeIds: readonly number[]): void;
 }
 
 /** Where a peer is, for error details. */
-export interface PeerPlace {
+export interface PeerLocation {
   readonly peerId: PeerId;
   readonly storeId: number;
   /** Where its members say so. */

@@ -79,7 +79,7 @@ export function whyAppliedDoesNotFit(log: GroupLog, applied: number): string | u
 }
 
 /** Wraps the start of a peer that is held back: who created it is not there any more to hear why it cannot run. */
-export function beginsLate(peer: { fail(error: RheaError): void }, begin: () => void): () => void {
+export function deferredStart(peer: { fail(error: RheaError): void }, begin: () => void): () => void {
   return () => {
     try {
       begin();

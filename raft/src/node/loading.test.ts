@@ -1,22 +1,22 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
-import { TestWorld, type TestStore } from "./testing/test-store.js";
+import { TestCluster, type TestStore } from "./testing/test-store.js";
 
 describe("a peer whose state machine is loading", () => {
-  let world: TestWorld;
+  let cluster: TestCluster;
   let leader: TestStore, loading: TestStore, fit: TestStore;
 
   beforeEach(async () => {
-    world = new TestWorld();
-    await world.start(3, [31]);
-    leader = await world.elected(31);
-    [loading, fit] = world.others(leader) as [TestStore, TestStore];
-    await world.time.advance(5_000);
+    cluster = new TestCluster();
+    await cluster.start(3, [31]);
+    leader = await cluster.elected(31);
+    [loading, fit] = cluster.others(leader) as [TestStore, TestStore];
+    await cluster.time.advance(5_000);
     loading.node(31).setLoading(true);
-    await world.time.advance(10);
+    await cluster.time.advance(10);
   });
 
   afterEach(async () => {
-    for (const { fatal, host } of world.stores) {
+    for (const { fatal, host } of cluster.stores) {
       deepEqual(fatal, []);
       await host.close();
     }
@@ -28,25 +28,25 @@ describe("a peer whose state machine is loading", () => {
     deepEqual(seen(), [false, peerId]);
     await rejects(node.transferLeadershipTo(peerId), /still loading/);
     loading.node(31).setLoading(false);
-    await world.time.advance(5_000);
+    await cluster.time.advance(5_000);
     deepEqual(seen(), [true, undefined]);
-    await world.time.finish(node.transferLeadershipTo(peerId));
+    await cluster.time.finish(node.transferLeadershipTo(peerId));
   });
 
   it("is passed over by a leader that stops", async () => {
     const { term } = fit.node(31);
-    await world.time.finish(leader.host.transferAllLeaders(1_000));
+    await cluster.time.finish(leader.host.transferAllLeaders(1_000));
     deepEqual([fit.node(31).isLeader, fit.node(31).term], [true, term + 1]);
   });
 
   it("leads while all are loading, and hands over to the first that is done", async () => {
     for (const store of [fit, leader]) {
       store.node(31).setLoading(true);
-      await world.time.advance(2_000);
+      await cluster.time.advance(2_000);
     }
     equal(leader.node(31).isLeader, true);
     loading.node(31).setLoading(false);
-    await world.time.advance(500);
+    await cluster.time.advance(500);
     equal(loading.node(31).isLeader, true);
   });
 });

@@ -1,13 +1,13 @@
 /** The errors a node answers with; messages name the group and what to do. */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
-import type { PeerPlace } from "./group-host.js";
+import type { PeerLocation } from "./group-host.js";
 
 /** How long a caller does well to wait when bounds are reached. */
 const RETRY_AFTER_MS = 50;
 
 /** This peer does not lead. */
-export function notLeader(groupId: number, leader: PeerPlace): RheaError {
+export function notLeader(groupId: number, leader: PeerLocation): RheaError {
   const place = leader.address === undefined ? `on store ${leader.storeId}` : `at ${leader.address}`;
   const where = leader.peerId === 0 ? "its leader is unknown" : `peer ${leader.peerId} ${place} is`;
   const details = { regionId: groupId, ...(leader.peerId === 0 ? {} : { leader }) };
@@ -15,7 +15,7 @@ export function notLeader(groupId: number, leader: PeerPlace): RheaError {
 }
 
 /** Leadership was lost with the proposal in the log. */
-export function leadershipLost(groupId: number, leader: PeerPlace): RheaError {
+export function leadershipLost(groupId: number, leader: PeerLocation): RheaError {
   const details = { regionId: groupId, maybeApplied: true, ...(leader.peerId === 0 ? {} : { leader }) };
   const message = `group ${groupId}: leadership was lost before the entry committed: it may still be applied`;
   return new RheaError("NOT_LEADER", message, { details });
@@ -47,7 +47,7 @@ export function notApplied(groupId: number): RheaError {
 }
 
 /** The peer does not serve: not yet, or not any more. */
-export function away(groupId: number, isStarting: boolean): RheaError {
+export function notRunning(groupId: number, isStarting: boolean): RheaError {
   return isStarting ? noLeader(groupId, "this peer has not started yet") : closing(groupId);
 }
 
@@ -87,7 +87,7 @@ export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: numb
 }
 
 /** A reset by force is not for a group that has a leader. */
-export function hasLeader(groupId: number, { peerId, storeId }: PeerPlace): RheaError {
+export function hasLeader(groupId: number, { peerId, storeId }: PeerLocation): RheaError {
   const why = `peer ${peerId} on store ${storeId} leads it: change its peers there`;
   return new RheaError("OPERATION_REFUSED", `group ${groupId}: cannot force a reset of its peers: ${why}`, {
     details: { regionId: groupId, leader: { peerId, storeId } },

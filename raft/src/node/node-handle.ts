@@ -1,43 +1,96 @@
-import type { RawNode } from "../core/index.js";
+/** The public `RaftNode` that the application gets from its host. It has no state: it translates each call into one on the internal `Group`. */
 import type { PeerId } from "../core/types.js";
-import type { GroupLog } from "../log/api.js";
-import type { ChangeOptions, NodeMetrics, NodeStatus, PeerInfo, UserLog } from "./api.js";
-import type { GroupHost } from "./group-host.js";
-import * as goals from "./members/conf-goals.js";
-import type { GroupAdmin } from "./members/group-admin.js";
-import type { MemberList } from "./members/membership.js";
-import { describeNode, nodeMetrics, type NodeFigures } from "./reports/node-report.js";
+import type { NodeStatus, RaftNode, Task, ChangeOptions, NodeMetrics, PeerInfo, UserLog } from "./api.js";
 import { readUserLog } from "./clients/user-log.js";
+import type { Group } from "./group.js";
+import { describeNode, nodeMetrics } from "./reports/node-report.js";
+import * as goals from "./members/conf-goals.js";
 
-/** The calls of a node's users that only pass on or put together: administration, figures, the log. */
-export abstract class NodeCalls {
-  abstract readonly groupId: number;
-  abstract readonly host: Pick<GroupHost<unknown>, "conditions">;
-  abstract readonly admin: GroupAdmin;
-  abstract readonly members: MemberList;
-  abstract readonly log: GroupLog;
-  abstract readonly core: RawNode | undefined;
-  abstract wake(): void;
-  abstract status(): NodeStatus;
-  protected abstract figures(): Omit<NodeFigures, "status" | "log">;
+export class NodeHandle implements RaftNode {
+  readonly groupId: number;
+  readonly peerId: PeerId;
+  readonly group: Group;
+
+  constructor(group: Group) {
+    this.groupId = group.groupId;
+    this.peerId = group.peerId;
+    this.group = group;
+  }
+
+  get isLeader(): boolean {
+    return this.group.isLeader;
+  }
+
+  get leaderId(): PeerId {
+    return this.group.leaderId;
+  }
+
+  get term(): number {
+    return this.group.term;
+  }
+
+  get applied(): number {
+    return this.group.applied;
+  }
+
+  get isAllQuiet(): boolean {
+    const { quiesced } = this.group.quiescence;
+    return (
+      quiesced?.kind === "leads" &&
+      quiesced.unreachable.length === 0 &&
+      !this.group.host.conditions.hasLoading(this.group)
+    );
+  }
+
+  apply(task: Task): void {
+    this.group.apply(task);
+  }
+
+  readIndex(): Promise<void> {
+    return this.group.readIndex();
+  }
+
+  started(): Promise<void> {
+    return this.group.started();
+  }
+
+  snapshot(): Promise<{ readonly index: number }> {
+    return this.group.snapshot();
+  }
+
+  campaign(): void {
+    this.group.campaign();
+  }
+
+  shutdown(): void {
+    this.group.shutdown();
+  }
+
+  join(): Promise<void> {
+    return this.group.join();
+  }
+
+  status(): NodeStatus {
+    return this.group.status();
+  }
 
   announceCommit(index: number): void {
-    if (this.core === undefined) return;
-    this.wake();
-    this.core.announceCommit(index);
+    if (this.group.core === undefined) return;
+    this.group.wake();
+    this.group.core.announceCommit(index);
   }
 
   setLoading(isLoading: boolean): void {
     const { state } = this.status();
-    if (state !== "shutting" && state !== "shutdown") this.host.conditions.setLoading(this.groupId, isLoading);
+    if (state !== "shutting" && state !== "shutdown") this.group.host.conditions.setLoading(this.groupId, isLoading);
   }
 
   readCommittedUserLog(index: number): UserLog {
-    return readUserLog(this.log, index, this.status().committed);
+    return readUserLog(this.group.log, index, this.status().committed);
   }
 
   metrics(): NodeMetrics {
-    return nodeMetrics({ ...this.figures(), status: this.status(), log: this.log });
+    return nodeMetrics({ ...this.group.stats(), status: this.status(), log: this.group.log });
   }
 
   describe(): string {
@@ -45,50 +98,50 @@ export abstract class NodeCalls {
   }
 
   addPeer(peer: PeerInfo, options?: ChangeOptions): Promise<void> {
-    return this.admin.change((present) => goals.addPeerGoal(present, peer), options);
+    return this.group.admin.change((present) => goals.addPeerGoal(present, peer), options);
   }
 
   removePeer(peerId: PeerId): Promise<void> {
-    return this.admin.change((present) => goals.removePeerGoal(present, peerId));
+    return this.group.admin.change((present) => goals.removePeerGoal(present, peerId));
   }
 
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void> {
-    return this.admin.change((present) => goals.changePeersGoal(present, peers), options);
+    return this.group.admin.change((present) => goals.changePeersGoal(present, peers), options);
   }
 
   resetPeers(peers: readonly PeerInfo[]): Promise<void> {
-    return this.admin.resetPeers(peers);
+    return this.group.admin.resetPeers(peers);
   }
 
   addLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.admin.change((present) => goals.addLearnersGoal(present, peers));
+    return this.group.admin.change((present) => goals.addLearnersGoal(present, peers));
   }
 
   removeLearners(peerIds: readonly PeerId[]): Promise<void> {
-    return this.admin.change((present) => goals.removeLearnersGoal(present, peerIds));
+    return this.group.admin.change((present) => goals.removeLearnersGoal(present, peerIds));
   }
 
   resetLearners(peers: readonly PeerInfo[]): Promise<void> {
-    return this.admin.change((present) => goals.resetLearnersGoal(present, peers));
+    return this.group.admin.change((present) => goals.resetLearnersGoal(present, peers));
   }
 
   learnerToFollower(peerId: PeerId, options?: ChangeOptions): Promise<void> {
-    return this.admin.change((present) => goals.promoteGoal(present, peerId), options);
+    return this.group.admin.change((present) => goals.promoteGoal(present, peerId), options);
   }
 
   transferLeadershipTo(to: PeerId | "any"): Promise<void> {
-    return this.admin.transferLeadershipTo(to);
+    return this.group.admin.transferLeadershipTo(to);
   }
 
   listPeers(): readonly PeerInfo[] {
-    return this.members.all;
+    return this.group.members.all;
   }
 
   listAlivePeers(): readonly PeerInfo[] {
-    return this.admin.listAlive("voter");
+    return this.group.admin.listAlive("voter");
   }
 
   listAliveLearners(): readonly PeerInfo[] {
-    return this.admin.listAlive("learner");
+    return this.group.admin.listAlive("learner");
   }
 }

@@ -1,13 +1,13 @@
 /** The turn: once per event-loop turn at most, the groups in which something happened are visited together. */
 import type { Group } from "./group.js";
-import type { TurnOutput } from "./group-host.js";
+import type { ReadyBatch } from "./group-host.js";
 
 /** What a turn does beside visiting groups. */
-export interface TurnOptions {
+export interface ReadyCycleOptions {
   /** Asks for {@link Turn.run} in the next turn of the event loop. */
   schedule(): void;
   /** Writes the records; `awaited` is told once they are durable. */
-  write(output: TurnOutput<Group>): void;
+  write(output: ReadyBatch<Group>): void;
   /** Sends what was put into the outboxes. */
   flush(): void;
   /** All groups have applied. */
@@ -15,14 +15,14 @@ export interface TurnOptions {
 }
 
 /** Groups to visit, and the visit. */
-export class Turn {
-  readonly #options: TurnOptions;
+export class ReadyCycle {
+  readonly #options: ReadyCycleOptions;
   #dirty: Group[] = [];
   #count = 0;
-  #hasPutOff = false;
+  #hasDeferredApply = false;
   #isCollecting = false;
 
-  constructor(options: TurnOptions) {
+  constructor(options: ReadyCycleOptions) {
     this.#options = options;
   }
 
@@ -54,16 +54,16 @@ export class Turn {
     const groups = this.#dirty;
     this.#dirty = [];
     for (const group of groups) group.isDirty = false;
-    const output: TurnOutput<Group> = { records: [], awaited: [] };
+    const output: ReadyBatch<Group> = { records: [], awaited: [] };
     this.#isCollecting = true;
-    for (const group of groups) group.collect(output);
+    for (const group of groups) group.ready.collect(output);
     this.#isCollecting = false;
     // Nothing of the embedder has run since the records were collected.
     this.#options.write(output);
     this.#options.flush();
     // The disk begins when this turn ends. A lone follower applies while it works, not before: its leader waits for the disk alone. Never twice in a row.
-    this.#hasPutOff = !this.#hasPutOff && groups.length === 1 && output.records.length > 0;
-    for (const group of groups) group.applyCommitted(this.#hasPutOff && !group.knownIsLeader);
+    this.#hasDeferredApply = !this.#hasDeferredApply && groups.length === 1 && output.records.length > 0;
+    for (const group of groups) group.ready.applyCommitted(this.#hasDeferredApply && !group.knownIsLeader);
     this.#options.onApplied();
   }
 }

@@ -4,19 +4,19 @@ import { LOCAL_APPEND_THREAD, makeMessage } from "../core/index.js";
 import type { Entry, EntryType, HardState } from "../core/types.js";
 import type { GroupLog, LogRecord } from "../log/api.js";
 import { StagedSlot } from "./snapshots/staged-slot.js";
-import { StoreOrders } from "./storage-appends.js";
+import { StorageAppends } from "./storage-appends.js";
 
 const entry = (index: number, type: EntryType = "normal"): Entry => ({ term: 2, index, type, data: EMPTY_BYTES });
 
 describe("a group's orders to store", () => {
-  const order = (orders: StoreOrders, entries: readonly Entry[], hardState?: HardState): readonly LogRecord[] => {
+  const order = (orders: StorageAppends, entries: readonly Entry[], hardState?: HardState): readonly LogRecord[] => {
     const records: LogRecord[] = [];
     const message = makeMessage({ type: "storageAppend", to: LOCAL_APPEND_THREAD, from: 1, entries, ...hardState });
     orders.take("group", message, { records, awaited: [] });
     return records;
   };
-  const ordersOf = (hardState: HardState): StoreOrders =>
-    new StoreOrders({ groupId: 7, hardState } as GroupLog, new StagedSlot(() => undefined));
+  const ordersOf = (hardState: HardState): StorageAppends =>
+    new StorageAppends({ groupId: 7, hardState } as GroupLog, new StagedSlot(() => undefined));
   const kinds = (records: readonly LogRecord[]): string[] => records.map(({ kind }) => kind);
 
   it("writes nothing for a commit index alone", () => {

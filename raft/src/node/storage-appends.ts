@@ -2,10 +2,10 @@
 import type { GroupLog, LogRecord } from "../log/api.js";
 import type { Entry, HardState, Message, PeerId } from "../core/types.js";
 import type { InstalledSnapshot } from "./apply.js";
-import type { AwaitedAppend, TurnOutput } from "./group-host.js";
+import type { AwaitedAppend, ReadyBatch } from "./group-host.js";
 import type { StagedSlot } from "./snapshots/staged-slot.js";
 
-export class StoreOrders {
+export class StorageAppends {
   readonly #groupId: number;
   readonly #staged: StagedSlot;
   #inflight = 0;
@@ -31,7 +31,7 @@ export class StoreOrders {
    * record: it is found again. But not where a membership change is stored: whoever has one must know after a restart that the change before
    * it is committed, else it could be elected by the voters of long ago, and commit beside those of today.
    */
-  take<Group>(group: Group, message: Message, { records }: TurnOutput<Group>): AwaitedAppend<Group> {
+  take<Group>(group: Group, message: Message, { records }: ReadyBatch<Group>): AwaitedAppend<Group> {
     const { entries, snapshot, term, vote, commit, responses = [] } = message;
     const groupId = this.#groupId;
     const hasNewVote = term !== 0 && (term !== this.#term || vote !== this.#vote);
@@ -48,12 +48,13 @@ export class StoreOrders {
     const hasChange = entries.some(isChange);
     const unchanged = hasChange ? this.#skipped : undefined;
     const hardState: HardState | undefined = term === 0 ? unchanged : { term, vote, commit };
-    let told: number | undefined;
+    let writtenCommit: number | undefined;
     let rest = entries;
-    if (hasChange && hardState !== undefined) ({ told, rest } = putChanges(records, groupId, entries, hardState));
+    if (hasChange && hardState !== undefined)
+      ({ writtenCommit, rest } = putChanges(records, groupId, entries, hardState));
     if (rest.length > 0) records.push({ kind: "entries", groupId, entries: rest });
     if (hardState !== undefined) {
-      if (hardState.commit !== told) records.push({ kind: "hardState", groupId, hardState });
+      if (hardState.commit !== writtenCommit) records.push({ kind: "hardState", groupId, hardState });
       this.#term = hardState.term;
       this.#vote = hardState.vote;
       this.#skipped = undefined;
@@ -81,16 +82,16 @@ function putChanges(
   groupId: number,
   entries: readonly Entry[],
   hardState: HardState,
-): { readonly told: number | undefined; readonly rest: readonly Entry[] } {
-  let told: number | undefined;
+): { readonly writtenCommit: number | undefined; readonly rest: readonly Entry[] } {
+  let writtenCommit: number | undefined;
   let start = 0;
   for (const [at, entry] of entries.entries()) {
     const commit = Math.min(hardState.commit, entry.index - 1);
-    if (!isChange(entry) || commit === told) continue;
+    if (!isChange(entry) || commit === writtenCommit) continue;
     if (at > start) records.push({ kind: "entries", groupId, entries: entries.slice(start, at) });
     records.push({ kind: "hardState", groupId, hardState: { ...hardState, commit } });
-    told = commit;
+    writtenCommit = commit;
     start = at;
   }
-  return { told, rest: entries.slice(start) };
+  return { writtenCommit, rest: entries.slice(start) };
 }

@@ -6,10 +6,10 @@
 import type { ProcessCondition } from "@rhea/proto";
 import type { Message, PeerId } from "../core/types.js";
 import type { DiskSpace } from "./api.js";
-import { CommitPace } from "./commit-watermark.js";
+import { CommitWatermark } from "./commit-watermark.js";
 import type { Group } from "./group.js";
 import type { Membership } from "./group-host.js";
-import { giveUpLeadership } from "./elections/leader-transfer.js";
+import { tryTransferLeadership } from "./elections/leader-transfer.js";
 import type { Links } from "./messages/links.js";
 
 /** What a process can take on. */
@@ -22,10 +22,10 @@ interface Condition {
 }
 
 /** Of a process that has said nothing. */
-const WELL: Condition = { isLeaving: false, space: "enough", loading: new Set() };
+const HEALTHY: Condition = { isLeaving: false, space: "enough", loading: new Set() };
 
 /** What this needs of its host. */
-export interface ConditionsOptions {
+export interface StoreConditionsOptions {
   /** This process's store. */
   readonly storeId: number;
   readonly links: Links;
@@ -37,17 +37,17 @@ export interface ConditionsOptions {
 }
 
 /** This process's condition, and what the others said of theirs. */
-export class Conditions {
-  readonly #options: ConditionsOptions;
-  #own = WELL;
+export class StoreConditions {
+  readonly #options: StoreConditionsOptions;
+  #own = HEALTHY;
   readonly #others = new Map<number, { readonly incarnation: number; readonly condition: Condition }>();
   /** Of groups with a peer on a process that has next to no disk space. */
-  readonly #paces = new WeakMap<Group, CommitPace>();
+  readonly #watermarks = new WeakMap<Group, CommitWatermark>();
 
-  constructor(options: ConditionsOptions) {
+  constructor(options: StoreConditionsOptions) {
     this.#options = options;
     // What an earlier start of this process said may still count: one that took part in nothing had the same incarnation.
-    options.links.tell({});
+    options.links.broadcastCondition({});
   }
 
   /** Whether this process may be elected, and takes leaderships that others hand over. */
@@ -59,14 +59,14 @@ export class Conditions {
   change(condition: Partial<Condition>): void {
     this.#own = { ...this.#own, ...condition };
     const { isLeaving: leaving, space, loading } = this.#own;
-    this.#options.links.tell({
+    this.#options.links.broadcastCondition({
       leaving,
       loading: [...loading],
       lowSpace: space !== "enough",
       noSpace: space === "none",
     });
     this.#options.schedule();
-    this.onBeat();
+    this.onHeartbeatTick();
   }
 
   setLoading(groupId: number, isLoading: boolean): void {
@@ -87,13 +87,14 @@ export class Conditions {
   }
 
   /** Takes in what a store said of itself. A leadership that was on its way to one that takes none stays here. */
-  hear(storeId: number, incarnation: number, said: ProcessCondition): void {
-    const { leaving, lowSpace, noSpace } = said;
-    const loading = said.loading.length === 0 ? WELL.loading : new Set(said.loading);
-    const couldLead = this.mayGive(storeId);
+  onReport(storeId: number, incarnation: number, reported: ProcessCondition): void {
+    const { leaving, lowSpace, noSpace } = reported;
+    const loading = reported.loading.length === 0 ? HEALTHY.loading : new Set(reported.loading);
+    const couldLead = this.mayTransferTo(storeId);
     const space = noSpace ? "none" : lowSpace ? "low" : "enough";
     this.#others.set(storeId, { incarnation, condition: { isLeaving: leaving, space, loading } });
-    if (couldLead && !this.mayGive(storeId)) for (const group of this.#options.groups()) group.keepFrom(storeId);
+    if (couldLead && !this.mayTransferTo(storeId))
+      for (const group of this.#options.groups()) group.admin.abortTransferTo(storeId);
   }
 
   /** A store was heard of in this life of it: what it said in an earlier one is void. */
@@ -103,19 +104,19 @@ export class Conditions {
   }
 
   /** Once per heartbeat interval: gives away what another process had better lead. */
-  onBeat(): void {
+  onHeartbeatTick(): void {
     if (this.#own.space === "enough" && this.#own.loading.size === 0) return;
     for (const group of this.#options.groups()) {
       if (group.knownIsLeader && this.yields(group)) {
-        giveUpLeadership(group, this.#options.activeWithinMs, ({ hasSpace }) => hasSpace);
+        tryTransferLeadership(group, this.#options.activeWithinMs, ({ hasSpace }) => hasSpace);
       }
     }
   }
 
   /** Nothing can be written here at present: offers all leaderships to voters that have the whole log. */
-  giveUp(): void {
+  evictLeaders(): void {
     for (const group of this.#options.groups()) {
-      giveUpLeadership(group, this.#options.activeWithinMs, ({ peerId }, core) => core.isFollowerSettled(peerId));
+      tryTransferLeadership(group, this.#options.activeWithinMs, ({ peerId }, core) => core.isFollowerSettled(peerId));
     }
   }
 
@@ -123,12 +124,12 @@ export class Conditions {
   yields({ groupId, members }: Membership): boolean {
     if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;
     const isFit = (storeId: number) =>
-      this.hasSpace(storeId) && this.mayGive(storeId) && !this.isLoading(storeId, groupId);
+      this.hasSpace(storeId) && this.mayTransferTo(storeId) && !this.isLoading(storeId, groupId);
     return members.all.some(({ role, storeId }) => role === "voter" && isFit(storeId));
   }
 
   /** Whether leaderships may be handed to a store: not while it stops or cannot be reached, nor from one with room to one without. */
-  mayGive(storeId: number): boolean {
+  mayTransferTo(storeId: number): boolean {
     const { isLeaving, space } = this.#own;
     if (this.#of(storeId).isLeaving || this.#options.links.isDown(storeId)) return false;
     return this.hasSpace(storeId) || space !== "enough" || isLeaving;
@@ -143,8 +144,8 @@ export class Conditions {
   isShortOfSpace({ members }: Group): boolean {
     if (this.#own.space === "enough" && this.#others.size === 0) return false;
     const voters = members.all.filter(({ role }) => role === "voter");
-    const roomy = voters.filter(({ storeId }) => this.hasSpace(storeId));
-    return roomy.length < voters.length && roomy.length * 2 <= voters.length;
+    const withSpace = voters.filter(({ storeId }) => this.hasSpace(storeId));
+    return withSpace.length < voters.length && withSpace.length * 2 <= voters.length;
   }
 
   /**
@@ -152,12 +153,12 @@ export class Conditions {
    * group has a majority without it. That majority has to prove itself by what it stores: heartbeats are answered also where the disk hangs.
    * It may well be slower than the full process, which would else get every entry. A leader whose own disk hangs gives up by itself.
    */
-  holdsBack(group: Group, { type, entries, to }: Message): boolean {
+  withholds(group: Group, { type, entries, to }: Message): boolean {
     if (type !== "snap" && (type !== "app" || entries.length === 0)) return false;
     if (this.#of(group.storeOf(to)).space !== "none") return false;
     const status = group.core?.status();
     if (status === undefined) return false;
-    const due = this.#paceOf(group).due(status, group.host.nowMs);
+    const due = this.#watermarkOf(group).due(status, group.host.nowMs);
     if (due === Infinity) return false;
     const others = new Set<PeerId>();
     for (const { peerId, storeId } of group.members.all) {
@@ -168,14 +169,15 @@ export class Conditions {
     return group.core?.isMajority(others) ?? false;
   }
 
-  #paceOf(group: Group): CommitPace {
-    let pace = this.#paces.get(group);
-    if (pace === undefined) this.#paces.set(group, (pace = new CommitPace(this.#options.activeWithinMs)));
-    return pace;
+  #watermarkOf(group: Group): CommitWatermark {
+    let watermark = this.#watermarks.get(group);
+    if (watermark === undefined)
+      this.#watermarks.set(group, (watermark = new CommitWatermark(this.#options.activeWithinMs)));
+    return watermark;
   }
 
   #of(storeId: number): Condition {
     if (storeId === this.#options.storeId) return this.#own;
-    return this.#others.get(storeId)?.condition ?? WELL;
+    return this.#others.get(storeId)?.condition ?? HEALTHY;
   }
 }

@@ -3,13 +3,13 @@ import type { Disk } from "@rhea/common";
 const CHUNK_BYTES = 1024 * 1024;
 
 /** One end of {@link copyFiles}. */
-export interface CopyPlace {
+export interface CopyLocation {
   readonly disk: Disk;
   readonly directory: string;
 }
 
 /** Copies files into an empty directory, possibly on another disk. Not durable by itself. */
-export async function copyFiles(names: readonly string[], from: CopyPlace, to: CopyPlace): Promise<void> {
+export async function copyFiles(names: readonly string[], from: CopyLocation, to: CopyLocation): Promise<void> {
   for (const name of names) {
     const source = await from.disk.open(`${from.directory}/${name}`, { create: false });
     try {

@@ -13,20 +13,20 @@ import {
 import type { GroupLog } from "../log/api.js";
 import type { Life } from "../identity/boots.js";
 import { NO_DOUBT, witnessSets, type Doubt, type LifeBook } from "../identity/incarnation-registry.js";
-import type { IdentityBook } from "../transport/handshake.js";
-import { isLater, judgeAdmission, type Authority, type KnownMembers, type StoreAnswer } from "./start-decision.js";
+import type { Handshaker } from "../transport/handshake.js";
+import { isLater, decideStart, type Authority, type KnownMembers, type StoreResponse } from "./start-decision.js";
 import { VoteFloors, type LogEnd } from "./vote-floors.js";
 
 const CALL_MS = 2_000;
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1_000;
 /** Where nobody stands above the members, a majority is enough after this time: losing a member must not keep the others from starting. */
-const PATIENCE_MS = 3_000;
+const MAJORITY_AFTER_MS = 3_000;
 /** A wait is worth a line after this time. */
-const QUIET_MS = 2_000;
+const WARN_AFTER_MS = 2_000;
 
 /** What admission needs of its host. */
-export interface AdmissionOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
+export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
   /** Undefined: nothing is held back. `noteTakingPart`: makes durable that this process takes part in something. */
   readonly settings:
     | {
@@ -35,7 +35,7 @@ export interface AdmissionOptions extends Pick<Environment, "net" | "scheduler" 
         readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
       }
     | undefined;
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   readonly resolve: (storeId: number) => string | undefined;
   /** A group's members as known here, with whether `storeId` has one; undefined: never heard of it. */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;
@@ -60,57 +60,57 @@ export interface ListedStore extends Life {
   readonly isLost: boolean;
 }
 
-interface Inquiry {
+interface Probe {
   isUnderWay: boolean;
   pauseMs: number;
   timer: TimerHandle | undefined;
 }
 
-export class Admission {
+export class StaleDiskCheck {
   /** Empty unless this disk is a copy. */
   readonly floors = new VoteFloors((groupId) => {
     const group = this.#options.groups.get(groupId);
     return group && endOf(group.log);
   });
-  readonly #options: AdmissionOptions;
+  readonly #options: StaleDiskCheckOptions;
   readonly #storeId: number;
   /** What begins the peers that wait, by group. */
   readonly #waiting = new Map<number, () => void>();
-  readonly #answers = new Map<number, StoreAnswer>();
+  readonly #responses = new Map<number, StoreResponse>();
   readonly #listed = new Set<number>();
   readonly #lost = new Set<number>();
-  readonly #told = new Map<number, KnownMembers>();
-  readonly #inquiries = new Map<number, Inquiry>();
-  #patience: TimerHandle | undefined;
-  #complaint: TimerHandle | undefined;
-  #state: "new" | "asking" | "open" | "closed" = "new";
+  readonly #reported = new Map<number, KnownMembers>();
+  readonly #probes = new Map<number, Probe>();
+  #majorityTimer: TimerHandle | undefined;
+  #warningTimer: TimerHandle | undefined;
+  #state: "new" | "probing" | "open" | "closed" = "new";
   #isAccepted = false;
-  #isPatienceOver = false;
-  #hasComplained = false;
+  #hasTimedOut = false;
+  #hasWarned = false;
   /** It is durable that this process takes part in something. */
-  #isNoted: boolean;
-  #noting: Promise<void> | undefined;
+  #isRecorded: boolean;
+  #recording: Promise<void> | undefined;
   /** What is noted says that somebody who may know better has not answered. */
   #isPartly = false;
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: StaleDiskCheckOptions) {
     this.#options = options;
     this.#storeId = options.identities.local.storeId;
     if (options.settings === undefined) this.#state = "open";
-    this.#isNoted = options.settings?.noteTakingPart === undefined;
+    this.#isRecorded = options.settings?.noteTakingPart === undefined;
   }
 
   /** Whether a group's peer may take part now. */
-  mayBegin(groupId: number): boolean {
-    return this.#isNoted && (this.#state === "open" || this.#judge(groupId).kind === "admitted");
+  mayStart(groupId: number): boolean {
+    return this.#isRecorded && (this.#state === "open" || this.#decide(groupId).kind === "admitted");
   }
 
   /** Calls `begin`, which must not throw, once the group's peer may take part. */
   hold(groupId: number, begin: () => void): void {
     this.#waiting.set(groupId, begin);
-    if (this.#state !== "asking") return;
-    this.#options.scheduler.nextTurn(() => this.#look());
-    this.#complainSoon();
+    if (this.#state !== "probing") return;
+    this.#options.scheduler.nextTurn(() => this.#evaluate());
+    this.#scheduleWarning();
   }
 
   /** The peer is gone: nothing is to begin any more. */
@@ -122,23 +122,23 @@ export class Admission {
   /** Begins to ask. */
   start(): void {
     if (this.#state !== "new") return;
-    this.#state = "asking";
+    this.#state = "probing";
     this.#options.settings?.lives.stamp();
     const { scheduler } = this.#options;
-    this.#complainSoon();
-    this.#patience = scheduler.setTimer(PATIENCE_MS, () => {
-      this.#isPatienceOver = true;
-      this.#look();
+    this.#scheduleWarning();
+    this.#majorityTimer = scheduler.setTimer(MAJORITY_AFTER_MS, () => {
+      this.#hasTimedOut = true;
+      this.#evaluate();
     });
-    this.#look();
+    this.#evaluate();
   }
 
   /** The placement driver knew no newer life and has noted this one durably. */
   accept(): void {
     // The advice to start PD is out of date now.
-    if (this.#hasComplained && !this.#isAccepted) this.#complainSoon();
+    if (this.#hasWarned && !this.#isAccepted) this.#scheduleWarning();
     this.#isAccepted = true;
-    this.#look();
+    this.#evaluate();
   }
 
   /** What the placement driver says of stores: of all at first, then of those that change. */
@@ -149,53 +149,53 @@ export class Admission {
       if (storeId !== this.#storeId) this.#options.settings?.lives.meet(storeId, store);
       if (store.isLost) this.#lost.add(storeId);
     }
-    if (stores.length > 0) this.#look();
+    if (stores.length > 0) this.#evaluate();
   }
 
   /** Whether any group may have begun. */
-  get hasBegun(): boolean {
-    return this.#isNoted;
+  get hasStarted(): boolean {
+    return this.#isRecorded;
   }
 
   /** Whether nothing is left to find out about this disk. */
   get isSettled(): boolean {
     if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
-    return this.#state === "open" || !this.#doubt.isCopy || this.#hasPdsWord;
+    return this.#state === "open" || !this.#doubt.isCopy || this.#isConfirmedByPd;
   }
 
   /** A copy does not know the groups and members that came after it was made: for it, PD's word counts only when all stores have answered. */
-  get #hasPdsWord(): boolean {
-    return this.#isAccepted && (!this.#doubt.isCopy || (this.#listed.size > 0 && this.#unheard().length === 0));
+  get #isConfirmedByPd(): boolean {
+    return this.#isAccepted && (!this.#doubt.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0));
   }
 
-  #unheard(): number[] {
+  #pendingStores(): number[] {
     if (!this.#doubt.isCopy) return [];
-    return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#answers.has(id));
+    return [...this.#listed].filter((id) => id !== this.#storeId && !this.#lost.has(id) && !this.#responses.has(id));
   }
 
-  #writeOff(storeId: number): void {
+  #markLost(storeId: number): void {
     this.#lost.add(storeId);
-    this.#look();
+    this.#evaluate();
   }
 
   /** Another store showed signs of life: it can answer now. */
-  onSign(storeId: number): void {
+  onStoreSeen(storeId: number): void {
     this.#lost.delete(storeId);
-    const inquiry = this.#inquiries.get(storeId);
-    if (inquiry === undefined || inquiry.isUnderWay || this.#answers.get(storeId) === "fine") return;
+    const probe = this.#probes.get(storeId);
+    if (probe === undefined || probe.isUnderWay || this.#responses.get(storeId) === "confirmed") return;
     // One that could not answer may have been upgraded.
-    this.#answers.delete(storeId);
-    inquiry.timer?.cancel();
-    inquiry.timer = undefined;
-    inquiry.pauseMs = MIN_PAUSE_MS;
-    this.#look();
+    this.#responses.delete(storeId);
+    probe.timer?.cancel();
+    probe.timer = undefined;
+    probe.pauseMs = MIN_PAUSE_MS;
+    this.#evaluate();
   }
 
   waiting(): WaitingGroup[] {
     const held = [...this.#waiting.keys()].map((groupId) => {
-      const verdict = this.#judge(groupId);
-      const stores = verdict.kind === "waits" ? verdict.stores : [];
-      return { groupId, stores: stores.length > 0 ? stores : this.#unheard() };
+      const decision = this.#decide(groupId);
+      const stores = decision.kind === "waits" ? decision.stores : [];
+      return { groupId, stores: stores.length > 0 ? stores : this.#pendingStores() };
     });
     return [...held, ...this.#catchingUp()];
   }
@@ -210,34 +210,36 @@ export class Admission {
 
   addTo(server: RpcServer): void {
     if (this.#options.settings === undefined) return;
-    server.unary(RaftMethods.Admission, (request: AdmissionRequest, { caller }) => this.#answer(request, caller));
+    server.unary(RaftMethods.Admission, (request: AdmissionRequest, { caller }) =>
+      this.#handleRequest(request, caller),
+    );
     server.unary(RaftMethods.EndWait, (request: EndWaitRequest) => this.#endWait(request));
   }
 
   close(): void {
     this.#state = "closed";
     this.#waiting.clear();
-    this.#stopAsking();
+    this.#stopProbing();
   }
 
   // --- asking ---
 
-  #judge(groupId: number) {
+  #decide(groupId: number) {
     const { settings, membersOf } = this.#options;
     const { authority = "members" } = settings ?? {};
     const storeId = this.#storeId;
     const own = membersOf(groupId, storeId) ?? { confVer: 0, voterStores: [], hasSelf: true };
-    const told = this.#told.get(groupId);
-    const answers = this.#answers;
-    const [isAccepted, isPatienceOver] = [this.#hasPdsWord, this.#isPatienceOver];
-    return judgeAdmission({
+    const reported = this.#reported.get(groupId);
+    const responses = this.#responses;
+    const [isAccepted, hasTimedOut] = [this.#isConfirmedByPd, this.#hasTimedOut];
+    return decideStart({
       storeId,
       authority,
       own,
-      told,
-      answers,
+      reported,
+      responses,
       isAccepted,
-      isPatienceOver,
+      hasTimedOut,
       doubt: this.#doubt,
       lost: this.#lost,
     });
@@ -249,55 +251,55 @@ export class Admission {
   }
 
   /** Begins whoever may take part and asks whom the others wait for. */
-  #look(): void {
-    if (this.#state !== "asking") return;
+  #evaluate(): void {
+    if (this.#state !== "probing") return;
     const asked = new Map<number, number[]>();
     for (const [groupId, begin] of [...this.#waiting]) {
-      const verdict = this.#judge(groupId);
-      if (verdict.kind === "older") {
+      const decision = this.#decide(groupId);
+      if (decision.kind === "stale") {
         const why = `it is the only voter of group ${groupId} there, which has others by now; replace the store under a new name`;
         this.#options.onFatal(new RheaError("STALE_IDENTITY", `the disk of store ${this.#storeId} is stale: ${why}`));
         return;
       }
-      if (verdict.kind === "admitted") {
-        if (this.#takesPart()) this.#begin(groupId, begin);
+      if (decision.kind === "admitted") {
+        if (this.#ensureRecorded()) this.#begin(groupId, begin);
       } else {
-        for (const storeId of verdict.stores) {
+        for (const storeId of decision.stores) {
           const groups = asked.get(storeId);
           if (groups === undefined) asked.set(storeId, [groupId]);
           else groups.push(groupId);
         }
       }
     }
-    for (const storeId of this.#unheard()) asked.set(storeId, []);
-    if (this.#isNoted && this.#isPartly && this.#isProven()) this.#note(false);
+    for (const storeId of this.#pendingStores()) asked.set(storeId, []);
+    if (this.#isRecorded && this.#isPartly && this.#isProven()) this.#record(false);
     for (const [storeId, groupIds] of asked) {
-      let inquiry = this.#inquiries.get(storeId);
-      if (inquiry === undefined)
-        this.#inquiries.set(storeId, (inquiry = { isUnderWay: false, pauseMs: MIN_PAUSE_MS, timer: undefined }));
-      const rests = inquiry.isUnderWay || inquiry.timer !== undefined || this.#answers.has(storeId);
-      if (!rests && storeId !== 0) void this.#ask(storeId, groupIds, inquiry);
+      let probe = this.#probes.get(storeId);
+      if (probe === undefined)
+        this.#probes.set(storeId, (probe = { isUnderWay: false, pauseMs: MIN_PAUSE_MS, timer: undefined }));
+      const isSkipped = probe.isUnderWay || probe.timer !== undefined || this.#responses.has(storeId);
+      if (!isSkipped && storeId !== 0) void this.#runProbe(storeId, groupIds, probe);
     }
   }
 
   /** Whether it is durable that this process takes part in something; sees to it if not. */
-  #takesPart(): boolean {
-    if (!this.#isNoted && this.#noting === undefined) this.#note(!this.#isProven());
-    return this.#isNoted;
+  #ensureRecorded(): boolean {
+    if (!this.#isRecorded && this.#recording === undefined) this.#record(!this.#isProven());
+    return this.#isRecorded;
   }
 
   /** Whether all have answered who have to. PD is among them: an older disk does not know the groups that it was given since. */
   #isProven(): boolean {
-    if (this.#options.settings?.authority === "pd" && !this.#hasPdsWord) return false;
-    return [...this.#waiting.keys()].every((groupId) => this.#judge(groupId).kind === "admitted");
+    if (this.#options.settings?.authority === "pd" && !this.#isConfirmedByPd) return false;
+    return [...this.#waiting.keys()].every((groupId) => this.#decide(groupId).kind === "admitted");
   }
 
-  #note(isPartly: boolean): void {
+  #record(isPartly: boolean): void {
     this.#isPartly = isPartly;
-    this.#noting = this.#options.settings?.noteTakingPart?.(isPartly).then(
+    this.#recording = this.#options.settings?.noteTakingPart?.(isPartly).then(
       () => {
-        this.#isNoted = true;
-        this.#look();
+        this.#isRecorded = true;
+        this.#evaluate();
       },
       (error: unknown) => this.#options.onFatal(RheaError.from(error)),
     );
@@ -306,40 +308,40 @@ export class Admission {
   #begin(groupId: number, begin: () => void): void {
     this.#waiting.delete(groupId);
     begin();
-    if (this.#waiting.size === 0 && this.#hasComplained)
+    if (this.#waiting.size === 0 && this.#hasWarned)
       this.#options.logger.log("info", "all groups of this store have resumed");
   }
 
-  async #ask(storeId: number, groupIds: readonly number[], inquiry: Inquiry): Promise<void> {
-    inquiry.isUnderWay = true;
-    const outcome = await this.#inquire(storeId, groupIds);
-    inquiry.isUnderWay = false;
-    if (this.#state !== "asking") return;
+  async #runProbe(storeId: number, groupIds: readonly number[], probe: Probe): Promise<void> {
+    probe.isUnderWay = true;
+    const outcome = await this.#sendProbe(storeId, groupIds);
+    probe.isUnderWay = false;
+    if (this.#state !== "probing") return;
     if (outcome instanceof RheaError) {
       if (outcome.code === "STALE_IDENTITY") {
         this.#options.onFatal(outcome);
         return;
       }
       if (outcome.code !== "VERSION_UNSUPPORTED") {
-        const { pauseMs } = inquiry;
-        inquiry.pauseMs = Math.min(MAX_PAUSE_MS, 2 * pauseMs);
-        inquiry.timer = this.#options.scheduler.setTimer(pauseMs, () => {
-          inquiry.timer = undefined;
-          this.#look();
+        const { pauseMs } = probe;
+        probe.pauseMs = Math.min(MAX_PAUSE_MS, 2 * pauseMs);
+        probe.timer = this.#options.scheduler.setTimer(pauseMs, () => {
+          probe.timer = undefined;
+          this.#evaluate();
         });
         return;
       }
     }
-    this.#answers.set(storeId, outcome instanceof RheaError ? "unable" : "fine");
-    for (const told of outcome instanceof RheaError ? [] : outcome) {
-      const known = this.#told.get(told.groupId);
-      if (known === undefined || isLater(told, known)) this.#told.set(told.groupId, told);
+    this.#responses.set(storeId, outcome instanceof RheaError ? "unsupported" : "confirmed");
+    for (const reported of outcome instanceof RheaError ? [] : outcome) {
+      const known = this.#reported.get(reported.groupId);
+      if (known === undefined || isLater(reported, known)) this.#reported.set(reported.groupId, reported);
     }
-    this.#look();
+    this.#evaluate();
   }
 
   /** Asks one store; gives what it told of groups, or why there is no answer that counts. */
-  async #inquire(
+  async #sendProbe(
     storeId: number,
     groupIds: readonly number[],
   ): Promise<readonly (KnownMembers & { readonly groupId: number })[] | RheaError> {
@@ -357,9 +359,9 @@ export class Admission {
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
       // The word of an older image counts for nothing; that process hears of it by its own questions.
       const doubt = identities.checkReply(handshake, storeId);
-      if (doubt?.code === "STALE_IDENTITY") this.#writeOff(storeId);
+      if (doubt?.code === "STALE_IDENTITY") this.#markLost(storeId);
       if (doubt !== undefined) return new RheaError("UNAVAILABLE", doubt.message, { cause: doubt });
-      if (this.#state === "asking") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
+      if (this.#state === "probing") for (const end of logEnds) this.floors.raise(end.groupId, storeId, end);
       return later.map(({ groupId, confVer, voterStores, hasAsker }) => ({
         groupId,
         confVer,
@@ -373,14 +375,14 @@ export class Admission {
     }
   }
 
-  #complainSoon(): void {
-    this.#complaint ??= this.#options.scheduler.setTimer(QUIET_MS, () => this.#complain());
+  #scheduleWarning(): void {
+    this.#warningTimer ??= this.#options.scheduler.setTimer(WARN_AFTER_MS, () => this.#logWarning());
   }
 
-  #complain(): void {
-    this.#complaint = undefined;
-    if (this.#state !== "asking" || this.waitingCount === 0) return;
-    this.#hasComplained = true;
+  #logWarning(): void {
+    this.#warningTimer = undefined;
+    if (this.#state !== "probing" || this.waitingCount === 0) return;
+    this.#hasWarned = true;
     const advice = `${whomToStart(this.#doubt, this.#isAccepted)}; if they are gone for good, \`rheactl end-wait HOST:PORT\` of this store ends it`;
     this.#options.logger.log("warn", `groups are held until this disk is known to be current: ${advice}`, {
       groups: this.waitingCount,
@@ -392,16 +394,16 @@ export class Admission {
     return [...new Set(this.waiting().flatMap(({ stores }) => stores))].sort((a, b) => a - b);
   }
 
-  #stopAsking(): void {
-    this.#patience?.cancel();
-    this.#complaint?.cancel();
-    for (const { timer } of this.#inquiries.values()) timer?.cancel();
-    this.#inquiries.clear();
+  #stopProbing(): void {
+    this.#majorityTimer?.cancel();
+    this.#warningTimer?.cancel();
+    for (const { timer } of this.#probes.values()) timer?.cancel();
+    this.#probes.clear();
   }
 
   // --- answering ---
 
-  async #answer(
+  async #handleRequest(
     { handshake, groups, wantsLogEnds }: AdmissionRequest,
     caller: Caller | undefined,
   ): Promise<AdmissionResponseInit> {
@@ -412,12 +414,12 @@ export class Admission {
     const refusal = identities.check(handshake, caller);
     if (refusal !== undefined) {
       logger.log("error", "refused a process", { storeId, code: refusal.code, why: refusal.message });
-      if (refusal.code === "STALE_IDENTITY") this.#writeOff(storeId);
+      if (refusal.code === "STALE_IDENTITY") this.#markLost(storeId);
       throw refusal;
     }
-    await identities.whenNoted(storeId);
+    await identities.whenRecorded(storeId);
     this.#requireOpen();
-    this.onSign(storeId);
+    this.onStoreSeen(storeId);
     const later = groups.flatMap(({ groupId, confVer }) => {
       const known = membersOf(groupId, storeId);
       if (known === undefined || known.confVer <= confVer) return [];
@@ -450,15 +452,15 @@ export class Admission {
     if (storeId === 0) return waiting;
     const what = "the wait was ended manually: resuming all groups";
     this.#options.logger.log("warn", what, { origin, groups: waiting.regions });
-    this.#takesPart();
-    await this.#noting;
+    this.#ensureRecorded();
+    await this.#recording;
     this.#requireOpen();
     this.#state = "open";
     this.floors.clear();
-    this.#stopAsking();
+    this.#stopProbing();
     for (const [groupId, begin] of [...this.#waiting]) this.#begin(groupId, begin);
-    if (this.#isPartly) this.#note(false);
-    await this.#noting;
+    if (this.#isPartly) this.#record(false);
+    await this.#recording;
     return waiting;
   }
 

@@ -22,7 +22,7 @@ describe("the votes of a copied disk", () => {
     ];
   for (const [what, message, ...shunned] of CASES) {
     it(`judge ${what}`, () => {
-      const judge = (index: number) => floorsWith({ term: 6, index }).shuns(7, makeMessage({ to: 1, ...message }));
+      const judge = (index: number) => floorsWith({ term: 6, index }).mustDrop(7, makeMessage({ to: 1, ...message }));
       deepEqual([judge(19), judge(20)], shunned);
     });
   }

@@ -35,7 +35,7 @@ export class VoteFloors {
   }
 
   /** Whether a message would make this peer help a leader that may lack what the original disk acknowledged. */
-  shuns(groupId: number, { type, term, index, logTerm, reject }: Message): boolean {
+  mustDrop(groupId: number, { type, term, index, logTerm, reject }: Message): boolean {
     if ((type === "vote" || type === "voteResp") && !reject && term <= (this.#spentTerms.get(groupId) ?? 0))
       return true;
     const floor = this.#floors.get(groupId);

@@ -26,9 +26,9 @@ export interface LocalIdentity {
 }
 
 /** Judges handshakes: an older disk image which comes back is refused by the newest life that was met of its store. */
-export class IdentityBook {
+export class Handshaker {
   readonly local: LocalIdentity;
-  readonly #lives: LifeBook;
+  readonly #incarnations: LifeBook;
   readonly #nameOf: ((storeId: number) => string | undefined) | undefined;
   readonly #addresses = new Map<number, string>();
   /** Number of the first frame that this process writes; 0: not said. */
@@ -37,12 +37,12 @@ export class IdentityBook {
   /** `lives`: default: remembered as long as the process lives. `nameOf`: `storeName` of the host's options. */
   constructor(
     local: LocalIdentity,
-    lives: LifeBook = LifeBook.inMemory(),
+    incarnations: LifeBook = LifeBook.inMemory(),
     nameOf?: (storeId: number) => string | undefined,
   ) {
     this.#nameOf = nameOf;
     this.local = local;
-    this.#lives = lives;
+    this.#incarnations = incarnations;
     const found = local.durableFrame();
     this.#logEnd = found === undefined ? 0 : found + 1;
   }
@@ -54,26 +54,26 @@ export class IdentityBook {
 
   /** Forgets the lives of a store that has no members any more: it may begin anew, with an empty disk. */
   forget(storeId: number): void {
-    this.#lives.forget(storeId);
+    this.#incarnations.forget(storeId);
   }
 
   /**
    * Resolves when the life of a checked handshake is noted durably; undefined if it is. Nothing that comes from a life may count before, else
    * an older image of that store would not be known after a restart of both.
    */
-  whenNoted(storeId: number): Promise<void> | undefined {
-    return this.#lives.whenDurable(storeId);
+  whenRecorded(storeId: number): Promise<void> | undefined {
+    return this.#incarnations.whenDurable(storeId);
   }
 
   /** Whether no newer life is known than that of a checked handshake. */
   isNewest(from: Handshake): boolean {
-    return this.#lives.isNewest(from.storeId, from);
+    return this.#incarnations.isNewest(from.storeId, from);
   }
 
   /** A store said how far its log is durable. */
   hearOfLog(from: Handshake, logFrame: number): void {
     // What cannot be must not be remembered: every later start of that store would come with an older log.
-    if (logFrame <= MAX_FRAME) this.#lives.hearOfLog(from.storeId, from, logFrame);
+    if (logFrame <= MAX_FRAME) this.#incarnations.hearOfLog(from.storeId, from, logFrame);
   }
 
   /** The first message to `toStoreId`. */
@@ -113,13 +113,13 @@ export class IdentityBook {
       return new RheaError("PERMISSION_DENIED", `${callerUri(caller)} may not speak for ${from}, which is ${name}`);
     const { incarnation, bootNonce } = handshake;
     if (handshake.storeId === 0 || incarnation > MAX_INCARNATION || bootNonce.length > MAX_NONCE_BYTES) {
-      const life = `incarnation ${incarnation} with a boot nonce of ${bootNonce.length} bytes`;
+      const boot = `incarnation ${incarnation} with a boot nonce of ${bootNonce.length} bytes`;
       return new RheaError(
         "INVALID_ARGUMENT",
-        `${from} says that it is in ${life}: that is impossible, check the caller`,
+        `${from} says that it is in ${boot}: that is impossible, check the caller`,
       );
     }
-    const refusal = this.#lives.meet(handshake.storeId, handshake);
+    const refusal = this.#incarnations.meet(handshake.storeId, handshake);
     if (refusal === undefined && handshake.address !== "") this.#addresses.set(handshake.storeId, handshake.address);
     return refusal;
   }

@@ -1,11 +1,11 @@
 /** The receiving side of the message streams: handshake first, then batches until the stream breaks or a newer one replaces it. */
 import { RheaError, type Logger, type RpcServer, type RpcStream, errorToWire } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } from "@rhea/proto";
-import type { IdentityBook } from "./handshake.js";
+import type { Handshaker } from "./handshake.js";
 
 /** Whom the receiving side tells. */
 export interface InboundOptions {
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   readonly logger: Logger;
   /** A store dialled in: it is alive. */
   onConnected(storeId: number, incarnation: number): void;
@@ -53,9 +53,9 @@ export class Inbound {
       if (batch.logFrame !== 0) this.#options.identities.hearOfLog(caller, batch.logFrame);
       this.#options.onBatch(storeId, incarnation, batch);
     };
-    const welcome = (handshake: Handshake): void => {
+    const establish = (handshake: Handshake): void => {
       if (isOver || this.#isClosed) return;
-      this.#welcome(stream, handshake);
+      this.#establish(stream, handshake);
       const waiting = early ?? [];
       early = undefined;
       for (const batch of waiting) take(batch);
@@ -65,13 +65,13 @@ export class Inbound {
         if (early !== undefined) early.push(batch);
         else if (caller !== undefined) take(batch);
         else {
-          const handshake = (caller = this.#greet(stream, batch));
+          const handshake = (caller = this.#handshake(stream, batch));
           if (handshake === undefined) return;
-          const noted = this.#options.identities.whenNoted(handshake.storeId);
-          if (noted === undefined) welcome(handshake);
+          const noted = this.#options.identities.whenRecorded(handshake.storeId);
+          if (noted === undefined) establish(handshake);
           else {
             early = [];
-            void noted.then(() => welcome(handshake));
+            void noted.then(() => establish(handshake));
           }
         }
       },
@@ -83,7 +83,7 @@ export class Inbound {
   }
 
   /** Returns the caller's handshake, or undefined after refusing it. */
-  #greet(stream: BatchStream, { handshake }: RaftBatch): Handshake | undefined {
+  #handshake(stream: BatchStream, { handshake }: RaftBatch): Handshake | undefined {
     const { identities, logger } = this.#options;
     const refusal = this.#isClosed
       ? new RheaError("SHUTTING_DOWN", "the store is closing")
@@ -102,7 +102,7 @@ export class Inbound {
     return handshake;
   }
 
-  #welcome(stream: BatchStream, { storeId, incarnation }: Handshake): void {
+  #establish(stream: BatchStream, { storeId, incarnation }: Handshake): void {
     this.#streams.get(storeId)?.close();
     this.#streams.set(storeId, stream);
     stream.send({ handshake: this.#options.identities.handshake(storeId) });

@@ -17,7 +17,7 @@ const MAX_EMPTY_MESSAGES = 65_536;
 const NO_BYTES = new Uint8Array(0);
 
 /** An answer to heartbeats. */
-export interface HeartbeatAnswer extends ProcessHeartbeatAckInit {
+export interface HeartbeatAck extends ProcessHeartbeatAckInit {
   readonly sentMs: number;
   readonly compared: boolean;
   readonly differing: readonly number[];
@@ -31,7 +31,7 @@ export class Outbox {
   #acks: HeartbeatAckItemInit[] = [];
   #digest: Uint8Array | undefined;
   #woken: number[] = [];
-  #answer: HeartbeatAnswer | undefined;
+  #answer: HeartbeatAck | undefined;
   #condition: ProcessConditionInit | undefined;
   #owesCondition = false;
   #messages: RaftMessageInit[] = [];
@@ -83,7 +83,7 @@ export class Outbox {
   }
 
   /** Answers a heartbeat. Of several in one batch the oldest time counts, and all that was found. */
-  answer({ sentMs, compared, differing, left }: HeartbeatAnswer): void {
+  answer({ sentMs, compared, differing, left }: HeartbeatAck): void {
     const earlier = this.#answer;
     this.#answer =
       earlier === undefined
@@ -117,10 +117,10 @@ export class Outbox {
 
   /** Takes the next batch out: all heartbeats and answers, and (unless `heartbeatsOnly`) as many messages as fit. `nowMs`: monotonic. */
   takeBatch(heartbeatsOnly: boolean, nowMs: number): RaftBatchInit {
-    const isBeat = this.#heartbeats.length > 0 || this.#digest !== undefined;
+    const isHeartbeat = this.#heartbeats.length > 0 || this.#digest !== undefined;
     const batch = {
       acks: this.#acks,
-      heartbeat: isBeat
+      heartbeat: isHeartbeat
         ? {
             sentMs: Math.floor(nowMs),
             items: this.#heartbeats,

@@ -14,7 +14,7 @@ import {
 } from "@rhea/common";
 import { RaftMethods, type RaftBatchInit, type RaftBatchReply, type RaftMessageInit } from "@rhea/proto";
 import { Outbox } from "./outbox.js";
-import type { IdentityBook } from "./handshake.js";
+import type { Handshaker } from "./handshake.js";
 
 const MIN_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 2_000;
@@ -26,7 +26,7 @@ const MAX_UNSENT_BYTES = 16 * 1024 * 1024;
 const UNANSWERED_BATCHES = 64;
 
 /** Least time after a line about a failure: before it is said again, and before a new outage or a refusal is. */
-const LOG_MS = { again: 60_000, news: 2_000 } as const;
+const LOG_MS = { again: 60_000, changed: 2_000 } as const;
 
 const REFUSALS: readonly string[] = ["CLUSTER_MISMATCH", "STALE_IDENTITY", "VERSION_UNSUPPORTED", "NOT_FOUND"];
 
@@ -35,7 +35,7 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   readonly storeId: number;
   /** Bytes of entries that may wait; more are dropped. */
   readonly maxQueuedBytes: number;
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
   onDropped(message: RaftMessageInit): void;
@@ -89,7 +89,7 @@ export class PeerLink {
   #unanswered = 0;
   #failures = 0;
   /** The last line about a failure; `level` is undefined once the log has said that the store is back. */
-  #complaint: { readonly atMs: number; level: "warn" | "error" | undefined } = { atMs: -Infinity, level: undefined };
+  #lastWarning: { readonly atMs: number; level: "warn" | "error" | undefined } = { atMs: -Infinity, level: undefined };
   /** Why the other side, or this one, ended the handshake. */
   #refusal: RheaError | undefined;
   /** The last stream worked and broke: a refused connection now means that the process is gone. */
@@ -182,8 +182,8 @@ export class PeerLink {
   #take(heartbeatsOnly: boolean): RaftBatchInit {
     const batch = this.outbox.takeBatch(heartbeatsOnly, this.#options.clock.monotonicMs());
     this.#options.onSent(batch.messages?.length ?? 0);
-    const isBeat = batch.heartbeat !== undefined || batch.heartbeatAck !== undefined;
-    return isBeat ? { ...batch, logFrame: this.#options.identities.local.durableFrame() ?? 0 } : batch;
+    const isHeartbeat = batch.heartbeat !== undefined || batch.heartbeatAck !== undefined;
+    return isHeartbeat ? { ...batch, logFrame: this.#options.identities.local.durableFrame() ?? 0 } : batch;
   }
 
   #dropAll(): void {
@@ -194,7 +194,7 @@ export class PeerLink {
     const { net, scheduler, identities, storeId } = this.#options;
     const address = this.#options.resolve(storeId);
     if (address === undefined) {
-      this.#rest(new RheaError("UNAVAILABLE", "its address is unknown"));
+      this.#backOff(new RheaError("UNAVAILABLE", "its address is unknown"));
       return;
     }
     const channel = net.connect(address);
@@ -240,8 +240,9 @@ export class PeerLink {
       if (reply.error !== null && refusal.code === "STALE_IDENTITY") this.#options.onStale(refusal);
       return;
     }
-    if (this.#complaint.level !== undefined) this.#options.logger.log("info", "store is reachable again", { storeId });
-    this.#complaint.level = undefined;
+    if (this.#lastWarning.level !== undefined)
+      this.#options.logger.log("info", "store is reachable again", { storeId });
+    this.#lastWarning.level = undefined;
     this.#isAnswered = true;
     this.#wasReset = false;
     this.#failures = 0;
@@ -266,25 +267,25 @@ export class PeerLink {
     }
     const isGone = this.#wasReset && isRefusedConnection(error);
     this.#wasReset = false;
-    this.#rest(this.#refusal ?? error ?? new RheaError("UNAVAILABLE", "the stream was closed without an answer"));
+    this.#backOff(this.#refusal ?? error ?? new RheaError("UNAVAILABLE", "the stream was closed without an answer"));
     if (isGone) this.#options.onGone(this.storeId);
     else this.#options.onBroken(this.storeId);
   }
 
-  #complain(error: Error): void {
+  #logWarning(error: Error): void {
     const { clock, logger, storeId } = this.#options;
     const level = isRefusal(error) ? "error" : "warn";
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#complaint.atMs < (level === this.#complaint.level ? LOG_MS.again : LOG_MS.news)) return;
-    this.#complaint = { atMs: nowMs, level };
+    if (nowMs - this.#lastWarning.atMs < (level === this.#lastWarning.level ? LOG_MS.again : LOG_MS.changed)) return;
+    this.#lastWarning = { atMs: nowMs, level };
     logger.log(level, "cannot reach store", { storeId, why: error.message });
   }
 
-  #rest(error: Error): void {
+  #backOff(error: Error): void {
     const { scheduler, rng } = this.#options;
     const base = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     const delayMs = base / 2 + rng.int(Math.ceil(base / 2) + 1);
-    this.#complain(error);
+    this.#logWarning(error);
     this.#failures++;
     this.#state = {
       kind: "waiting",

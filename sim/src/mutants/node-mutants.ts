@@ -6,8 +6,8 @@ const NODE = "raft/src/node";
 export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: "answersBeforeDurable",
-    file: `${NODE}/group.ts`,
-    find: "if (!awaited.hasRecords && this.#orders.isIdle) this.respond(awaited.responses);",
+    file: `${NODE}/ready-handler.ts`,
+    find: "if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);",
     replace: "if (awaited.installed === undefined) this.respond(awaited.responses);",
     breaks: "append responses and votes leave before what they vouch for is durable",
     flavour: "crashes",
@@ -15,8 +15,8 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "answersOvertakeEarlierWrites",
-    file: `${NODE}/group.ts`,
-    find: "if (!awaited.hasRecords && this.#orders.isIdle) this.respond(awaited.responses);",
+    file: `${NODE}/ready-handler.ts`,
+    find: "if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);",
     replace: "if (!awaited.hasRecords) this.respond(awaited.responses);",
     breaks: "a response without records of its own does not wait for the writes before it",
     flavour: "crashes",
@@ -24,10 +24,10 @@ export const NODE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "installAcknowledgedEarly",
-    file: `${NODE}/group.ts`,
-    find: "if (!awaited.hasRecords && this.#orders.isIdle) this.respond(awaited.responses);",
+    file: `${NODE}/ready-handler.ts`,
+    find: "if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);",
     replace:
-      "if (awaited.installed !== undefined || (!awaited.hasRecords && this.#orders.isIdle)) this.respond(awaited.responses);",
+      "if (awaited.installed !== undefined || (!awaited.hasRecords && this.#appends.isIdle)) this.respond(awaited.responses);",
     breaks: "a snapshot is acknowledged before its install record is durable",
     flavour: "snapshots",
     caughtWithin: 20,

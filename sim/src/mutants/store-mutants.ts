@@ -32,13 +32,13 @@ export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "olderDiskTakesPart",
     file: "raft/src/stale-disk/stale-disk-check.ts",
-    find: `return this.#isNoted && (this.#state === "open" || this.#judge(groupId).kind === "admitted");`,
+    find: `return this.#isRecorded && (this.#state === "open" || this.#decide(groupId).kind === "admitted");`,
     replace: "return groupId > 0;",
     also: [
       {
         file: "raft/src/node/host.ts",
-        find: "new IdentityBook(local, admission?.lives, options.storeName)",
-        replace: "new IdentityBook(local)",
+        find: "new Handshaker(local, admission?.lives, options.storeName)",
+        replace: "new Handshaker(local)",
       },
     ],
     breaks: "a restarted store votes before anybody who would know has said that its disk is no older image",

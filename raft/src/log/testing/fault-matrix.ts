@@ -33,7 +33,7 @@ export const SEGMENT_BYTES = 8000;
 const BLOCK_BYTES = 512;
 
 /** A log on its disk after a process has ended, and what it must be. */
-export interface World {
+export interface Fixture {
   readonly name: "closed" | "crashed" | "crashed twice";
   readonly disk: TestDisk;
   /** Sequences of its segments, oldest first. */
@@ -55,7 +55,7 @@ const ENTRY_DATA_BYTES = 96;
  * Makes a log of several segments of which the oldest is purged. Frame i is of two groups. `closed`: the process closed it; `crashed`: it died
  * with two frames in flight, both written; `crashed twice`: the next process died before it wrote a frame.
  */
-export async function makeWorld(name: World["name"]): Promise<World> {
+export async function makeFixture(name: Fixture["name"]): Promise<Fixture> {
   const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES });
   await log.append(GROUPS.map((groupId) => created(groupId)));
   let frame = 0;
@@ -169,7 +169,7 @@ export function frameTargets(disk: TestDisk, path: string, frame: FrameHeader): 
 export interface Fault {
   readonly what: string;
   /** The ways in which it can happen, each for a copy of the world's disk. */
-  variants(world: World, target: Target): ((disk: TestDisk) => void)[];
+  variants(fixture: Fixture, target: Target): ((disk: TestDisk) => void)[];
 }
 
 /** Overwrites the blocks that hold a target by blocks of `from`, moved by `distance` bytes. */
@@ -192,7 +192,7 @@ function zero(disk: TestDisk, path: string, from: number, to = Infinity): void {
 export const FAULTS: readonly Fault[] = [
   {
     what: "flip",
-    variants(_world, { path, start, end }) {
+    variants(_fixture, { path, start, end }) {
       const places: number[] = [];
       for (let at = start; at < end; at += Math.max(1, Math.floor((end - start) / 2))) places.push(at);
       return places.map((at) => (disk) => flipBit(disk, path, at));
@@ -200,21 +200,21 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     what: "zero",
-    variants(_world, { path, start, end }) {
+    variants(_fixture, { path, start, end }) {
       const block = Math.floor(start / BLOCK_BYTES) * BLOCK_BYTES;
       return [(disk) => zero(disk, path, start, end), (disk) => zero(disk, path, block, block + BLOCK_BYTES)];
     },
   },
   {
     what: "truncate",
-    variants: (_world, { path, start, end }) =>
+    variants: (_fixture, { path, start, end }) =>
       [start, Math.floor((start + end) / 2)].map((at) => (disk) => disk.put(path, disk.content(path).subarray(0, at))),
   },
-  { what: "zero to the end", variants: (_world, { path, start }) => [(disk) => zero(disk, path, start)] },
+  { what: "zero to the end", variants: (_fixture, { path, start }) => [(disk) => zero(disk, path, start)] },
   {
     what: "duplicate block",
-    variants(world, target) {
-      const bytes = world.disk.content(target.path);
+    variants(fixture, target) {
+      const bytes = fixture.disk.content(target.path);
       const blocks = [BLOCK_BYTES, 128].flatMap((size) =>
         [-2, -1, 1].map((distance) => (disk: TestDisk) => copyBlocks(disk, target, bytes, distance * size, size)),
       );
@@ -229,9 +229,9 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     what: "stale block",
-    variants(world, target) {
-      const others = world.segments.map(segmentFile).filter((path) => path !== target.path);
-      const contents = [...others.map((path) => world.disk.content(path)), world.purged.bytes];
+    variants(fixture, target) {
+      const others = fixture.segments.map(segmentFile).filter((path) => path !== target.path);
+      const contents = [...others.map((path) => fixture.disk.content(path)), fixture.purged.bytes];
       return contents.map((from) => (disk) => copyBlocks(disk, target, from, 0, BLOCK_BYTES));
     },
   },
@@ -240,58 +240,58 @@ export const FAULTS: readonly Fault[] = [
 /** A fault of a whole file. */
 export interface FileFault {
   readonly what: string;
-  apply(world: World, disk: TestDisk, sequence: number): void;
+  apply(fixture: Fixture, disk: TestDisk, sequence: number): void;
 }
 
 /** A fault that makes a segment longer by some bytes. */
-function behindEnd(what: string, more: (world: World, own: Buffer) => Buffer): FileFault {
-  const apply: FileFault["apply"] = (world, disk, sequence) => {
+function behindEnd(what: string, more: (fixture: Fixture, own: Buffer) => Buffer): FileFault {
+  const apply: FileFault["apply"] = (fixture, disk, sequence) => {
     const own = disk.content(segmentFile(sequence));
-    disk.put(segmentFile(sequence), Buffer.concat([own, more(world, own)]));
+    disk.put(segmentFile(sequence), Buffer.concat([own, more(fixture, own)]));
   };
   return { what, apply };
 }
 
 /** The faults of whole segments. */
 export const SEGMENT_FAULTS: readonly FileFault[] = [
-  { what: "deleted", apply: (_world, disk, sequence) => void disk.files.delete(segmentFile(sequence)) },
-  { what: "empty", apply: (_world, disk, sequence) => disk.put(segmentFile(sequence), Buffer.alloc(0)) },
+  { what: "deleted", apply: (_fixture, disk, sequence) => void disk.files.delete(segmentFile(sequence)) },
+  { what: "empty", apply: (_fixture, disk, sequence) => disk.put(segmentFile(sequence), Buffer.alloc(0)) },
   {
     what: "a purged segment in its place",
-    apply: (world, disk, sequence) => disk.put(segmentFile(sequence), world.purged.bytes),
+    apply: (fixture, disk, sequence) => disk.put(segmentFile(sequence), fixture.purged.bytes),
   },
   {
     what: "its neighbour in its place",
-    apply: (world, disk, sequence) => {
-      const other = sequence === world.segments[0] ? sequence + 1 : sequence - 1;
-      disk.put(segmentFile(sequence), world.disk.content(segmentFile(other)));
+    apply: (fixture, disk, sequence) => {
+      const other = sequence === fixture.segments[0] ? sequence + 1 : sequence - 1;
+      disk.put(segmentFile(sequence), fixture.disk.content(segmentFile(other)));
     },
   },
   {
     what: "an earlier state of it",
-    apply: (world, disk, sequence) => {
-      const bytes = world.disk.content(segmentFile(sequence));
+    apply: (fixture, disk, sequence) => {
+      const bytes = fixture.disk.content(segmentFile(sequence));
       const wasNewest = sequence === 4;
-      const frames = framesOf(world.disk, segmentFile(sequence));
+      const frames = framesOf(fixture.disk, segmentFile(sequence));
       const middle = frames[Math.floor(frames.length / 2)]?.offset ?? Math.floor(bytes.length / 2);
-      disk.put(segmentFile(sequence), wasNewest ? world.earlier : bytes.subarray(0, middle));
+      disk.put(segmentFile(sequence), wasNewest ? fixture.earlier : bytes.subarray(0, middle));
     },
   },
   behindEnd("zeros behind its end", () => Buffer.alloc(5000)),
-  behindEnd("a stale block behind its end", (world) => world.purged.bytes.subarray(-BLOCK_BYTES)),
-  behindEnd("its own last block once more behind its end", (_world, own) => own.subarray(-BLOCK_BYTES)),
+  behindEnd("a stale block behind its end", (fixture) => fixture.purged.bytes.subarray(-BLOCK_BYTES)),
+  behindEnd("its own last block once more behind its end", (_fixture, own) => own.subarray(-BLOCK_BYTES)),
 ];
 
 /** The faults of the whole directory. */
-export const DIRECTORY_FAULTS: readonly { what: string; apply(world: World, disk: TestDisk): void }[] = [
+export const DIRECTORY_FAULTS: readonly { what: string; apply(fixture: Fixture, disk: TestDisk): void }[] = [
   {
     what: "a purged segment comes back",
     apply: ({ purged }, disk) => disk.put(segmentFile(purged.sequence), purged.bytes),
   },
-  { what: "the durable mark is deleted", apply: (_world, disk) => void disk.files.delete(markPath(DIRECTORY)) },
-  { what: "the durable mark is zeros", apply: (_world, disk) => disk.put(markPath(DIRECTORY), Buffer.alloc(1024)) },
-  { what: "the durable mark is empty", apply: (_world, disk) => disk.put(markPath(DIRECTORY), Buffer.alloc(0)) },
-  { what: "a bit of the durable mark flips", apply: (_world, disk) => flipBit(disk, markPath(DIRECTORY), 40) },
+  { what: "the durable mark is deleted", apply: (_fixture, disk) => void disk.files.delete(markPath(DIRECTORY)) },
+  { what: "the durable mark is zeros", apply: (_fixture, disk) => disk.put(markPath(DIRECTORY), Buffer.alloc(1024)) },
+  { what: "the durable mark is empty", apply: (_fixture, disk) => disk.put(markPath(DIRECTORY), Buffer.alloc(0)) },
+  { what: "a bit of the durable mark flips", apply: (_fixture, disk) => flipBit(disk, markPath(DIRECTORY), 40) },
   {
     what: "all segments are deleted",
     apply: ({ segments }, disk) => segments.forEach((sequence) => void disk.files.delete(segmentFile(sequence))),

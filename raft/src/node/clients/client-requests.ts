@@ -3,15 +3,15 @@ import { RheaError, type Logger, type Rng } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
 import type { Task } from "../api.js";
-import type { PeerPlace } from "../group-host.js";
+import type { PeerLocation } from "../group-host.js";
 import type { HostTime } from "../messages/contacts.js";
 import { leadershipLost, noLeader, notApplied, notLeader } from "../node-errors.js";
-import type { Notices } from "../reports/callback-queue.js";
+import type { CallbackQueue } from "../reports/callback-queue.js";
 import type { ProposalBudget } from "./proposal-budget.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadRounds } from "./read-index.js";
 
-export interface AskedGroup {
+export interface RequestTarget {
   readonly groupId: number;
   readonly isLeader: boolean;
   readonly term: number;
@@ -19,9 +19,9 @@ export interface AskedGroup {
     readonly proposalBudget: ProposalBudget;
     readonly options: { readonly rng: Rng; readonly logger: Logger };
   };
-  leaderHint(): PeerPlace;
+  leaderHint(): PeerLocation;
   /** The outcome of what was asked under a lost leadership will not be known here. */
-  onGivenUp(): void;
+  onProposalsAbandoned(): void;
   /** Asks for a turn. */
   wake(): void;
 }
@@ -29,12 +29,12 @@ export interface AskedGroup {
 /** Proposals and reads of one group. */
 export class ClientRequests {
   readonly proposals: ProposalQueue;
-  readonly #group: AskedGroup;
+  readonly #group: RequestTarget;
   readonly #reads: ReadRounds;
   /** Tick at which proposals of lost leaderships are given up; 0: none. */
   #dropProposalsAt = 0;
 
-  constructor(group: AskedGroup, notices: Notices) {
+  constructor(group: RequestTarget, callbacks: CallbackQueue) {
     this.#group = group;
     const { groupId, host } = group;
     this.#reads = new ReadRounds(host.options.rng.bytes(8));
@@ -42,9 +42,9 @@ export class ClientRequests {
       groupId,
       limits: host.limits,
       budget: host.proposalBudget,
-      onRoom: () => group.wake(),
+      onCapacity: () => group.wake(),
       onDropped: (context, error) => {
-        notices.addDropped(context, error);
+        callbacks.addDropped(context, error);
         group.wake();
       },
     });
@@ -82,7 +82,7 @@ export class ClientRequests {
     if (this.proposals.hasWaiting) {
       this.proposals.submit(raw, host.nowMs, () => notLeader(groupId, this.#group.leaderHint()));
     }
-    return this.#reads.hasNext && this.#reads.ask(raw, () => noLeader(groupId, "read"));
+    return this.#reads.hasNext && this.#reads.submit(raw, () => noLeader(groupId, "read"));
   }
 
   /** A round of reads got its index. */
@@ -96,7 +96,7 @@ export class ClientRequests {
   }
 
   /** Tells a proposer that its entry is committed. What it throws is its own business. */
-  tellCommitted(task: Task, index: number, term: number): void {
+  notifyCommitted(task: Task, index: number, term: number): void {
     try {
       task.onCommitted?.(index, term);
     } catch (error) {
@@ -126,7 +126,7 @@ export class ClientRequests {
       );
       if (host.tick % Math.ceil(electionTicks / 2) === 0) this.#repeatReads(raw, false);
     }
-    if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#giveUpProposals(raw);
+    if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#abandonProposals(raw);
   }
 
   /** This peer has stopped leading: the outcome of what it proposed is awaited for two election timeouts, or until it is applied if it is committed. */
@@ -151,11 +151,11 @@ export class ClientRequests {
     if (this.#reads.repeat(raw, isNewLeader)) this.#group.wake();
   }
 
-  #giveUpProposals(raw: RawNode): void {
+  #abandonProposals(raw: RawNode): void {
     this.#dropProposalsAt = 0;
     const { isLeader, term } = this.#group;
     this.proposals.drop(() => this.#lost(), isLeader ? term : 0, raw.basicStatus().commit);
-    this.#group.onGivenUp();
+    this.#group.onProposalsAbandoned();
   }
 
   #lost(): RheaError {

@@ -21,7 +21,7 @@ export class ProposalBudget {
   }
 
   /** Whether one more proposal of so many bytes fits; one alone always does. */
-  hasRoom(bytes: number): boolean {
+  hasCapacity(bytes: number): boolean {
     return this.#count === 0 || (this.#count < this.#maxCount && this.#bytes + bytes <= this.#maxBytes);
   }
 
@@ -31,7 +31,7 @@ export class ProposalBudget {
   }
 
   /** Gives back what one proposal had; those who wait look again. */
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#count--;
     this.#bytes -= bytes;
     if (this.#waiting.size === 0) return;

@@ -21,7 +21,7 @@ describe("proposal queue", () => {
       groupId: 7,
       limits: { maxPendingProposals, maxProposalBytes },
       budget,
-      onRoom: () => wakes++,
+      onCapacity: () => wakes++,
       onDropped: (context, error) => dropped.push(`${String(context)} ${error.code}`),
     });
   }
@@ -203,7 +203,7 @@ describe("proposal queue", () => {
     submit(["a", "b"], 3, 10);
     queue.take(entry(11, 3), 30);
     queue.drop(lost, 0);
-    const { proposed, proposedBytes, dropped: gone, applied, latencyMs, busy } = queue.figures;
+    const { proposed, proposedBytes, dropped: gone, applied, latencyMs, busy } = queue.stats;
     deepEqual([proposed, proposedBytes, gone, applied, latencyMs, busy], [2, 2, 1, 1, 30, 0]);
   });
 });

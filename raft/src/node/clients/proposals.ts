@@ -34,13 +34,13 @@ export interface ProposalQueueOptions {
   /** The process's share. */
   readonly budget: ProposalBudget;
   /** Asks for a turn, as there may be room now. */
-  readonly onRoom: () => void;
+  readonly onCapacity: () => void;
   /** Told when a proposal ends without being applied with its context. */
   readonly onDropped: (context: unknown, error: RheaError) => void;
 }
 
 /** Figures of the queue, since the start. */
-export type ProposalFigures = Omit<NodeMetrics["proposals"], "pending" | "pendingBytes" | "waitingForRoom">;
+export type ProposalStats = Omit<NodeMetrics["proposals"], "pending" | "pendingBytes" | "waitingForRoom">;
 
 /**
  * Keeps proposals in the order of their indexes, so that applying an entry finds its task at the head. Invariant: every applied index is
@@ -84,7 +84,7 @@ export class ProposalQueue {
     return this.#waiting.length > 0 || this.#parked.length > 0;
   }
 
-  get figures(): ProposalFigures {
+  get stats(): ProposalStats {
     return {
       proposed: this.#proposed,
       proposedBytes: this.#proposedBytes,
@@ -102,7 +102,7 @@ export class ProposalQueue {
   add(task: Task, deadlineMs: number | undefined): void {
     if (task.data.length > MAX_ENTRY_BYTES) throw tooLarge(this.#options.groupId, task.data.length, MAX_ENTRY_BYTES);
     // Whoever waits comes first, even if a smaller one would still fit.
-    if (this.#parked.length === 0 && this.#hasRoom(task.data.length)) {
+    if (this.#parked.length === 0 && this.#hasCapacity(task.data.length)) {
       this.#admit(task);
       return;
     }
@@ -115,7 +115,7 @@ export class ProposalQueue {
     }
     this.#parked.push({ task, deadlineMs });
     this.#parkedBytes += task.data.length;
-    this.#options.budget.wait(this.#options.onRoom);
+    this.#options.budget.wait(this.#options.onCapacity);
   }
 
   /** Gives up what has waited for room until now. */
@@ -128,7 +128,7 @@ export class ProposalQueue {
       this.#busy++;
       this.#options.onDropped(task.context, this.#busyError());
     }
-    if (this.#parked.length === 0) this.#options.budget.leave(this.#options.onRoom);
+    if (this.#parked.length === 0) this.#options.budget.leave(this.#options.onCapacity);
   }
 
   /** Proposes all that waits and has room; what the leader does not take, or should not, is dropped. */
@@ -201,11 +201,11 @@ export class ProposalQueue {
 
   // --- inside ---
 
-  #hasRoom(bytes: number): boolean {
+  #hasCapacity(bytes: number): boolean {
     const { limits, budget } = this.#options;
     const { count } = this;
     const fits = count < limits.maxPendingProposals && (count === 0 || this.#bytes + bytes <= limits.maxProposalBytes);
-    return fits && budget.hasRoom(bytes);
+    return fits && budget.hasCapacity(bytes);
   }
 
   #admit(task: Task): void {
@@ -219,7 +219,7 @@ export class ProposalQueue {
 
   #release({ data }: Task): void {
     this.#bytes -= data.length;
-    this.#options.budget.give(data.length);
+    this.#options.budget.release(data.length);
   }
 
   /** Lets in, in order, what waits for room and has it now. */
@@ -227,14 +227,14 @@ export class ProposalQueue {
     if (this.#parked.length === 0) return;
     let admitted = 0;
     for (const { task } of this.#parked) {
-      if (!this.#hasRoom(task.data.length)) break;
+      if (!this.#hasCapacity(task.data.length)) break;
       this.#admit(task);
       this.#parkedBytes -= task.data.length;
       admitted++;
     }
     this.#parked = this.#parked.slice(admitted);
-    if (this.#parked.length > 0) this.#options.budget.wait(this.#options.onRoom);
-    else this.#options.budget.leave(this.#options.onRoom);
+    if (this.#parked.length > 0) this.#options.budget.wait(this.#options.onCapacity);
+    else this.#options.budget.leave(this.#options.onCapacity);
   }
 
   /** Proposes tasks as consecutive entries; false when there is no room for that many, but there may be for some. */
@@ -272,7 +272,7 @@ export class ProposalQueue {
     const parked = this.#parked;
     this.#parked = [];
     this.#parkedBytes = 0;
-    this.#options.budget.leave(this.#options.onRoom);
+    this.#options.budget.leave(this.#options.onCapacity);
     for (const { task } of parked) this.#drop(task, why());
   }
 

@@ -21,7 +21,7 @@ export class ReadRounds {
   readonly #prefix: Buffer;
   #lastNumber = 0;
   #next: Round | undefined;
-  #asked: Round[] = [];
+  #inflight: Round[] = [];
   #confirmed: Round[] = [];
 
   constructor(prefix: Buffer) {
@@ -29,7 +29,7 @@ export class ReadRounds {
   }
 
   get isEmpty(): boolean {
-    return this.#next === undefined && this.#asked.length === 0 && this.#confirmed.length === 0;
+    return this.#next === undefined && this.#inflight.length === 0 && this.#confirmed.length === 0;
   }
 
   get hasNext(): boolean {
@@ -43,7 +43,7 @@ export class ReadRounds {
   }
 
   /** Asks the core for this turn's round; without a leader to ask it fails at once. Returns whether it was asked. */
-  ask(raw: RawNode, noLeader: () => RheaError): boolean {
+  submit(raw: RawNode, noLeader: () => RheaError): boolean {
     const round = this.#next;
     if (round === undefined) return false;
     this.#next = undefined;
@@ -51,7 +51,7 @@ export class ReadRounds {
       round.done.reject(noLeader());
       return false;
     }
-    this.#asked.push(round);
+    this.#inflight.push(round);
     raw.readIndex(this.#context(round.number));
     return true;
   }
@@ -61,7 +61,7 @@ export class ReadRounds {
    * answer vouches for all before it.
    */
   repeat(raw: RawNode, isNewLeader: boolean): boolean {
-    const newest = this.#asked.at(-1);
+    const newest = this.#inflight.at(-1);
     const { lead, id } = raw.basicStatus();
     if (newest === undefined || lead === 0 || (lead === id && !isNewLeader)) return false;
     raw.readIndex(this.#context(newest.number));
@@ -74,13 +74,13 @@ export class ReadRounds {
     let number = 0;
     for (let at = PREFIX_BYTES; at < context.length; at++) number = number * 256 + (context[at] ?? 0);
     let count = 0;
-    for (const round of this.#asked) {
+    for (const round of this.#inflight) {
       if (round.number > number) break;
       round.index = index;
       this.#confirmed.push(round);
       count++;
     }
-    if (count > 0) this.#asked.splice(0, count);
+    if (count > 0) this.#inflight.splice(0, count);
   }
 
   /** Ends the rounds that `applied` serves. */
@@ -94,19 +94,19 @@ export class ReadRounds {
 
   /** Lets a tick pass and rejects what has waited `limit` ticks for an answer, or five times as long in all for being applied. */
   tick(limit: number, why: (isAnswered: boolean) => RheaError): void {
-    this.#asked = grow(this.#asked, limit, () => why(false));
-    this.#confirmed = grow(this.#confirmed, 5 * limit, () => why(true));
+    this.#inflight = tickRounds(this.#inflight, limit, () => why(false));
+    this.#confirmed = tickRounds(this.#confirmed, 5 * limit, () => why(true));
   }
 
   /** Rejects all that has no answer yet; with `everything` also what waits to be applied. */
   reject(error: RheaError, everything: boolean): void {
     const gone = [
       ...(this.#next === undefined ? [] : [this.#next]),
-      ...this.#asked,
+      ...this.#inflight,
       ...(everything ? this.#confirmed : []),
     ];
     this.#next = undefined;
-    this.#asked = [];
+    this.#inflight = [];
     if (everything) this.#confirmed = [];
     for (const round of gone) round.done.reject(error);
   }
@@ -124,7 +124,7 @@ function newRound(number: number): Round {
 }
 
 /** Lets rounds grow older by a tick, rejects those that reach `limit`, and returns the others. */
-function grow(rounds: Round[], limit: number, why: () => RheaError): Round[] {
+function tickRounds(rounds: Round[], limit: number, why: () => RheaError): Round[] {
   for (const round of rounds) if (++round.age >= limit) round.done.reject(why());
   return rounds.filter(({ age }) => age < limit);
 }

@@ -12,15 +12,15 @@ const LATE_CAMPAIGNS = 32;
 const UNDECIDED_TICKS = 3;
 
 /** A group, as far as its campaigns go. */
-interface Contender {
+interface Candidate {
   readonly core: Pick<RawNode, "basicStatus" | "isElectionDue"> | undefined;
 }
 
 /** The campaigns that are going on. */
-export class CampaignPacer {
-  readonly #since = new Map<Contender, number>();
+export class CampaignLimiter {
+  readonly #since = new Map<Candidate, number>();
   /** Who was refused, the first one first; it may have found a leader meanwhile. */
-  readonly #waiting = new Set<Contender>();
+  readonly #waiting = new Set<Candidate>();
   #limit = USUAL_CAMPAIGNS;
 
   /** At each tick, before groups ask: forgets what is decided, and keeps the room for those that wait. `isLate`: the process does not keep up. */
@@ -39,7 +39,7 @@ export class CampaignPacer {
   }
 
   /** Asks whether a group may campaign now; if so, it counts. If not, its turn comes at a later tick, if its election is due then. */
-  tryStart(group: Contender, tick: number): boolean {
+  tryStart(group: Candidate, tick: number): boolean {
     if (this.#since.size >= this.#limit && !this.#since.has(group)) {
       this.#waiting.add(group);
       return false;

@@ -34,10 +34,10 @@ export class Candidacy {
   #priorities: ReadonlyMap<PeerId, number> | undefined;
   #candidateHeardMs = -Infinity;
   /** Ticks that a silent leader is given beyond the election timeout; 0: not drawn yet. */
-  #patience = 0;
+  #jitterTicks = 0;
   #campaign: Campaign | undefined;
   /** A candidate asked that cannot win against this peer. */
-  #isCalled = false;
+  #sawLaggingCandidate = false;
   /** The last term in which a vote that this peer asked for went to another. */
   #refusedTerm = 0;
 
@@ -53,12 +53,12 @@ export class Candidacy {
    * same moment, and of two that ask each other one has to go first. Only the first time: this one may be unable to win, as it may not reach all
    * that the other reaches.
    */
-  takes(raw: RawNode, { type, term, from, index, logTerm, reject }: Message): boolean {
+  accepts(raw: RawNode, { type, term, from, index, logTerm, reject }: Message): boolean {
     if (type === "voteResp" && reject) this.#refusedTerm = term;
     if (type !== "preVote" && type !== "vote") return true;
     this.#candidateHeardMs = this.#host.nowMs;
     const lead = raw.compareLog(index, logTerm);
-    if (lead > 0) this.#isCalled = true;
+    if (lead > 0) this.#sawLaggingCandidate = true;
     const { id, state } = raw.basicStatus();
     const isFirstTime = (this.#campaign?.repeats ?? 0) === 0;
     return type !== "preVote" || lead !== 0 || state !== "preCandidate" || id < from || !isFirstTime;
@@ -67,11 +67,11 @@ export class Candidacy {
   /** Before each tick: makes it an election timeout where this peer need not wait for the core's. */
   beforeTick(raw: RawNode): void {
     if (!this.#hasPriorities && this.#isDue(raw)) raw.expireElectionTimeout();
-    if (raw.isElectionDue()) this.#tellPriorities(raw);
+    if (raw.isElectionDue()) this.#syncPriorities(raw);
   }
 
   /** Whether to campaign for a group whose leader's process is gone. */
-  judgeTakeOver(raw: RawNode): "yes" | "no" | "later" {
+  shouldCampaign(raw: RawNode): "yes" | "no" | "later" {
     const { state, lead } = raw.basicStatus();
     if (state !== "follower" || lead !== 0) return "no";
     if (this.#hasPriorities) {
@@ -97,7 +97,7 @@ export class Candidacy {
   }
 
   /** Lets the core know the members' priorities before it judges by them. */
-  #tellPriorities(raw: RawNode): void {
+  #syncPriorities(raw: RawNode): void {
     if (this.#priorities === this.#group.members.priorities) return;
     this.#priorities = this.#group.members.priorities;
     raw.setPriorities(this.#priorities);
@@ -105,22 +105,22 @@ export class Candidacy {
 
   #isDue(raw: RawNode): boolean {
     const { state, term, lead } = raw.basicStatus();
-    const isCalled = this.#isCalled;
-    this.#isCalled = false;
+    const sawLaggingCandidate = this.#sawLaggingCandidate;
+    this.#sawLaggingCandidate = false;
     if (state === "preCandidate" || state === "candidate") return this.#isUndecided(state, term);
     this.#campaign = undefined;
     if (state === "leader") return false;
     const { electionTicks } = this.#host.limits;
     // With lease reads a restarted peer may owe its former leader an election timeout without another.
     const isFree = this.#host.options.readOnly !== "leaseBased" || raw.ticksSinceLeader >= electionTicks;
-    if (lead === 0) return isCalled && isFree;
+    if (lead === 0) return sawLaggingCandidate && isFree;
     const overdue = raw.ticksSinceLeader + 1 - electionTicks;
     if (overdue <= 0) {
-      this.#patience = 0;
+      this.#jitterTicks = 0;
       return false;
     }
-    if (this.#patience === 0) this.#patience = 1 + this.#random(Math.ceil(electionTicks / 3));
-    return isCalled || (overdue >= this.#patience && !this.#hasRival && !this.#yields);
+    if (this.#jitterTicks === 0) this.#jitterTicks = 1 + this.#random(Math.ceil(electionTicks / 3));
+    return sawLaggingCandidate || (overdue >= this.#jitterTicks && !this.#hasRival && !this.#yields);
   }
 
   /** Whether a campaign has to be repeated. */

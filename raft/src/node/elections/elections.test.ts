@@ -1,5 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { TestCluster, type TestStore } from "../testing/test-store.js";
 
 const ROUNDS = 40;
 
@@ -7,18 +7,18 @@ const ROUNDS = 40;
 async function replacementTimes(delay: (round: number) => number): Promise<number[]> {
   const times: number[] = [];
   for (let seed = 1; seed <= ROUNDS; seed++) {
-    const world = new TestWorld(seed);
-    await world.start(3);
-    await world.write("before");
-    await world.time.advance(delay(seed));
-    const silent = await world.elected();
+    const cluster = new TestCluster(seed);
+    await cluster.start(3);
+    await cluster.write("before");
+    await cluster.time.advance(delay(seed));
+    const silent = await cluster.elected();
     silent.node().apply({ data: Buffer.from("on its way") });
-    await world.time.advance(seed % 3); // some followers have it, some do not
-    const sinceMs = world.time.nowMs;
-    world.net.isolate(silent.name, world.names);
-    await world.elected(7, silent);
-    times.push(world.time.nowMs - sinceMs);
-    for (const store of world.stores) await store.host.close();
+    await cluster.time.advance(seed % 3); // some followers have it, some do not
+    const sinceMs = cluster.time.nowMs;
+    cluster.net.isolate(silent.name, cluster.names);
+    await cluster.elected(7, silent);
+    times.push(cluster.time.nowMs - sinceMs);
+    for (const store of cluster.stores) await store.host.close();
   }
   return times.sort((a, b) => a - b);
 }
@@ -32,16 +32,16 @@ describe("raft host: elections", () => {
   });
 
   it("do not replace a leader that stalls for 300 ms, whenever that is", async () => {
-    const world = new TestWorld();
-    await world.start(3);
-    await world.write("one");
-    const leader = await world.elected();
+    const cluster = new TestCluster();
+    await cluster.start(3);
+    await cluster.write("one");
+    const leader = await cluster.elected();
     const { term } = leader.node();
     for (let round = 0; round < 40; round++) {
-      world.net.sim.intercept = (_path, from, _to, bytes) => (from === leader.name ? undefined : bytes);
-      await world.time.advance(300);
-      world.net.sim.intercept = undefined;
-      await world.time.advance(300 + round * 7);
+      cluster.net.sim.intercept = (_path, from, _to, bytes) => (from === leader.name ? undefined : bytes);
+      await cluster.time.advance(300);
+      cluster.net.sim.intercept = undefined;
+      await cluster.time.advance(300 + round * 7);
     }
     equal(leader.node().term, term);
     ok(leader.node().isLeader);
@@ -49,37 +49,37 @@ describe("raft host: elections", () => {
 
   it("come at once when all processes were restarted, and whoever comes last gets entries, no snapshots", async () => {
     const groups = Array.from({ length: 12 }, (_, i) => 30 + i);
-    const world = new TestWorld();
-    await world.start(3, groups);
-    for (const groupId of groups) await world.write("before", world.stores, groupId);
-    for (const store of world.stores) store.kill();
-    await world.time.advance(500);
-    const [first, second, last] = world.stores as [TestStore, TestStore, TestStore];
+    const cluster = new TestCluster();
+    await cluster.start(3, groups);
+    for (const groupId of groups) await cluster.write("before", cluster.stores, groupId);
+    for (const store of cluster.stores) store.kill();
+    await cluster.time.advance(500);
+    const [first, second, last] = cluster.stores as [TestStore, TestStore, TestStore];
     await first.open();
-    await world.time.advance(1_900); // waits between its attempts to connect have grown
+    await cluster.time.advance(1_900); // waits between its attempts to connect have grown
     await second.open();
-    const sinceMs = world.time.nowMs;
-    for (const groupId of groups) await world.elected(groupId);
-    const tookMs = world.time.nowMs - sinceMs;
+    const sinceMs = cluster.time.nowMs;
+    for (const groupId of groups) await cluster.elected(groupId);
+    const tookMs = cluster.time.nowMs - sinceMs;
     ok(tookMs < 600, `it took ${tookMs} ms`);
-    for (const groupId of groups) await world.write("after", [first, second], groupId);
-    await world.time.advance(2_000);
+    for (const groupId of groups) await cluster.write("after", [first, second], groupId);
+    await cluster.time.advance(2_000);
     await last.open();
     const isThere = () => groups.every((groupId) => last.hasApplied("after", groupId));
-    await world.time.until("the last one has all", isThere);
+    await cluster.time.until("the last one has all", isThere);
     const snapshots = groups.flatMap((id) => last.machine(id).eventsOf("snapshot"));
     deepEqual(snapshots, []);
   });
 
   it("come about where only one of the voters that are left reaches a majority, whatever its place among them", async () => {
-    const world = new TestWorld();
-    await world.start(5);
-    await world.write("one");
-    const [dead, low, middle, high, alsoDead] = await world.leaderFirst();
-    world.net.cut(low.name, high.name);
-    await world.write("two", [low, middle, high]);
+    const cluster = new TestCluster();
+    await cluster.start(5);
+    await cluster.write("one");
+    const [dead, low, middle, high, alsoDead] = await cluster.leaderFirst();
+    cluster.net.cut(low.name, high.name);
+    await cluster.write("two", [low, middle, high]);
     alsoDead.kill();
     dead.kill();
-    equal(await world.elected(), middle);
+    equal(await cluster.elected(), middle);
   });
 });

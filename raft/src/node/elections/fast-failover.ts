@@ -11,7 +11,7 @@ const STEPS = 8;
 const ATTEMPTS = 6;
 
 /** What this needs of its host. */
-export interface SuccessionOptions {
+export interface FastFailoverOptions {
   readonly rng: Rng;
   readonly scheduler: Scheduler;
   readonly limits: HostLimits;
@@ -26,12 +26,12 @@ export interface SuccessionOptions {
 }
 
 /** Lets groups without a leader elect one. */
-export class Succession {
-  readonly #options: SuccessionOptions;
+export class FastFailover {
+  readonly #options: FastFailoverOptions;
   readonly #timers = new Set<TimerHandle>();
   readonly #first: FirstElection;
 
-  constructor(options: SuccessionOptions) {
+  constructor(options: FastFailoverOptions) {
     this.#options = options;
     const { limits, links } = options;
     const elect = (groups: readonly Group[]): void => this.#elect(groups);
@@ -49,8 +49,8 @@ export class Succession {
   }
 
   /** Once per heartbeat interval. */
-  onBeat(tick: number): void {
-    this.#first.onBeat(tick);
+  onHeartbeatTick(tick: number): void {
+    this.#first.onHeartbeatTick(tick);
   }
 
   /** A process is gone for certain: whoever follows a leader there looks for another. */
@@ -84,9 +84,9 @@ export class Succession {
       this.#later(((step + 1) * limits.tickMs) / STEPS, () => {
         const waiting: Group[] = [];
         for (const orphan of sharing) {
-          const verdict = orphan.judgeTakeOver();
-          if (verdict === "later") waiting.push(orphan);
-          else if (verdict === "no") continue;
+          const decision = orphan.core === undefined ? "no" : orphan.candidacy.shouldCampaign(orphan.core);
+          if (decision === "later") waiting.push(orphan);
+          else if (decision === "no") continue;
           else if (this.#options.mayCampaign(orphan)) orphan.campaign();
           else orphan.core?.expireElectionTimeout(); // its turn comes at a tick
         }

@@ -18,10 +18,10 @@ describe("first election", () => {
       },
     } as unknown as Group;
     first.add(group);
-    first.onBeat(2);
+    first.onHeartbeatTick(2);
     equal(looks, 1);
     first.remove(group);
-    first.onBeat(4);
+    first.onHeartbeatTick(4);
     equal(looks, 1);
   });
 });

@@ -36,7 +36,7 @@ export class FirstElection {
   }
 
   /** Once per heartbeat interval: connects to the members' stores, and lets groups campaign whose majority was silent for long enough. */
-  onBeat(tick: number): void {
+  onHeartbeatTick(tick: number): void {
     if (this.#waiting.size === 0) return;
     const due: Group[] = [];
     for (const group of this.#waiting) {
@@ -63,7 +63,7 @@ export class FirstElection {
     const { links, heartbeatTicks } = this.#options;
     if (!links.isUp(storeId)) {
       this.#reachedTicks.delete(storeId);
-      links.greet(storeId);
+      links.ping(storeId);
       return false;
     }
     const reachedTick = this.#reachedTicks.get(storeId);

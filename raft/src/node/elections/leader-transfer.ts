@@ -38,7 +38,7 @@ interface Leading {
 }
 
 /** Offers a leadership to the best of the voters that `among` takes; does nothing where there is none, or one has it offered already. */
-export function giveUpLeadership(
+export function tryTransferLeadership(
   group: Leading,
   activeWithinMs: number,
   among: (peer: PeerStatus, core: RawNode) => boolean,
@@ -53,7 +53,7 @@ export function giveUpLeadership(
   core.transferLeader(successor);
 }
 
-export interface HandOverOptions {
+export interface DrainOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly timeoutMs: number;
@@ -65,7 +65,7 @@ export interface HandOverOptions {
 }
 
 /** Moves all leaderships; resolves when none is left that another voter could take, or at the timeout. */
-export async function handOverLeaders(options: HandOverOptions): Promise<void> {
+export async function drainLeaders(options: DrainOptions): Promise<void> {
   const { clock, scheduler, timeoutMs, stepMs, activeWithinMs, nodes } = options;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const asked = new Set<number>();

@@ -6,9 +6,9 @@ import type { Deliveries } from "../snapshots/deliveries.js";
 /** Entries a learner may lack when it is made a voter. */
 const DEFAULT_MARGIN = 1_000;
 /** Election timeouts without progress after which a learner is given up. */
-const DEFAULT_PATIENCE = 10;
+const DEFAULT_ELECTION_TIMEOUTS = 10;
 /** A snapshot shows no progress while it is saved or waits for its turn: that may take this many times as long. */
-const SNAPSHOT_PATIENCE = 10;
+const SNAPSHOT_TIMEOUT_FACTOR = 10;
 
 interface Leader {
   readonly deliveries: Deliveries;
@@ -38,7 +38,7 @@ export class CatchUp {
     this.#tickMs = tickMs;
     this.#electionMs = tickMs * electionTicks;
     this.timeoutTicks =
-      catchUpTimeoutMs === undefined ? DEFAULT_PATIENCE * electionTicks : Math.ceil(catchUpTimeoutMs / tickMs);
+      catchUpTimeoutMs === undefined ? DEFAULT_ELECTION_TIMEOUTS * electionTicks : Math.ceil(catchUpTimeoutMs / tickMs);
   }
 
   /** Whether a peer follows, was heard of within an election timeout, and lacks no more than the margin. */
@@ -49,7 +49,7 @@ export class CatchUp {
   }
 
   /** Says why there is no hope for one of these peers, if so. Called once per tick while they are waited for. */
-  whyHopeless(peers: readonly PeerId[], status: RaftStatus, leader: Leader, tick: number): string | undefined {
+  whyStalled(peers: readonly PeerId[], status: RaftStatus, leader: Leader, tick: number): string | undefined {
     const { progress, lastIndex, term } = status;
     for (const peerId of peers) {
       const of = progress.get(peerId);
@@ -62,9 +62,9 @@ export class CatchUp {
       }
       // Not by `recentActive`: every check of the quorum clears that for a moment.
       const isThere = leader.silentMs(peerId) <= this.#electionMs;
-      const patience = this.timeoutTicks * (of?.state === "snapshot" && isThere ? SNAPSHOT_PATIENCE : 1);
+      const limitTicks = this.timeoutTicks * (of?.state === "snapshot" && isThere ? SNAPSHOT_TIMEOUT_FACTOR : 1);
       const waitedTicks = tick - watched.sinceTick;
-      if (waitedTicks < patience) continue;
+      if (waitedTicks < limitTicks) continue;
       const has = match === 0 ? "has no log entries" : `has the log up to ${match} of ${lastIndex}`;
       return `peer ${peerId} is not catching up: it ${has}, and made no progress for ${waitedTicks * this.#tickMs} ms`;
     }

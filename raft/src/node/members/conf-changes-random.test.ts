@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { createRandom, type SimRandom } from "@rhea/testkit";
 import type { PeerInfo } from "../api.js";
-import { follow, TestWorld, type TestStore } from "../testing/test-store.js";
+import { follow, TestCluster, type TestStore } from "../testing/test-store.js";
 
 const STORES = 6;
 const COUNT = 12;
@@ -23,7 +23,7 @@ const EXPECTED = new Set([
 
 /** One life of a group: changes of all kinds, writes, killed processes and cuts; then peace. */
 class Story {
-  readonly world: TestWorld;
+  readonly cluster: TestCluster;
   readonly written = new Set<string>();
   readonly outcomes = new Map<string, number>();
   readonly surprises: string[] = [];
@@ -31,53 +31,53 @@ class Story {
   #texts = 0;
 
   constructor(seed: number) {
-    this.world = new TestWorld(seed);
+    this.cluster = new TestCluster(seed);
     this.#random = createRandom(seed * 7_919);
   }
 
   async run(steps: number): Promise<void> {
-    const { world } = this;
-    await world.start(3);
-    await world.write("begin");
-    while (world.stores.length < STORES) await world.addStore();
+    const { cluster } = this;
+    await cluster.start(3);
+    await cluster.write("begin");
+    while (cluster.stores.length < STORES) await cluster.addStore();
     for (let i = 0; i < steps; i++) {
       this.#collect();
       await this.#step();
-      await world.time.advance(this.#random.int(400));
+      await cluster.time.advance(this.#random.int(400));
     }
-    world.net.heal();
+    cluster.net.heal();
     this.#collect();
-    for (const store of world.stores) if (!store.isOpen) await store.open();
+    for (const store of cluster.stores) if (!store.isOpen) await store.open();
   }
 
   /** Notes what leaders applied with its context: it is promised. */
   #collect(): void {
-    for (const { machines } of this.world.stores) {
+    for (const { machines } of this.cluster.stores) {
       for (const context of machines.get(7)?.contexts ?? []) this.written.add(String(context));
     }
   }
 
   async #step(): Promise<void> {
-    const { world } = this;
-    const leader = world.leader();
+    const { cluster } = this;
+    const leader = cluster.leader();
     switch (this.#random.int(12)) {
       case 0: {
-        const open = world.stores.filter(({ isOpen }) => isOpen);
+        const open = cluster.stores.filter(({ isOpen }) => isOpen);
         if (open.length > STORES - 2) this.#random.pick(open).kill();
         return;
       }
       case 1:
       case 2: {
-        const closed = world.stores.filter(({ isOpen }) => !isOpen);
+        const closed = cluster.stores.filter(({ isOpen }) => !isOpen);
         if (closed.length > 0) await this.#random.pick(closed).open();
         return;
       }
       case 3:
-        world.net.isolate(this.#random.pick(world.names), world.names);
+        cluster.net.isolate(this.#random.pick(cluster.names), cluster.names);
         return;
       case 4:
       case 5:
-        world.net.heal();
+        cluster.net.heal();
         return;
       default:
         if (leader !== undefined) this.#ask(leader);
@@ -138,22 +138,22 @@ describe("raft host: random changes of the configuration among failures", () => 
     it(`end in one configuration that all members agree on, with nothing lost (seed ${seed})`, async () => {
       const story = new Story(seed);
       await story.run(60);
-      const { world } = story;
-      await world.time.until(
+      const { cluster } = story;
+      await cluster.time.until(
         "a leader outside of any joint configuration",
         () => {
-          const { confState } = world.leader()?.node().status() ?? {};
+          const { confState } = cluster.leader()?.node().status() ?? {};
           return confState !== undefined && confState.votersOutgoing.length === 0;
         },
         60_000,
       );
       // Requests that were under way end, and what they brought in and gave up is out again.
-      await world.time.advance(5_000);
-      const leader = await world.elected();
+      await cluster.time.advance(5_000);
+      const leader = await cluster.elected();
       leader.propose("end");
       const { peers } = leader.node().status();
-      const stores = peers.map(({ storeId }) => world.store(storeId));
-      await world.time.until("all members have all", () => stores.every((store) => store.hasApplied("end")), 60_000);
+      const stores = peers.map(({ storeId }) => cluster.store(storeId));
+      await cluster.time.until("all members have all", () => stores.every((store) => store.hasApplied("end")), 60_000);
       for (const store of stores) {
         deepEqual(store.texts(), leader.texts(), `${store.name} applied something else`);
         deepEqual(store.node().status().confState, leader.node().status().confState, store.name);
@@ -162,7 +162,7 @@ describe("raft host: random changes of the configuration among failures", () => 
       equal(new Set(leader.texts()).size, leader.texts().length, "an entry was applied twice");
       ok(story.written.size > 0, `${story.written.size} writes`);
       for (const text of story.written) ok(leader.texts().includes(text), `${text} is lost`);
-      world.assertNoFatal();
+      cluster.assertNoFatal();
       deepEqual(story.surprises, []);
       for (const [outcome, count] of story.outcomes) total.set(outcome, (total.get(outcome) ?? 0) + count);
     });

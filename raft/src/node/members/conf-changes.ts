@@ -8,7 +8,7 @@ import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js
 import type { ChangeOptions, HostLimits } from "../api.js";
 import type { Deliveries } from "../snapshots/deliveries.js";
 import { CatchUp } from "./catch-up.js";
-import type { Present, Wanted } from "./conf-goals.js";
+import type { CurrentConfig, DesiredConfig } from "./conf-goals.js";
 import { LEAVE_JOINT, planStep, type Goal, type Position } from "./conf-plan.js";
 import type { MemberList } from "./membership.js";
 import { changeBusy } from "../node-errors.js";
@@ -51,22 +51,22 @@ interface Operation {
   failure: RheaError | undefined;
   /** Tick at which undoing is given up, or the next attempt to hand over is due. */
   deadlineTick: number;
-  handOvers: number;
+  transferAttempts: number;
 }
 
 /** Attempts to hand leadership to a voter that stays; then the leader leaves the joint configuration, and steps down with it. */
-const MAX_HAND_OVERS = 3;
+const MAX_TRANSFERS = 3;
 
 /** The membership changes of one group. */
 export class ConfChanges {
   readonly #target: ChangeTarget;
-  readonly #handOver: (to: readonly PeerId[]) => void;
+  readonly #transferLeader: (to: readonly PeerId[]) => void;
   #operation: Operation | undefined;
 
   /** `handOver` starts to hand leadership to the best of some peers; errors are no matter. */
-  constructor(target: ChangeTarget, handOver: (to: readonly PeerId[]) => void) {
+  constructor(target: ChangeTarget, transferLeader: (to: readonly PeerId[]) => void) {
     this.#target = target;
-    this.#handOver = handOver;
+    this.#transferLeader = transferLeader;
   }
 
   get isIdle(): boolean {
@@ -77,7 +77,7 @@ export class ConfChanges {
    * Begins to bring the configuration to what is wanted; undefined if it is there already. The first step is made at once.
    * @throws RheaError CONF_CHANGE_BUSY while another request is under way, or the members are not known yet.
    */
-  start(wanted: (present: Present) => Wanted, options: ChangeOptions): Promise<void> | undefined {
+  start(wanted: (present: CurrentConfig) => DesiredConfig, options: ChangeOptions): Promise<void> | undefined {
     const { groupId, peerId: self, members, confState } = this.#target;
     const raw = this.#leadingCore();
     if (raw === undefined) throw changeBusy(groupId);
@@ -123,7 +123,7 @@ export class ConfChanges {
       operation.pending = undefined;
       if (!this.#isReached(operation)) this.#fail(operation, this.#overwritten(operation.goal, pending.index));
     }
-    this.#goOn();
+    this.#continue();
   }
 
   /** This peer began to lead: an earlier leader may have left a joint configuration to be ended. */
@@ -139,7 +139,7 @@ export class ConfChanges {
   }
 
   onTick(): void {
-    this.#goOn();
+    this.#continue();
   }
 
   /** Nothing more will be heard of the request's outcome. */
@@ -163,12 +163,12 @@ export class ConfChanges {
       pending: undefined,
       failure: undefined,
       deadlineTick: 0,
-      handOvers: 0,
+      transferAttempts: 0,
     };
     return this.#operation;
   }
 
-  #goOn(): void {
+  #continue(): void {
     const operation = this.#operation;
     if (operation === undefined || operation.pending !== undefined) return;
     const raw = this.#leadingCore();
@@ -203,17 +203,17 @@ export class ConfChanges {
         if (step.adds !== undefined) operation.added.add(step.adds);
         return;
       case "catchUp": {
-        const why = operation.catchUp.whyHopeless(step.peers, raw.status(), this.#target, tick);
+        const why = operation.catchUp.whyStalled(step.peers, raw.status(), this.#target, tick);
         if (why === undefined) return;
         const message = `group ${this.#target.groupId}: ${operation.goal.what}: ${why}: no voter was changed`;
         this.#fail(operation, new RheaError("OPERATION_REFUSED", message));
         return;
       }
-      case "handOver":
+      case "transferLeader":
         // The core gives a transfer an election timeout; the next attempt comes after it.
         if (tick < operation.deadlineTick) return;
         operation.deadlineTick = tick + limits.electionTicks + 1;
-        if (operation.handOvers++ < MAX_HAND_OVERS) this.#handOver(step.to);
+        if (operation.transferAttempts++ < MAX_TRANSFERS) this.#transferLeader(step.to);
         else this.#propose(operation, raw, LEAVE_JOINT);
         return;
       case "wait":
@@ -239,7 +239,7 @@ export class ConfChanges {
     operation.failure = error;
     operation.goal = { ...operation.before, withoutCatchUp: true };
     operation.deadlineTick = this.#target.host.tick + operation.catchUp.timeoutTicks;
-    this.#goOn();
+    this.#continue();
   }
 
   #end(operation: Operation, error: RheaError | undefined): void {
@@ -255,7 +255,7 @@ export class ConfChanges {
     if (this.#leadingCore() === undefined) return;
     const goal = this.#present("finish the change of configuration");
     this.#begin(goal, goal, {});
-    this.#goOn();
+    this.#continue();
   }
 
   /** The configuration in effect; of a joint one, what it is to become. */
@@ -263,7 +263,13 @@ export class ConfChanges {
     const { confState, members } = this.#target;
     const learners = [...confState.learners, ...confState.learnersNext];
     const named = (ids: readonly PeerId[]) => members.all.filter(({ peerId }) => ids.includes(peerId));
-    return { what, voters: named(confState.voters), learners: named(learners), withoutCatchUp: true, handsOver: true };
+    return {
+      what,
+      voters: named(confState.voters),
+      learners: named(learners),
+      withoutCatchUp: true,
+      transfersLeadership: true,
+    };
   }
 
   #isReached({ goal }: Operation): boolean {

@@ -5,17 +5,17 @@ import type { PeerInfo } from "../api.js";
 import { findMember, type Goal } from "./conf-plan.js";
 
 /** The group as it is, outside of a joint configuration. */
-export interface Present {
+export interface CurrentConfig {
   readonly groupId: number;
   readonly self: PeerId;
   readonly members: readonly PeerInfo[];
 }
 
 /** A goal, but for how new voters get there: the options of a request say that. */
-export type Wanted = Omit<Goal, "withoutCatchUp">;
+export type DesiredConfig = Omit<Goal, "withoutCatchUp">;
 
 /** Adds a voter or learner, or promotes a learner. */
-export function addPeerGoal(present: Present, peer: PeerInfo): Wanted {
+export function addPeerGoal(present: CurrentConfig, peer: PeerInfo): DesiredConfig {
   const existing = requirePlace(present, peer);
   if (existing?.role === "voter" && peer.role === "learner") {
     const why = `peer ${existing.peerId} is already a voter: change the configuration to one in which it is a learner`;
@@ -25,7 +25,7 @@ export function addPeerGoal(present: Present, peer: PeerInfo): Wanted {
 }
 
 /** Removes a peer; one that is not there is no matter. */
-export function removePeerGoal(present: Present, peerId: PeerId): Wanted {
+export function removePeerGoal(present: CurrentConfig, peerId: PeerId): DesiredConfig {
   const { self, members } = present;
   const existing = members.find((member) => member.peerId === peerId);
   const voters = members.filter(({ role }) => role === "voter");
@@ -37,11 +37,11 @@ export function removePeerGoal(present: Present, peerId: PeerId): Wanted {
     throw refused(present, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
   }
   const left = members.filter((member) => member.peerId !== peerId);
-  return { ...goal("removePeer", left), handsOver: false };
+  return { ...goal("removePeer", left), transfersLeadership: false };
 }
 
 /** Sets the voters; peers named as learners become or stay learners, learners that are not named stay what they are. */
-export function changePeersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
+export function changePeersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
   requireList(present, peers);
   if (!peers.some(({ role }) => role === "voter")) {
     throw refused(present, `the configuration has no voter`);
@@ -51,12 +51,12 @@ export function changePeersGoal(present: Present, peers: readonly PeerInfo[]): W
   return goal("changePeers", [...peers, ...rest]);
 }
 
-export function addLearnersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
+export function addLearnersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
   return merge(present, "addLearners", requireLearners(present, peers));
 }
 
 /** Removes learners; those that are not there are no matter. */
-export function removeLearnersGoal(present: Present, peerIds: readonly PeerId[]): Wanted {
+export function removeLearnersGoal(present: CurrentConfig, peerIds: readonly PeerId[]): DesiredConfig {
   const { members } = present;
   const voter = members.find(({ peerId, role }) => role === "voter" && peerIds.includes(peerId));
   if (voter !== undefined) throw refused(present, `peer ${voter.peerId} is a voter, not a learner`);
@@ -65,13 +65,13 @@ export function removeLearnersGoal(present: Present, peerIds: readonly PeerId[])
 }
 
 /** Makes these, and no others, the learners. */
-export function resetLearnersGoal(present: Present, peers: readonly PeerInfo[]): Wanted {
+export function resetLearnersGoal(present: CurrentConfig, peers: readonly PeerInfo[]): DesiredConfig {
   const voters = present.members.filter(({ role }) => role === "voter");
   return goal("resetLearners", [...voters, ...requireLearners(present, peers)]);
 }
 
 /** Makes a voter of a learner. */
-export function promoteGoal(present: Present, peerId: PeerId): Wanted {
+export function promoteGoal(present: CurrentConfig, peerId: PeerId): DesiredConfig {
   const learner = present.members.find((member) => member.peerId === peerId);
   if (learner === undefined) {
     throw new RheaError("NOT_FOUND", `group ${present.groupId}: peer ${peerId} is not a member: add it first`, {
@@ -101,7 +101,7 @@ export function requireList({ groupId }: { readonly groupId: number }, peers: re
   }
 }
 
-function requireLearners(present: Present, peers: readonly PeerInfo[]): PeerInfo[] {
+function requireLearners(present: CurrentConfig, peers: readonly PeerInfo[]): PeerInfo[] {
   requireList(present, peers);
   return peers.map((peer) => {
     const existing = requirePlace(present, peer);
@@ -111,7 +111,7 @@ function requireLearners(present: Present, peers: readonly PeerInfo[]): PeerInfo
 }
 
 /** Finds the member a peer is; refuses one that is elsewhere, or a second one on a store. */
-function requirePlace(present: Present, peer: PeerInfo): PeerInfo | undefined {
+function requirePlace(present: CurrentConfig, peer: PeerInfo): PeerInfo | undefined {
   requireList(present, [peer]);
   const existing = findMember(present.members, peer);
   if (existing !== undefined && existing.storeId !== peer.storeId) {
@@ -122,15 +122,15 @@ function requirePlace(present: Present, peer: PeerInfo): PeerInfo | undefined {
 }
 
 /** The present configuration with some peers added, or in another role. */
-function merge(present: Present, what: string, peers: readonly PeerInfo[]): Wanted {
+function merge(present: CurrentConfig, what: string, peers: readonly PeerInfo[]): DesiredConfig {
   const replaced = new Set(peers.map((peer) => findMember(present.members, peer)?.peerId));
   return goal(what, [...present.members.filter(({ peerId }) => !replaced.has(peerId)), ...peers]);
 }
 
-function goal(what: string, peers: readonly PeerInfo[]): Wanted {
+function goal(what: string, peers: readonly PeerInfo[]): DesiredConfig {
   const voters = peers.filter(({ role }) => role === "voter");
   const learners = peers.filter(({ role }) => role === "learner");
-  return { what, voters, learners, handsOver: true };
+  return { what, voters, learners, transfersLeadership: true };
 }
 
 function refused({ groupId }: { readonly groupId: number }, why: string): RheaError {

@@ -20,7 +20,7 @@ export interface Goal {
   /** Makes voters of peers whatever they have of the log. */
   readonly withoutCatchUp: boolean;
   /** A leader that does not stay a voter first hands over to one that does. */
-  readonly handsOver: boolean;
+  readonly transfersLeadership: boolean;
 }
 
 export interface Position {
@@ -39,7 +39,7 @@ export type PlanStep =
   | { readonly kind: "propose"; readonly change: ConfChangeV2; readonly adds: PeerId | undefined }
   | { readonly kind: "catchUp"; readonly peers: readonly PeerId[] }
   /** Leadership should go to one of these, who finishes. */
-  | { readonly kind: "handOver"; readonly to: readonly PeerId[] }
+  | { readonly kind: "transferLeader"; readonly to: readonly PeerId[] }
   /** The joint configuration is left by itself. */
   | { readonly kind: "wait" };
 
@@ -52,7 +52,7 @@ export function planStep(goal: Goal, position: Position): PlanStep {
   if (isJoint(confState)) {
     if (confState.autoLeave) return { kind: "wait" };
     if (confState.voters.includes(self)) return { kind: "propose", change: LEAVE_JOINT, adds: undefined };
-    return { kind: "handOver", to: confState.voters };
+    return { kind: "transferLeader", to: confState.voters };
   }
   const wanted = [...goal.voters, ...goal.learners].map((peer) => findMember(members, peer) ?? peer);
   const isNew = (peer: PeerInfo): boolean => !members.some(({ peerId }) => peerId === peer.peerId);
@@ -99,14 +99,14 @@ function changeRoles(
   for (const peer of learners) if (!confState.learners.includes(peer.peerId)) add(peer, "addLearnerNode", "learner");
   const stays = new Set([...voters, ...learners].map(({ peerId }) => peerId));
   for (const peer of members) if (!stays.has(peer.peerId)) add(peer, "removeNode", peer.role);
-  if (changes.length === 0) return tellNews(goal, members);
+  if (changes.length === 0) return updateMetadata(goal, members);
   const leaves = confState.voters.includes(self) && !voters.some(({ peerId }) => peerId === self);
-  const transition = leaves && goal.handsOver ? "jointExplicit" : "auto";
+  const transition = leaves && goal.transfersLeadership ? "jointExplicit" : "auto";
   return { kind: "propose", change: changeOf(changes, named, transition), adds: undefined };
 }
 
 /** Addresses and priorities that the goal says and the members do not have. */
-function tellNews({ voters, learners }: Goal, members: readonly PeerInfo[]): PlanStep {
+function updateMetadata({ voters, learners }: Goal, members: readonly PeerInfo[]): PlanStep {
   for (const peer of [...voters, ...learners]) {
     const member = findMember(members, peer);
     if (member === undefined) continue;

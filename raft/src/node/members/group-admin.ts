@@ -4,11 +4,11 @@ import { FIRST_RESET_TERM, type RawNode } from "../../core/index.js";
 import type { Entry, Message, PeerId } from "../../core/types.js";
 import type { ChangeOptions, HostLimits, NodeStatus, PeerInfo, RaftHostOptions } from "../api.js";
 import { ConfChanges, type ChangeTarget } from "./conf-changes.js";
-import type { Present, Wanted } from "./conf-goals.js";
+import type { CurrentConfig, DesiredConfig } from "./conf-goals.js";
 import { GroupReset, type ResetTarget } from "./group-reset.js";
 import { pickSuccessor } from "../elections/leader-transfer.js";
 import { noSuccessor, notLeader, takesNoLeadership } from "../node-errors.js";
-import { cutOffError, judgeAfterReset } from "./reset-peers.js";
+import { divergedError, checkAfterReset } from "./reset-peers.js";
 import { Transfers } from "./transfers.js";
 
 export interface AdminGroup extends ChangeTarget, ResetTarget {
@@ -16,8 +16,13 @@ export interface AdminGroup extends ChangeTarget, ResetTarget {
     readonly options: RaftHostOptions;
     readonly limits: HostLimits;
     readonly tick: number;
-    readonly conditions: { mayGive(storeId: number): boolean; isLoading(storeId: number, groupId: number): boolean };
+    readonly conditions: {
+      mayTransferTo(storeId: number): boolean;
+      isLoading(storeId: number, groupId: number): boolean;
+    };
   };
+  readonly core: RawNode | undefined;
+  storeOf(peerId: PeerId): number;
   status(): NodeStatus;
 }
 
@@ -45,7 +50,7 @@ export class GroupAdmin {
   }
 
   /** Changes the members to what `wanted` makes of the present ones; resolves when they are that. */
-  async change(wanted: (present: Present) => Wanted, options: ChangeOptions = {}): Promise<void> {
+  async change(wanted: (present: CurrentConfig) => DesiredConfig, options: ChangeOptions = {}): Promise<void> {
     this.#requireLeader();
     const change = this.#changes.start(wanted, options);
     this.#group.wake();
@@ -65,7 +70,7 @@ export class GroupAdmin {
     const { groupId, members, host } = this.#group;
     if (target === undefined) throw noSuccessor(groupId);
     const { storeId = 0, role } = members.get(target) ?? {};
-    if (!host.conditions.mayGive(storeId) || host.conditions.isLoading(storeId, groupId))
+    if (!host.conditions.mayTransferTo(storeId) || host.conditions.isLoading(storeId, groupId))
       throw takesNoLeadership(groupId, target, storeId);
     if (role !== "voter") throw new RheaError("OPERATION_REFUSED", `group ${groupId}: peer ${target} is not a voter`);
     raw.transferLeader(target);
@@ -75,8 +80,13 @@ export class GroupAdmin {
     await transfer;
   }
 
-  /** The one that leadership was being handed to takes none. */
-  onTransferRefused(): void {
+  /** Aborts a leader transfer to a store that no longer accepts leadership, so that proposals resume. */
+  abortTransferTo(storeId: number): void {
+    const { core, peerId } = this.#group;
+    const transferee = core?.basicStatus().leadTransferee ?? 0;
+    if (transferee === 0 || this.#group.storeOf(transferee) !== storeId) return;
+    this.#group.wake();
+    core?.transferLeader(peerId);
     this.#transfers.fail("its process does not accept leadership");
   }
 
@@ -93,19 +103,19 @@ export class GroupAdmin {
   // --- what the group tells ---
 
   /** Whether a message may be taken in; "cutOff" comes with the error with which the peer has to stop. */
-  judge(
+  check(
     message: Message,
     core: RawNode | undefined,
-  ): { readonly kind: "fits" | "drop" } | { readonly kind: "cutOff"; readonly error: RheaError } {
+  ): { readonly kind: "accept" | "drop" } | { readonly kind: "diverged"; readonly error: RheaError } {
     const { groupId, log } = this.#group;
     if (message.term >= FIRST_RESET_TERM) {
       const committed = core?.basicStatus().commit ?? 0;
-      const verdict = judgeAfterReset(message, log, committed);
-      if (verdict === "drop") return DROP;
-      if (verdict === "cutOff") return { kind: "cutOff", error: cutOffError(groupId, committed, message.term) };
+      const decision = checkAfterReset(message, log, committed);
+      if (decision === "drop") return DROP;
+      if (decision === "diverged") return { kind: "diverged", error: divergedError(groupId, committed, message.term) };
     }
     const fork = core?.findFork(message) ?? 0;
-    return fork === 0 ? FITS : { kind: "cutOff", error: forkError(groupId, fork, message) };
+    return fork === 0 ? ACCEPT : { kind: "diverged", error: forkError(groupId, fork, message) };
   }
 
   onTick(): void {
@@ -166,7 +176,7 @@ export class GroupAdmin {
   }
 }
 
-const FITS = { kind: "fits" } as const;
+const ACCEPT = { kind: "accept" } as const;
 const DROP = { kind: "drop" } as const;
 
 function forkError(groupId: number, index: number, { from, term }: Message): RheaError {

@@ -4,13 +4,13 @@ import type { RawNode } from "../../core/index.js";
 import type { ConfState, PeerId } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { HostLimits, PeerInfo, RaftHostOptions } from "../api.js";
-import type { PeerPlace } from "../group-host.js";
+import type { PeerLocation } from "../group-host.js";
 import { changeBusy, hasLeader } from "../node-errors.js";
 import type { MemberList } from "./membership.js";
 import { checkReset, isConfiguration, resetRecords, withId } from "./reset-peers.js";
 
 /** Election timeouts after which a peer that is never still is given up. */
-const PATIENCE = 10;
+const MAX_ELECTION_TIMEOUTS = 10;
 
 /** What a reset needs of its group. */
 export interface ResetTarget {
@@ -21,9 +21,9 @@ export interface ResetTarget {
   readonly log: GroupLog;
   readonly host: { readonly options: RaftHostOptions; readonly limits: HostLimits };
   requireCore(): RawNode;
-  leaderHint(): PeerPlace;
+  leaderHint(): PeerLocation;
   /** Whether nothing is on its way to the disk and all that is committed is applied. */
-  isStill(): boolean;
+  isDrained(): boolean;
   /** Stops the core for good; nothing is received or sent until {@link ResetTarget.restart}. */
   halt(): void;
   /** Starts the core from what the log has now, unless the peer was stopped meanwhile. */
@@ -54,7 +54,7 @@ export class GroupReset {
     if (isConfiguration(members, confState, peers)) return;
     this.#isRunning = true;
     try {
-      await this.#waitForStillness();
+      await this.#waitUntilDrained();
       await this.#write(peers);
     } finally {
       this.#isRunning = false;
@@ -74,13 +74,13 @@ export class GroupReset {
   }
 
   /** A leader has an election timeout to show itself. */
-  async #waitForStillness(): Promise<void> {
+  async #waitUntilDrained(): Promise<void> {
     const { groupId, host } = this.#target;
     const { electionTicks, tickMs } = host.limits;
     for (let waited = 0; ; waited++) {
       this.#requireNoLeader();
-      if (waited >= electionTicks && this.#target.isStill()) return;
-      if (waited >= PATIENCE * electionTicks) {
+      if (waited >= electionTicks && this.#target.isDrained()) return;
+      if (waited >= MAX_ELECTION_TIMEOUTS * electionTicks) {
         const why = `it is still writing or applying after ${waited * tickMs} ms`;
         throw new RheaError("SERVER_BUSY", `group ${groupId}: cannot reset its peers: ${why}: retry later`, {
           details: { regionId: groupId, retryAfterMs: tickMs * electionTicks },

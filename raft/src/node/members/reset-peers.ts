@@ -12,7 +12,7 @@ import { requireList } from "./conf-goals.js";
 import { findMember } from "./conf-plan.js";
 
 /** A peer that is to take a configuration by force. */
-export interface ResetPlace {
+export interface ResetPeer {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly members: readonly PeerInfo[];
@@ -27,7 +27,7 @@ export function withId(members: readonly PeerInfo[], peer: PeerInfo): PeerInfo {
  * Checks a configuration that is to be taken by force.
  * @throws RheaError INVALID_ARGUMENT or OPERATION_REFUSED that says why it cannot be.
  */
-export function checkReset({ groupId, peerId, members }: ResetPlace, peers: readonly PeerInfo[]): void {
+export function checkReset({ groupId, peerId, members }: ResetPeer, peers: readonly PeerInfo[]): void {
   requireList({ groupId }, peers);
   const refuse = (why: string): RheaError =>
     new RheaError("OPERATION_REFUSED", `group ${groupId}: cannot reset its peers: ${why}`, {
@@ -119,29 +119,29 @@ function describeReset(members: readonly PeerInfo[], peers: readonly PeerInfo[])
  * committed; a peer of the old history may have committed what the reset left out, and must not.
  * "drop": it cannot be told from this message; the leader will say more.
  */
-export function judgeAfterReset(message: Message, log: GroupLog, committed: number): "fits" | "cutOff" | "drop" {
-  if (message.term < FIRST_RESET_TERM || (message.type !== "app" && message.type !== "snap")) return "fits";
+export function checkAfterReset(message: Message, log: GroupLog, committed: number): "accept" | "diverged" | "drop" {
+  if (message.term < FIRST_RESET_TERM || (message.type !== "app" && message.type !== "snap")) return "accept";
   const { truncatedIndex, truncatedTerm, lastIndex } = log;
-  if (generationOf(log.term(lastIndex)) === generationOf(message.term)) return "fits";
-  if (message.snapshot !== undefined) return message.snapshot.metadata.index > committed ? "fits" : "cutOff";
-  if (message.index > committed) return "fits";
+  if (generationOf(log.term(lastIndex)) === generationOf(message.term)) return "accept";
+  if (message.snapshot !== undefined) return message.snapshot.metadata.index > committed ? "accept" : "diverged";
+  if (message.index > committed) return "accept";
   if (committed > lastIndex) return "drop";
-  const judge = (index: number, term: number): "fits" | "cutOff" | "drop" => {
-    if (index >= truncatedIndex) return log.term(index) === term ? "fits" : "cutOff";
-    return term > truncatedTerm ? "cutOff" : "drop";
+  const check = (index: number, term: number): "accept" | "diverged" | "drop" => {
+    if (index >= truncatedIndex) return log.term(index) === term ? "accept" : "diverged";
+    return term > truncatedTerm ? "diverged" : "drop";
   };
-  let verdict = judge(message.index, message.logTerm);
+  let decision = check(message.index, message.logTerm);
   let last = message.index;
   for (const entry of message.entries) {
-    if (verdict !== "fits" || entry.index > committed) break;
-    verdict = judge(entry.index, entry.term);
+    if (decision !== "accept" || entry.index > committed) break;
+    decision = check(entry.index, entry.term);
     last = entry.index;
   }
-  return verdict === "fits" && last < committed ? "drop" : verdict;
+  return decision === "accept" && last < committed ? "drop" : decision;
 }
 
 /** The error with which a peer of the old history stops. */
-export function cutOffError(groupId: number, committed: number, term: number): RheaError {
+export function divergedError(groupId: number, committed: number, term: number): RheaError {
   const what = `group ${groupId} was reset by force (term ${term}) at a peer that lacked entries committed here (up to ${committed})`;
   return new RheaError("STALE_IDENTITY", `${what}: this peer's state is not the group's: remove it and add a new one`, {
     details: { regionId: groupId },

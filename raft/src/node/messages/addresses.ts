@@ -1,12 +1,12 @@
 /** Where other processes are: what the embedder's directory says, else what the members of a group are known by, else what they said themselves. */
-import type { IdentityBook } from "../../transport/handshake.js";
+import type { Handshaker } from "../../transport/handshake.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "../members/membership.js";
 
 /** Makes the lookup of a host: `host:port` of a store's raft server, undefined if nobody knows. Asked at every (re)connect, not per message. */
-export function addressBook(
+export function addressResolver(
   options: RaftHostOptions,
-  identities: IdentityBook,
+  identities: Handshaker,
   groups: () => Iterable<{ readonly members: MemberList }>,
 ): (storeId: number) => string | undefined {
   const amongMembers = (storeId: number): string | undefined => {

@@ -25,19 +25,19 @@ interface Contact {
 /** Knows where peers are: by their own messages, else by the membership. */
 export class Contacts {
   readonly #members: MemberList;
-  readonly #quiet: Digests;
+  readonly #digests: Digests;
   readonly #time: HostTime;
   readonly #byPeer = new Map<PeerId, Contact>();
   readonly #sinceMs: number;
 
-  constructor(members: MemberList, quiet: Digests, time: HostTime) {
+  constructor(members: MemberList, digests: Digests, time: HostTime) {
     this.#members = members;
-    this.#quiet = quiet;
+    this.#digests = digests;
     this.#time = time;
     this.#sinceMs = time.nowMs;
   }
 
-  hear(peerId: PeerId, storeId: number, nowMs: number): void {
+  record(peerId: PeerId, storeId: number, nowMs: number): void {
     const contact = this.#byPeer.get(peerId);
     if (contact === undefined) this.#byPeer.set(peerId, { storeId, heardMs: nowMs });
     else {
@@ -53,8 +53,8 @@ export class Contacts {
   /** Monotonic ms of the last message, or of the last digest that spoke for the peer; -Infinity if there was none. */
   heardMs(peerId: PeerId): number {
     const { tick, nowMs, limits } = this.#time;
-    const restingMs = nowMs - (tick - this.#quiet.heardTick(peerId)) * limits.tickMs;
-    return Math.max(this.#byPeer.get(peerId)?.heardMs ?? -Infinity, restingMs);
+    const digestMs = nowMs - (tick - this.#digests.heardTick(peerId)) * limits.tickMs;
+    return Math.max(this.#byPeer.get(peerId)?.heardMs ?? -Infinity, digestMs);
   }
 
   /** Whether a peer was silent for `ms`. One that nobody here has heard of yet may still come: its silence began with this process. */
@@ -63,7 +63,7 @@ export class Contacts {
   }
 
   /** Keeps what digests have said, as the group's rest ends. */
-  endRest(): void {
+  onUnquiesce(): void {
     for (const [peerId, contact] of this.#byPeer) contact.heardMs = this.heardMs(peerId);
   }
 

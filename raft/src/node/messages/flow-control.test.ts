@@ -1,6 +1,6 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { RaftMethods } from "@rhea/proto";
-import { TestWorld, type TestStore } from "../testing/test-store.js";
+import { TestCluster, type TestStore } from "../testing/test-store.js";
 
 const KIB = 1024;
 const WINDOW = 64 * KIB;
@@ -10,25 +10,25 @@ const LIMITS = { maxInflightBytes: WINDOW, maxMessageBytes: 8 * KIB };
 const VALUE_BYTES = 4 * KIB;
 
 describe("raft host: flow control", () => {
-  let world: TestWorld;
+  let cluster: TestCluster;
   /** Bytes that the first store has sent to the third. */
   let sentBytes: number;
 
   beforeEach(() => {
-    world = new TestWorld();
+    cluster = new TestCluster();
     sentBytes = 0;
-    world.net.sim.intercept = (path, from, to, bytes) => {
+    cluster.net.sim.intercept = (path, from, to, bytes) => {
       if (path === RaftMethods.Messages.path && from === "store-1" && to === "store-3") sentBytes += bytes.length;
       return bytes;
     };
   });
 
-  afterEach(() => world.assertNoFatal());
+  afterEach(() => cluster.assertNoFatal());
 
   /** Starts three stores of which the first leads all groups. */
   async function start(groups: readonly number[]): Promise<void> {
-    await world.start(3, groups, LIMITS);
-    await world.moveLeaders(groups, world.store(1));
+    await cluster.start(3, groups, LIMITS);
+    await cluster.moveLeaders(groups, cluster.store(1));
   }
 
   const hasAll = (store: TestStore, groups: readonly number[], count: number): boolean =>
@@ -40,11 +40,11 @@ describe("raft host: flow control", () => {
     for (const groupId of groups) {
       for (let i = 0; i < count; i++) {
         const data = Buffer.alloc(VALUE_BYTES, `${groupId} ${i} `);
-        world.store(1).node(groupId).apply({ data });
+        cluster.store(1).node(groupId).apply({ data });
       }
     }
-    const written = [world.store(1), world.store(2)];
-    await world.time.until("written", () => written.every((store) => hasAll(store, groups, count)));
+    const written = [cluster.store(1), cluster.store(2)];
+    await cluster.time.until("written", () => written.every((store) => hasAll(store, groups, count)));
     return count;
   }
 
@@ -55,26 +55,26 @@ describe("raft host: flow control", () => {
   for (const { what, groups, bytes } of cases) {
     it(`sends a store that comes back what it lacks of ${what} once, though it is more than the outbox takes`, async () => {
       await start(groups);
-      world.store(3).kill();
+      cluster.store(3).kill();
       const count = await write(groups, bytes);
       sentBytes = 0;
-      await world.store(3).open(LIMITS);
-      await world.time.until("it has caught up", () => hasAll(world.store(3), groups, count));
+      await cluster.store(3).open(LIMITS);
+      await cluster.time.until("it has caught up", () => hasAll(cluster.store(3), groups, count));
       const lacked = groups.length * count * VALUE_BYTES;
       ok(lacked >= 3 * OUTBOX);
       ok(sentBytes >= lacked && sentBytes < 1.1 * lacked, `${sentBytes} bytes were sent for ${lacked}`);
-      for (const groupId of groups) deepEqual(world.store(3).machine(groupId).eventsOf("snapshot"), []);
+      for (const groupId of groups) deepEqual(cluster.store(3).machine(groupId).eventsOf("snapshot"), []);
     });
 
     it(`bounds what it has of ${what} on its way to a store whose disk does not answer`, async () => {
       await start(groups);
-      const release = world.store(3).holdSyncs("log");
+      const release = cluster.store(3).holdSyncs("log");
       sentBytes = 0;
       const count = await write(groups, bytes);
-      await world.time.advance(3_000);
+      await cluster.time.advance(3_000);
       ok(sentBytes < 6 * WINDOW, `${sentBytes} bytes were sent`);
       release();
-      await world.time.until("it has caught up", () => hasAll(world.store(3), groups, count));
+      await cluster.time.until("it has caught up", () => hasAll(cluster.store(3), groups, count));
       const written = groups.length * count * VALUE_BYTES;
       ok(sentBytes < 1.2 * written, `${sentBytes} bytes were sent for ${written}`);
     });

@@ -2,7 +2,7 @@
 import type { RheaError, TimerHandle } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
-import type { IdentityBook } from "../../transport/handshake.js";
+import type { Handshaker } from "../../transport/handshake.js";
 import type { Outbox } from "../../transport/outbox.js";
 import { PeerLink } from "../../transport/peer-link.js";
 import type { LinkStats, RaftHostOptions } from "../api.js";
@@ -21,7 +21,7 @@ export interface LinksOptions {
   readonly host: RaftHostOptions;
   /** Of one group to one follower. */
   readonly maxInflightBytes: number;
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   /** Where a store is reached. */
   readonly resolve: (storeId: number) => string | undefined;
   /** Asks for a turn, which ends with {@link Links.flush}. */
@@ -42,7 +42,7 @@ export class Links {
   readonly #options: LinksOptions;
   readonly #links = new Map<number, PeerLink>();
   readonly #touched = new Set<PeerLink>();
-  readonly #awaitingBeat = new Set<PeerLink>();
+  readonly #awaitingHeartbeat = new Set<PeerLink>();
   readonly #flushTimers = new Map<PeerLink, TimerHandle>();
   #messagesSent = 0;
   #condition: ProcessConditionInit | undefined;
@@ -69,7 +69,7 @@ export class Links {
   /** The same for what may wait: it leaves with whatever goes to that store next, at the latest after {@link onBeat}. */
   laterOutboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
-    this.#awaitingBeat.add(link);
+    this.#awaitingHeartbeat.add(link);
     return link.outbox;
   }
 
@@ -85,9 +85,9 @@ export class Links {
     return link.outbox;
   }
 
-  onBeat(): void {
-    for (const link of this.#awaitingBeat) this.#touched.add(link);
-    this.#awaitingBeat.clear();
+  onHeartbeatTick(): void {
+    for (const link of this.#awaitingHeartbeat) this.#touched.add(link);
+    this.#awaitingHeartbeat.clear();
   }
 
   get needsFlush(): boolean {
@@ -106,7 +106,7 @@ export class Links {
   }
 
   /** Tells all stores what this process can take on, also those that are met later. */
-  tell(condition: ProcessConditionInit): void {
+  broadcastCondition(condition: ProcessConditionInit): void {
     this.#condition = condition;
     for (const link of this.#links.values()) {
       link.outbox.setCondition(condition);
@@ -125,7 +125,7 @@ export class Links {
   }
 
   /** Says no more to a store than that this process is there, so that a connection comes about. */
-  greet(storeId: number): void {
+  ping(storeId: number): void {
     this.outboxOf(storeId).setDigest(NO_GROUPS, []);
   }
 

@@ -1,7 +1,7 @@
 import { deepEqual, ifError } from "node:assert/strict";
 import { TestDisk } from "@rhea/testkit";
 import { LifeBook, witnessSets } from "../../identity/incarnation-registry.js";
-import { LogNews } from "./log-position-gossip.js";
+import { LogPositionGossip } from "./log-position-gossip.js";
 
 describe("the witnesses of a disk", () => {
   it("are noted for the groups that run while others wait, and the older ones are kept until all run", async () => {
@@ -9,13 +9,13 @@ describe("the witnesses of a disk", () => {
     const open = () => LifeBook.open({ disk, directory: "log", onFailed: ifError });
     const members = { all: [1, 2, 3, 4].map((storeId) => ({ storeId })) };
     let incarnation = 0;
-    async function runBeside(storeId: number, start: { hasBegun: boolean; isSettled: boolean }) {
+    async function runBeside(storeId: number, start: { hasStarted: boolean; isSettled: boolean }) {
       const lives = await open();
-      new LogNews({
+      new LogPositionGossip({
         admission: { authority: "pd", lives, isPdAway: () => true },
         storeId: 1,
         tickMs: 1_000,
-        links: { greet: () => undefined, isUp: (id) => id === storeId },
+        links: { ping: () => undefined, isUp: (id) => id === storeId },
         groups: () => [{ members }],
         durableFrame: () => 1,
       }).onTick(1, start);
@@ -23,9 +23,9 @@ describe("the witnesses of a disk", () => {
       await lives.whenDurable(storeId);
       return witnessSets((await open()).doubt);
     }
-    deepEqual(await runBeside(2, { hasBegun: true, isSettled: true }), [[2]]);
-    deepEqual(await runBeside(4, { hasBegun: false, isSettled: false }), [[2]]);
-    deepEqual(await runBeside(3, { hasBegun: true, isSettled: false }), [[2], [3]]);
-    deepEqual(await runBeside(4, { hasBegun: true, isSettled: true }), [[4]]);
+    deepEqual(await runBeside(2, { hasStarted: true, isSettled: true }), [[2]]);
+    deepEqual(await runBeside(4, { hasStarted: false, isSettled: false }), [[2]]);
+    deepEqual(await runBeside(3, { hasStarted: true, isSettled: false }), [[2], [3]]);
+    deepEqual(await runBeside(4, { hasStarted: true, isSettled: true }), [[4]]);
   });
 });

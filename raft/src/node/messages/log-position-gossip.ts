@@ -7,42 +7,42 @@ import type { AdmissionSettings } from "../host-api.js";
 import type { Links } from "./links.js";
 
 const INTERVAL_MS = 3_000;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** What this needs of its host. */
-export interface LogNewsOptions {
+export interface LogPositionGossipOptions {
   /** Undefined: nobody remembers anything for good. */
   readonly admission: AdmissionSettings | undefined;
   readonly storeId: number;
   readonly tickMs: number;
-  readonly links: Pick<Links, "greet" | "isUp">;
+  readonly links: Pick<Links, "ping" | "isUp">;
   readonly groups: () => Iterable<{ readonly members: { readonly all: readonly { readonly storeId: number }[] } }>;
   readonly durableFrame: () => number | undefined;
 }
 
 /** Tells all members' stores how far this log is durable, and writes down what they said of theirs. */
-export class LogNews {
-  readonly #options: LogNewsOptions;
-  #toldFrame: number | undefined;
+export class LogPositionGossip {
+  readonly #options: LogPositionGossipOptions;
+  #sentFrame: number | undefined;
   /** The stores that were connected at the last look; undefined: PD was. */
   #reached: readonly number[] | undefined = [];
 
-  constructor(options: LogNewsOptions) {
+  constructor(options: LogPositionGossipOptions) {
     this.#options = options;
   }
 
   /** After each tick. */
-  onTick(tick: number, start: { readonly hasBegun: boolean; readonly isSettled: boolean }): void {
+  onTick(tick: number, start: { readonly hasStarted: boolean; readonly isSettled: boolean }): void {
     const { admission, tickMs } = this.#options;
     if (admission === undefined) return;
-    if (tick % Math.ceil(LOOK_MS / tickMs) === 0) {
-      const { hasBegun, isSettled } = start;
+    if (tick % Math.ceil(POLL_MS / tickMs) === 0) {
+      const { hasStarted, isSettled } = start;
       if (isSettled) admission.lives.endDoubt();
-      if (isSettled || hasBegun) this.#noteWitnesses(admission);
+      if (isSettled || hasStarted) this.#noteWitnesses(admission);
     }
     if (tick % Math.ceil(INTERVAL_MS / tickMs) !== 0) return;
     admission.lives.keepLogs();
-    this.#tell();
+    this.#broadcast();
   }
 
   /** While PD is away, the disk says who hears of its log: so an image of it knows whose word counts. */
@@ -56,19 +56,19 @@ export class LogNews {
     const others = this.#otherStores();
     const before = this.#reached ?? others;
     this.#reached = others.filter((id) => links.isUp(id));
-    for (const id of others) if (!links.isUp(id)) links.greet(id);
+    for (const id of others) if (!links.isUp(id)) links.ping(id);
     // One look is not enough to drop a store: a site that loses power does not go down in one moment.
     const witnesses = others.filter((id) => links.isUp(id) || before.includes(id));
     if (witnesses.length > 0) lives.noteWitnesses(witnesses);
   }
 
-  #tell(): void {
+  #broadcast(): void {
     const { links, durableFrame } = this.#options;
     const frame = durableFrame();
-    if (frame === this.#toldFrame) return;
-    this.#toldFrame = frame;
+    if (frame === this.#sentFrame) return;
+    this.#sentFrame = frame;
     // Whatever is said to a store says it.
-    for (const storeId of this.#otherStores()) links.greet(storeId);
+    for (const storeId of this.#otherStores()) links.ping(storeId);
   }
 
   #otherStores(): number[] {

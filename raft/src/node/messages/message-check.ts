@@ -9,7 +9,7 @@ const MAX_ELECTIONS = 2 ** 31;
 const GENERATION = 2 ** 32;
 
 /** Types of the wire whose sender may be named by another peer, which passes them on: `prop`, `transferLeader` and `readIndex`. */
-const PASSED_ON = new Set([2, 13, 15]);
+const FORWARDED_TYPES = new Set([2, 13, 15]);
 
 /** Throws RangeError for a group or term that cannot be. */
 export function requirePossible({ groupId, term }: RaftMessage | HeartbeatItem | HeartbeatAckItem): void {
@@ -21,5 +21,5 @@ export function requirePossible({ groupId, term }: RaftMessage | HeartbeatItem |
 /** Whether a message comes from the store on which the group's membership has its sender; true where the membership does not know that peer. */
 export function isFromItsStore(group: Group, fromStore: number, wire: RaftMessage | HeartbeatItem | HeartbeatAckItem) {
   const known = group.members.get(wire.fromPeer)?.storeId ?? 0;
-  return known === 0 || known === fromStore || ("type" in wire && PASSED_ON.has(wire.type));
+  return known === 0 || known === fromStore || ("type" in wire && FORWARDED_TYPES.has(wire.type));
 }

@@ -8,7 +8,7 @@ import type { InstalledSnapshot } from "../apply.js";
 import type { Group } from "../group.js";
 import { mayBeCreated } from "../lifecycle.js";
 import { isFromItsStore, requirePossible } from "./message-check.js";
-import type { QuietGroups } from "../quiesce/quiescer.js";
+import type { Quiescer } from "../quiesce/quiescer.js";
 import {
   ackFromWire,
   descriptionFromWire,
@@ -18,10 +18,10 @@ import {
 } from "./message-codec.js";
 
 /** What receiving needs of its host. */
-export interface ReceivingOptions {
+export interface MessageRouterOptions {
   readonly host: RaftHostOptions;
   readonly groups: ReadonlyMap<number, Group>;
-  readonly quiet: QuietGroups;
+  readonly quiescer: Quiescer;
   readonly floors: VoteFloors;
   readonly isRunning: () => boolean;
   /** Hears what a store can take on. */
@@ -30,12 +30,12 @@ export interface ReceivingOptions {
 }
 
 /** Hands messages to groups. Whatever it throws is fatal to the host. */
-export class Receiving {
-  readonly #options: ReceivingOptions;
+export class MessageRouter {
+  readonly #options: MessageRouterOptions;
   readonly #logger: Logger;
   #messages = 0;
 
-  constructor(options: ReceivingOptions) {
+  constructor(options: MessageRouterOptions) {
     this.#options = options;
     this.#logger = seldomLogger(options.host.logger, options.host.clock);
   }
@@ -56,7 +56,7 @@ export class Receiving {
   }
 
   /** Says why a snapshot is not wanted, before any of it is sent. */
-  judgeSnapshot(fromStore: number, header: RaftMessage): RheaError | undefined {
+  checkSnapshot(fromStore: number, header: RaftMessage): RheaError | undefined {
     const { groupId, toPeer } = header;
     const group = this.#options.isRunning() ? this.#groupFor(fromStore, header) : undefined;
     if (group?.peerId !== toPeer) return new RheaError("NOT_FOUND", `group ${groupId} has no peer ${toPeer} here`);
@@ -87,30 +87,30 @@ export class Receiving {
   }
 
   #takeItems(fromStore: number, incarnation: number, batch: RaftBatch): void {
-    const { quiet, floors } = this.#options;
+    const { quiescer, floors } = this.#options;
     const { condition, heartbeat, heartbeatAck, acks, messages } = batch;
     if (condition !== null) this.#options.onCondition(fromStore, incarnation, condition);
-    if (heartbeat !== null && quiet.beginHeartbeat(fromStore, incarnation, heartbeat)) {
+    if (heartbeat !== null && quiescer.beginHeartbeat(fromStore, incarnation, heartbeat)) {
       for (const item of heartbeat.items) {
         const group = this.#groupFor(fromStore, item);
         const message = heartbeatFromWire(item);
-        if (group === undefined || floors.shuns(item.groupId, message)) continue;
+        if (group === undefined || floors.mustDrop(item.groupId, message)) continue;
         group.receiveHeartbeat(fromStore, message, item.truncatedIndex);
-        quiet.onItem(fromStore, incarnation, group, item);
+        quiescer.onItem(fromStore, incarnation, group, item);
       }
-      quiet.endHeartbeat(fromStore, heartbeat);
+      quiescer.endHeartbeat(fromStore, heartbeat);
     }
     for (const item of acks) {
       const group = this.#known(fromStore, item);
-      if (group === undefined || quiet.onAnswer(fromStore, incarnation, group, item)) continue;
+      if (group === undefined || quiescer.onHeartbeatAck(fromStore, incarnation, group, item)) continue;
       group.receive(fromStore, ackFromWire(item));
     }
-    if (heartbeatAck !== null) quiet.onDigestAnswer(fromStore, incarnation, heartbeatAck);
+    if (heartbeatAck !== null) quiescer.onDigestAck(fromStore, incarnation, heartbeatAck);
     for (const wire of messages) {
       this.#messages++;
       const group = this.#groupFor(fromStore, wire);
       const message = group === undefined ? undefined : messageFromWire(wire);
-      if (message === undefined || message.type === "snap" || floors.shuns(wire.groupId, message)) continue;
+      if (message === undefined || message.type === "snap" || floors.mustDrop(wire.groupId, message)) continue;
       group?.receive(fromStore, message);
     }
   }
@@ -142,8 +142,8 @@ export class Receiving {
     return undefined;
   }
 
-  #describe(fromStore: number, wire: RaftMessage | HeartbeatItem, tell: (message: UnknownPeerMessage) => void): void {
+  #describe(fromStore: number, wire: RaftMessage | HeartbeatItem, notify: (message: UnknownPeerMessage) => void): void {
     const { groupId, toPeer, fromPeer, term } = wire;
-    tell({ ...descriptionFromWire(wire), groupId, toPeer, fromPeer, fromStore, term });
+    notify({ ...descriptionFromWire(wire), groupId, toPeer, fromPeer, fromStore, term });
   }
 }

@@ -19,15 +19,15 @@ export interface Sender {
   /** Where its log begins; travels with heartbeats. */
   readonly truncatedIndex: number;
   /** On a leader's heartbeat: the group may rest. */
-  readonly offersRest: boolean;
+  readonly offersQuiesce: boolean;
   /** On the answer to a heartbeat: the commit index at which the group rests here from now on, or 0. */
-  readonly restsAt: number;
+  readonly quiescedAt: number;
 }
 
 /** Queues a message; `description` goes with initial ones. False when the outbox is full: the message is lost. */
 export function post(
   outbox: Outbox,
-  { groupId, truncatedIndex, offersRest, restsAt }: Sender,
+  { groupId, truncatedIndex, offersQuiesce, quiescedAt }: Sender,
   message: Message,
   description: GroupDescription | undefined,
 ): boolean {
@@ -41,14 +41,14 @@ export function post(
       commit,
       readSeq: decodeReadSequence(message.context),
       truncatedIndex,
-      quiet: offersRest,
+      quiet: offersQuiesce,
     };
     outbox.addHeartbeat(description === undefined ? item : { ...item, ...description, initial: true });
     return true;
   }
   if (type === "heartbeatResp") {
     const readSeq = decodeReadSequence(message.context);
-    outbox.addAck({ groupId, fromPeer, toPeer, term, readSeq, quietCommit: restsAt });
+    outbox.addAck({ groupId, fromPeer, toPeer, term, readSeq, quietCommit: quiescedAt });
     return true;
   }
   const wire = messageToWire(groupId, message, description);
@@ -57,7 +57,10 @@ export function post(
 }
 
 /** Says whether a message may find nobody there, so that it must say what the group is. */
-export function mayFindNobody({ type, commit, to }: Message, contacts: { hasHeard(peerId: PeerId): boolean }): boolean {
+export function isInitialMessage(
+  { type, commit, to }: Message,
+  contacts: { hasHeard(peerId: PeerId): boolean },
+): boolean {
   switch (type) {
     case "vote":
     case "preVote":

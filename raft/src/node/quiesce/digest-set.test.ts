@@ -1,8 +1,8 @@
 import { deepEqual, equal, notDeepEqual } from "node:assert/strict";
 import { createRandom } from "@rhea/testkit";
-import { RestSet, type RestTerms } from "./digest-set.js";
+import { DigestSet, type QuiescePoint } from "./digest-set.js";
 
-const terms = (groupId: number, change: Partial<RestTerms> = {}): RestTerms => ({
+const terms = (groupId: number, change: Partial<QuiescePoint> = {}): QuiescePoint => ({
   groupId,
   leader: 10 * groupId + 1,
   follower: 10 * groupId + 2,
@@ -12,7 +12,7 @@ const terms = (groupId: number, change: Partial<RestTerms> = {}): RestTerms => (
 });
 
 /** The buckets found different. */
-function differing(mine: RestSet<RestTerms>, theirs: RestSet<RestTerms>): number[] {
+function differing(mine: DigestSet<QuiescePoint>, theirs: DigestSet<QuiescePoint>): number[] {
   const found: number[] = [];
   mine.compare(theirs.digest(), (bucket, isSame) => {
     if (!isSame) found.push(bucket);
@@ -24,8 +24,8 @@ describe("sets of resting groups", () => {
   it("are the same whatever the order in which they came to be, also after entries came and went", () => {
     const seed = Number(process.env["SEED"] ?? 7);
     const rng = createRandom(seed);
-    const mine = new RestSet<RestTerms>();
-    const theirs = new RestSet<RestTerms>();
+    const mine = new DigestSet<QuiescePoint>();
+    const theirs = new DigestSet<QuiescePoint>();
     const ids = Array.from({ length: 500 }, (_, i) => i + 1);
     for (const id of ids) mine.add(terms(id));
     for (let i = 0; i < 2_000; i++) {
@@ -41,9 +41,9 @@ describe("sets of resting groups", () => {
   });
 
   it("differ in the bucket of a group about which any number is not the same", () => {
-    const mine = new RestSet<RestTerms>();
+    const mine = new DigestSet<QuiescePoint>();
     for (let id = 1; id <= 200; id++) mine.add(terms(id));
-    const changes: Partial<RestTerms>[] = [
+    const changes: Partial<QuiescePoint>[] = [
       { term: 6 },
       { commit: 101 },
       { commit: 100 + 2 ** 40 },
@@ -52,7 +52,7 @@ describe("sets of resting groups", () => {
       { term: 100, commit: 5 },
     ];
     for (const change of changes) {
-      const theirs = new RestSet<RestTerms>();
+      const theirs = new DigestSet<QuiescePoint>();
       for (let id = 1; id <= 200; id++) theirs.add(terms(id, id === 70 ? change : {}));
       deepEqual(differing(mine, theirs), [70 % 64], JSON.stringify(change));
       notDeepEqual(mine.digest(), theirs.digest());
@@ -60,8 +60,8 @@ describe("sets of resting groups", () => {
   });
 
   it("differ where one side has a bucket that is empty on the other, either way round", () => {
-    const mine = new RestSet<RestTerms>();
-    const theirs = new RestSet<RestTerms>();
+    const mine = new DigestSet<QuiescePoint>();
+    const theirs = new DigestSet<QuiescePoint>();
     mine.add(terms(3));
     theirs.add(terms(3));
     mine.add(terms(4));
@@ -70,7 +70,7 @@ describe("sets of resting groups", () => {
   });
 
   it("take a digest that is none for different", () => {
-    const mine = new RestSet<RestTerms>();
+    const mine = new DigestSet<QuiescePoint>();
     mine.add(terms(3));
     const found: [number, boolean][] = [];
     const digest = Buffer.concat([Buffer.alloc(9, 255), mine.digest(), mine.digest(), Buffer.from("rest")]);

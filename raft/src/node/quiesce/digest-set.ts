@@ -6,7 +6,7 @@ export const BUCKETS = 64;
 const ENTRY_BYTES = 9;
 
 /** What both sides must agree on about one resting group. */
-export interface RestTerms {
+export interface QuiescePoint {
   readonly groupId: number;
   readonly leader: PeerId;
   readonly follower: PeerId;
@@ -15,7 +15,7 @@ export interface RestTerms {
 }
 
 /** Entries by group id. */
-export class RestSet<E extends RestTerms> {
+export class DigestSet<E extends QuiescePoint> {
   readonly #buckets: readonly Map<number, E>[] = Array.from({ length: BUCKETS }, () => new Map<number, E>());
   /** Two hashes per bucket: the exclusive-or over its entries. */
   readonly #hashes = new Uint32Array(2 * BUCKETS);
@@ -77,21 +77,21 @@ export class RestSet<E extends RestTerms> {
   }
 
   /** Compares with another set's digest and tells for each bucket that is not empty on both sides whether it is the same. */
-  compare(digest: Uint8Array, tell: (bucket: number, isSame: boolean) => void): void {
+  compare(digest: Uint8Array, visit: (bucket: number, isSame: boolean) => void): void {
     const view = new DataView(digest.buffer, digest.byteOffset, digest.byteLength);
-    const told = new Uint8Array(BUCKETS);
+    const seen = new Uint8Array(BUCKETS);
     for (let at = 0; at + ENTRY_BYTES <= view.byteLength; at += ENTRY_BYTES) {
       const bucket = view.getUint8(at);
-      if (bucket >= BUCKETS || told[bucket] === 1) continue;
-      told[bucket] = 1;
+      if (bucket >= BUCKETS || seen[bucket] === 1) continue;
+      seen[bucket] = 1;
       const isSame =
         !this.isEmptyBucket(bucket) &&
         view.getUint32(at + 1, true) === this.#hashes[2 * bucket] &&
         view.getUint32(at + 5, true) === this.#hashes[2 * bucket + 1];
-      tell(bucket, isSame);
+      visit(bucket, isSame);
     }
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      if (told[bucket] === 0 && !this.isEmptyBucket(bucket)) tell(bucket, false);
+      if (seen[bucket] === 0 && !this.isEmptyBucket(bucket)) visit(bucket, false);
     }
   }
 
@@ -99,22 +99,22 @@ export class RestSet<E extends RestTerms> {
     return this.#buckets[bucket] as Map<number, E>;
   }
 
-  #mix(bucket: number, entry: RestTerms): void {
-    for (const lane of [0, 1] as const) {
-      const at = 2 * bucket + lane;
-      this.#hashes[at] = (this.#hashes[at] ?? 0) ^ hashOf(entry, lane);
+  #mix(bucket: number, entry: QuiescePoint): void {
+    for (const hashIndex of [0, 1] as const) {
+      const at = 2 * bucket + hashIndex;
+      this.#hashes[at] = (this.#hashes[at] ?? 0) ^ hashOf(entry, hashIndex);
     }
   }
 }
 
 /** An entry that knows its group, and since when that rests. `G`: the host's group, which is only kept and handed back. */
-export interface RestingEntry<G> extends RestTerms {
+export interface QuiescedEntry<G> extends QuiescePoint {
   readonly group: G;
   readonly sinceTick: number;
 }
 
 /** A set that also knows when each bucket was last found to be the same on the other side. */
-export class RenewedSet<G, E extends RestingEntry<G>> extends RestSet<E> {
+export class RenewableSet<G, E extends QuiescedEntry<G>> extends DigestSet<E> {
   readonly #renewed = new Float64Array(BUCKETS);
 
   override add(entry: E): void {
@@ -153,24 +153,24 @@ function bucketOf(groupId: number): number {
   return groupId % BUCKETS;
 }
 
-function hashOf({ groupId, leader, follower, term, commit }: RestTerms, lane: 0 | 1): number {
-  let hash = lane === 0 ? 0x9e3779b9 : 0x85ebca77;
-  hash = mixed(hash, groupId, lane);
-  hash = mixed(hash, leader, lane);
-  hash = mixed(hash, follower, lane);
-  hash = mixed(hash, term, lane);
-  return mixed(hash, commit, lane) >>> 0;
+function hashOf({ groupId, leader, follower, term, commit }: QuiescePoint, hashIndex: 0 | 1): number {
+  let hash = hashIndex === 0 ? 0x9e3779b9 : 0x85ebca77;
+  hash = mixed(hash, groupId, hashIndex);
+  hash = mixed(hash, leader, hashIndex);
+  hash = mixed(hash, follower, hashIndex);
+  hash = mixed(hash, term, hashIndex);
+  return mixed(hash, commit, hashIndex) >>> 0;
 }
 
 /** Mixes a whole number of up to 53 bits in, as MurmurHash3's finalizer does; the lanes differ in their multipliers. */
-function mixed(seed: number, value: number, lane: 0 | 1): number {
-  return stirred(stirred(seed ^ (value >>> 0), lane) ^ Math.floor(value / 2 ** 32), lane);
+function mixed(seed: number, value: number, hashIndex: 0 | 1): number {
+  return avalanche(avalanche(seed ^ (value >>> 0), hashIndex) ^ Math.floor(value / 2 ** 32), hashIndex);
 }
 
-function stirred(value: number, lane: 0 | 1): number {
+function avalanche(value: number, hashIndex: 0 | 1): number {
   let hash = value ^ (value >>> 16);
-  hash = Math.imul(hash, lane === 0 ? 0x85ebca6b : 0x7feb352d);
-  hash ^= hash >>> (lane === 0 ? 13 : 15);
-  hash = Math.imul(hash, lane === 0 ? 0xc2b2ae35 : 0x846ca68b);
+  hash = Math.imul(hash, hashIndex === 0 ? 0x85ebca6b : 0x7feb352d);
+  hash ^= hash >>> (hashIndex === 0 ? 13 : 15);
+  hash = Math.imul(hash, hashIndex === 0 ? 0xc2b2ae35 : 0x846ca68b);
   return hash ^ (hash >>> 16);
 }

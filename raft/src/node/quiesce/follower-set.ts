@@ -1,9 +1,9 @@
 /** The follower's side of resting: of the groups followed here, those that rest under a leader on one store. */
-import { RenewedSet, type RestingEntry } from "./digest-set.js";
+import { RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
 /** One group that rests here, or that its leader still believes to rest here. */
-export interface FollowedEntry<G> extends RestingEntry<G> {
-  isResting: boolean;
+export interface FollowerEntry<G> extends QuiescedEntry<G> {
+  isQuiesced: boolean;
 }
 
 /** What comparing with a leader's digest found. */
@@ -14,11 +14,11 @@ export interface Comparison<G> {
 }
 
 /** Groups that rest under leaders on one store. */
-export class FollowedSet<G> {
+export class FollowerSet<G> {
   readonly storeId: number;
   /** The life of the store that leads them. */
   readonly incarnation: number;
-  readonly entries = new RenewedSet<G, FollowedEntry<G>>();
+  readonly entries = new RenewableSet<G, FollowerEntry<G>>();
   /** Entries that do not rest any more and whose leader does not know it yet. */
   readonly #left = new Set<number>();
 
@@ -31,7 +31,7 @@ export class FollowedSet<G> {
     return [...this.#left];
   }
 
-  add(entry: FollowedEntry<G>): void {
+  add(entry: FollowerEntry<G>): void {
     this.#left.delete(entry.groupId);
     this.entries.add(entry);
   }
@@ -43,8 +43,8 @@ export class FollowedSet<G> {
   }
 
   /** The group woke by itself: its leader is to be told. */
-  leave(entry: FollowedEntry<G>): void {
-    entry.isResting = false;
+  leave(entry: FollowerEntry<G>): void {
+    entry.isQuiesced = false;
     this.#left.add(entry.groupId);
   }
 

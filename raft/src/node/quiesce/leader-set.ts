@@ -1,19 +1,19 @@
 /** The leader's side of resting: of the groups led here, those that rest with a follower on one store. */
-import { BUCKETS, RenewedSet, type RestingEntry } from "./digest-set.js";
+import { BUCKETS, RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
 /** One resting group and follower. */
-export interface LedEntry<G> extends RestingEntry<G> {
-  readonly set: LedSet<G>;
+export interface LeaderEntry<G> extends QuiescedEntry<G> {
+  readonly set: LeaderSet<G>;
 }
 
 /** Groups that rest with followers on one store. */
-export class LedSet<G> {
+export class LeaderSet<G> {
   readonly storeId: number;
   /** The life of the store that agreed to all of it. */
   incarnation = 0;
-  readonly entries = new RenewedSet<G, LedEntry<G>>();
+  readonly entries = new RenewableSet<G, LeaderEntry<G>>();
   /** Groups that rest without their follower there, as the store cannot be reached. */
-  readonly away = new Set<G>();
+  readonly unreachable = new Set<G>();
   #woken: number[] = [];
 
   constructor(storeId: number) {
@@ -21,8 +21,8 @@ export class LedSet<G> {
   }
 
   /** Whether the store has to hear anything of it. */
-  get hasNews(): boolean {
-    return this.entries.size > 0 || this.#woken.length > 0 || this.away.size > 0;
+  get needsDigest(): boolean {
+    return this.entries.size > 0 || this.#woken.length > 0 || this.unreachable.size > 0;
   }
 
   remove(groupId: number): void {
@@ -42,6 +42,6 @@ export class LedSet<G> {
 
   /** Returns all groups here, those that rest without this store among them. */
   all(): readonly G[] {
-    return [...this.away, ...this.entries.groups()];
+    return [...this.unreachable, ...this.entries.groups()];
   }
 }

@@ -1,7 +1,7 @@
 /** What is kept per group about resting. */
 import type { PeerId } from "../../core/types.js";
-import type { LedEntry, LedSet } from "./leader-set.js";
-import type { FollowedEntry, FollowedSet } from "./follower-set.js";
+import type { LeaderEntry, LeaderSet } from "./leader-set.js";
+import type { FollowerEntry, FollowerSet } from "./follower-set.js";
 
 /** A follower's word that it rests, at this term and commit index. */
 export interface Agreement {
@@ -19,26 +19,26 @@ export interface Offer extends Omit<Agreement, "tick"> {
 }
 
 /** How a group rests. */
-export type Rest<G> =
+export type Quiesced<G> =
   | {
       readonly kind: "leads";
       /** One for each follower that rests. */
-      readonly entries: readonly LedEntry<G>[];
+      readonly entries: readonly LeaderEntry<G>[];
       /** The stores of followers that cannot be reached. */
-      readonly away: readonly LedSet<G>[];
+      readonly unreachable: readonly LeaderSet<G>[];
     }
-  | { readonly kind: "follows"; readonly entry: FollowedEntry<G>; readonly set: FollowedSet<G> };
+  | { readonly kind: "follows"; readonly entry: FollowerEntry<G>; readonly set: FollowerSet<G> };
 
 /** One group's part. Owned by the host's QuietGroups. `G`: the host's group. */
-export class QuietSlot<G> {
+export class QuiesceState<G> {
   /** Absent while the group is awake. */
-  rest: Rest<G> | undefined;
+  quiesced: Quiesced<G> | undefined;
   /** On a leader: since which tick these have been what they are, with nothing pending. */
-  calmTerm = 0;
-  calmCommit = 0;
+  idleTerm = 0;
+  idleCommit = 0;
   /** Where the log begins; followers hear of it by items only. */
-  calmTruncated = 0;
-  calmSince = 0;
+  idleTruncated = 0;
+  idleSince = 0;
   /** On a leader: this round of heartbeats offers rest. */
   isOffering = false;
   agreements: Map<PeerId, Agreement> | undefined;
@@ -47,11 +47,11 @@ export class QuietSlot<G> {
 
   /** Tick at which a peer was last heard of through digests; -Infinity if that is not how it is heard of. */
   heardTick(peerId: PeerId): number {
-    const { rest } = this;
-    if (rest?.kind === "leads") {
-      const entry = rest.entries.find(({ follower }) => follower === peerId);
+    const { quiesced } = this;
+    if (quiesced?.kind === "leads") {
+      const entry = quiesced.entries.find(({ follower }) => follower === peerId);
       return entry?.set.entries.heardTick(entry) ?? -Infinity;
     }
-    return rest?.entry.leader === peerId ? rest.set.entries.heardTick(rest.entry) : -Infinity;
+    return quiesced?.entry.leader === peerId ? quiesced.set.entries.heardTick(quiesced.entry) : -Infinity;
   }
 }

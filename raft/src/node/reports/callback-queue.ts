@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { StateMachine } from "../api.js";
 
 /** Notices of one group, told in the order in which they came. */
-export class Notices {
+export class CallbackQueue {
   readonly #stateMachine: StateMachine;
   #waiting: (() => void)[] = [];
   #dropped: { readonly context: unknown; readonly error: RheaError }[] = [];
@@ -12,9 +12,9 @@ export class Notices {
     this.#stateMachine = stateMachine;
   }
 
-  add(notice: (stateMachine: StateMachine) => void): void {
+  add(callback: (stateMachine: StateMachine) => void): void {
     const stateMachine = this.#stateMachine;
-    this.#waiting.push(() => notice(stateMachine));
+    this.#waiting.push(() => callback(stateMachine));
   }
 
   addDropped(context: unknown, error: RheaError): void {
@@ -27,12 +27,12 @@ export class Notices {
   }
 
   /** Tells all notices but those of lost proposals; returns what a notice threw, if one did: the rest is not told then. */
-  tell(groupId: number): RheaError | undefined {
+  flush(groupId: number): RheaError | undefined {
     if (this.#waiting.length === 0) return undefined;
-    const notices = this.#waiting;
+    const callbacks = this.#waiting;
     this.#waiting = [];
     try {
-      for (const notice of notices) notice();
+      for (const callback of callbacks) callback();
       return undefined;
     } catch (error) {
       const { code, message } = RheaError.from(error);
@@ -42,7 +42,7 @@ export class Notices {
   }
 
   /** Tells of lost proposals. */
-  tellDropped(): void {
+  flushDropped(): void {
     if (this.#dropped.length === 0) return;
     const dropped = this.#dropped;
     this.#dropped = [];

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import type { Entry } from "../../core/types.js";
 import type { RaftObserver } from "../host-api.js";
-import { TestWorld } from "../testing/test-store.js";
+import { TestCluster } from "../testing/test-store.js";
 
 describe("an observer's onCommitted", () => {
   const lastText = (entries: readonly Entry[]) => Buffer.from(entries.at(-1)?.data ?? []).toString();
 
   /** Commits the text "a" and returns the leader's term. */
   async function commit(observer: RaftObserver): Promise<number> {
-    const world = new TestWorld();
-    world.hostOptions = { observer };
-    await world.start(1);
-    await world.write("a");
-    return (await world.elected()).node().term;
+    const cluster = new TestCluster();
+    cluster.hostOptions = { observer };
+    await cluster.start(1);
+    await cluster.write("a");
+    return (await cluster.elected()).node().term;
   }
 
   it("receives the entries if it declares three parameters", async () => {

@@ -12,22 +12,22 @@ export interface HostReport {
   readonly stats: HostStats;
   /** The log's figures, as they are. */
   readonly log: object;
-  readonly groups: Iterable<{ status(): NodeStatus; readonly quiet: { readonly rest: object | undefined } }>;
+  readonly groups: Iterable<{ status(): NodeStatus; readonly quiescence: { readonly quiesced: object | undefined } }>;
 }
 
 /** Writes a dump of a host: some lines of figures, a line for each link and, up to 500, for each group. */
 export function describeHost({ clusterId, storeId, incarnation, stats, log, groups }: HostReport): string {
-  const { links, ...figures } = stats;
+  const { links, ...counters } = stats;
   const lines = [`raft host of store ${storeId}, cluster ${clusterId}, incarnation ${incarnation}`];
-  lines.push(`host: ${pairs(figures)}`, `log: ${pairs(log)}`);
+  lines.push(`host: ${pairs(counters)}`, `log: ${pairs(log)}`);
   for (const link of links) lines.push(linkLine(link));
   const troubled: string[] = [];
   const fine: string[] = [];
   let omitted = 0;
   for (const group of groups) {
     const status = group.status();
-    const list = needsALook(status) ? troubled : fine;
-    if (list.length < MAX_GROUP_LINES) list.push(groupLine(status, group.quiet.rest !== undefined));
+    const list = needsAttention(status) ? troubled : fine;
+    if (list.length < MAX_GROUP_LINES) list.push(groupLine(status, group.quiescence.quiesced !== undefined));
     else omitted++;
   }
   const shown = [...troubled, ...fine].slice(0, MAX_GROUP_LINES);
@@ -37,7 +37,7 @@ export function describeHost({ clusterId, storeId, incarnation, stats, log, grou
   return `${lines.join("\n")}\n`;
 }
 
-function needsALook({ state, leader, error, applied, committed }: NodeStatus): boolean {
+function needsAttention({ state, leader, error, applied, committed }: NodeStatus): boolean {
   return error !== undefined || leader === 0 || state === "transferring" || applied < committed;
 }
 
@@ -45,22 +45,22 @@ function linkLine({ storeId, state, queuedMessages, queuedBytes, failures }: Lin
   return `link to store ${storeId}: ${state}, ${queuedMessages} messages (${queuedBytes} bytes) queued, ${failures} failures`;
 }
 
-function groupLine(status: NodeStatus, rests: boolean): string {
+function groupLine(status: NodeStatus, isQuiesced: boolean): string {
   const { groupId, peerId, state, term, leader, truncatedIndex, applied, committed, lastIndex, error } = status;
   const where = `log ${truncatedIndex + 1}..${lastIndex} committed ${committed} applied ${applied}`;
   const followers = status.progress
     .filter((peer) => peer.peerId !== peerId)
     .map((peer) => `${peer.peerId}:${peer.state}:${peer.match}`);
   const tail = [
-    ...(rests ? ["rests"] : []),
+    ...(isQuiesced ? ["rests"] : []),
     ...(followers.length > 0 ? [`followers ${followers.join(" ")}`] : []),
     ...(error === undefined ? [] : [`error ${error.code}: ${error.message}`]),
   ];
   return [`group ${groupId} peer ${peerId}: ${state}, term ${term}, leader ${leader}, ${where}`, ...tail].join(", ");
 }
 
-function pairs(figures: object): string {
-  return Object.entries(figures)
+function pairs(counters: object): string {
+  return Object.entries(counters)
     .map(([name, value]) => `${name}=${String(value)}`)
     .join(" ");
 }

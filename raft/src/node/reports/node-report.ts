@@ -2,28 +2,28 @@
 import type { RaftStatus } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { NodeMetrics, NodeStatus } from "../api.js";
-import type { ApplyFigures } from "../apply.js";
-import type { SnapshotFigures } from "../saved-snapshots/node-snapshots.js";
+import type { ApplyStats } from "../apply.js";
+import type { SnapshotStats } from "../saved-snapshots/node-snapshots.js";
 import type { ProposalQueue } from "../clients/proposals.js";
 
-export interface NodeFigures {
+export interface NodeStats {
   readonly status: NodeStatus;
   /** Absent before the start. */
   readonly raft: RaftStatus | undefined;
   readonly log: GroupLog;
   readonly proposals: ProposalQueue;
-  readonly apply: ApplyFigures;
+  readonly apply: ApplyStats;
   /** Absent without the `snapshots` option. */
-  readonly snapshots: SnapshotFigures | undefined;
+  readonly snapshots: SnapshotStats | undefined;
   readonly snapshotsSent: number;
   readonly snapshotsNotSent: number;
 }
 
-const NO_SNAPSHOTS: SnapshotFigures = { saved: 0, failed: 0, saveMs: 0, newestIndex: 0, newestBytes: 0 };
+const NO_SNAPSHOTS: SnapshotStats = { saved: 0, failed: 0, saveMs: 0, newestIndex: 0, newestBytes: 0 };
 
 /** Puts the figures of a node together. */
-export function nodeMetrics(figures: NodeFigures): NodeMetrics {
-  const { status, raft, log, proposals, apply, snapshots = NO_SNAPSHOTS, snapshotsSent, snapshotsNotSent } = figures;
+export function nodeMetrics(stats: NodeStats): NodeMetrics {
+  const { status, raft, log, proposals, apply, snapshots = NO_SNAPSHOTS, snapshotsSent, snapshotsNotSent } = stats;
   const { groupId, peerId, state, term, leader, committed, applied, lastIndex, truncatedIndex } = status;
   const { loaded, ...applying } = apply;
   return {
@@ -39,7 +39,7 @@ export function nodeMetrics(figures: NodeFigures): NodeMetrics {
       pending: proposals.count,
       pendingBytes: proposals.bytes,
       waitingForRoom: proposals.parked,
-      ...proposals.figures,
+      ...proposals.stats,
     },
     apply: applying,
     snapshots: { ...snapshots, loaded, sent: snapshotsSent, notSent: snapshotsNotSent },

@@ -61,7 +61,7 @@ function progressOf(parts: StatusParts, raft: RaftStatus): PeerStatus[] {
     const isCaughtUp = peerId === self || (state === "replicate" && match + CAUGHT_UP_LAG >= raft.commit);
     const storeId = contacts.storeOf(peerId);
     const isLoading = conditions.isLoading(storeId, parts.groupId);
-    const [takesLeadership, hasSpace] = [conditions.mayGive(storeId) && !isLoading, conditions.hasSpace(storeId)];
+    const [takesLeadership, hasSpace] = [conditions.mayTransferTo(storeId) && !isLoading, conditions.hasSpace(storeId)];
     const snapshotBytes = parts.deliveries.of(peerId, raft.term)?.writtenBytes ?? 0;
     // The spread comes last: fields after one cost microseconds each.
     list.push({ match, state, snapshotBytes, lastActiveMs, isCaughtUp, isLoading, takesLeadership, hasSpace, ...peer });

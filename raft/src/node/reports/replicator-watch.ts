@@ -23,16 +23,16 @@ export interface ReplicatorView {
 
 export class ReplicatorWatch {
   readonly #groupId: number;
-  readonly #tell: (change: ReplicatorChange) => void;
+  readonly #emit: (change: ReplicatorChange) => void;
   readonly #replicators = new Map<PeerId, Replicator>();
 
-  constructor(groupId: number, tell: (change: ReplicatorChange) => void) {
+  constructor(groupId: number, emit: (change: ReplicatorChange) => void) {
     this.#groupId = groupId;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
   /** Compares with the last look. */
-  look(view: ReplicatorView): void {
+  update(view: ReplicatorView): void {
     const { isLeader, others, nowMs } = view;
     const wanted = new Set(isLeader ? others.map(({ peerId }) => peerId) : []);
     for (const [peerId, replicator] of this.#replicators) {
@@ -43,7 +43,7 @@ export class ReplicatorWatch {
     if (!isLeader) return;
     for (const peer of others) {
       const replicator = this.#replicators.get(peer.peerId);
-      if (replicator !== undefined) this.#judge(replicator, view);
+      if (replicator !== undefined) this.#updateState(replicator, view);
       else {
         const created: Replicator = { peer, state: "created", sinceMs: nowMs, errorMs: -Infinity };
         this.#replicators.set(peer.peerId, created);
@@ -60,7 +60,7 @@ export class ReplicatorWatch {
     if (replicator.state !== "error" && replicator.state !== "offline") this.#enter(replicator, "error");
   }
 
-  #judge(replicator: Replicator, view: ReplicatorView): void {
+  #updateState(replicator: Replicator, view: ReplicatorView): void {
     const { nowMs, silenceMs } = view;
     const { peer, state, sinceMs, errorMs } = replicator;
     const atMs = view.heardMs(peer.peerId);
@@ -73,6 +73,6 @@ export class ReplicatorWatch {
 
   #enter(replicator: Replicator, state: ReplicatorState): void {
     replicator.state = state;
-    this.#tell({ groupId: this.#groupId, peer: replicator.peer, state });
+    this.#emit({ groupId: this.#groupId, peer: replicator.peer, state });
   }
 }

@@ -3,7 +3,7 @@ import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";
 import type { Contacts } from "../messages/contacts.js";
 import type { MemberList } from "../members/membership.js";
-import type { Notices } from "./callback-queue.js";
+import type { CallbackQueue } from "./callback-queue.js";
 import { ReplicatorWatch } from "./replicator-watch.js";
 import { RoleWatch, type RoleChange } from "./role-watch.js";
 
@@ -18,26 +18,26 @@ export interface ReportedGroup {
     readonly nowMs: number;
   };
   /** Asks for a turn that leaves the core alone. */
-  wakeForUpkeep(): void;
+  scheduleMaintenance(): void;
 }
 
 export class RoleReports {
   readonly #group: ReportedGroup;
-  readonly #notices: Notices;
+  readonly #callbacks: CallbackQueue;
   readonly #contacts: Contacts;
   readonly #role = new RoleWatch();
   readonly #replicators: ReplicatorWatch | undefined;
 
-  constructor(group: ReportedGroup, notices: Notices, contacts: Contacts) {
+  constructor(group: ReportedGroup, callbacks: CallbackQueue, contacts: Contacts) {
     this.#group = group;
-    this.#notices = notices;
+    this.#callbacks = callbacks;
     this.#contacts = contacts;
     const { options } = group.host;
-    const tell = (change: ReplicatorChange): void => {
-      notices.add(() => options.onReplicatorStateChange?.(change));
-      group.wakeForUpkeep();
+    const emit = (change: ReplicatorChange): void => {
+      callbacks.add(() => options.onReplicatorStateChange?.(change));
+      group.scheduleMaintenance();
     };
-    this.#replicators = options.onReplicatorStateChange && new ReplicatorWatch(group.groupId, tell);
+    this.#replicators = options.onReplicatorStateChange && new ReplicatorWatch(group.groupId, emit);
   }
 
   /** Whether this peer led at the last look. */
@@ -46,27 +46,27 @@ export class RoleReports {
   }
 
   /** Takes note of term, leader and role, and queues what the embedder is to hear about it. Undefined if nothing changed. */
-  look(status: BasicStatus): RoleChange | undefined {
-    const change = this.#role.look(status);
+  update(status: BasicStatus): RoleChange | undefined {
+    const change = this.#role.update(status);
     if (change === undefined) return undefined;
     const { term, lead } = status;
     const { stopped, started, left, joined, hasNewLeader } = change;
-    if (stopped !== undefined) this.#notices.add((machine) => machine.onLeaderStop?.(stopped));
+    if (stopped !== undefined) this.#callbacks.add((machine) => machine.onLeaderStop?.(stopped));
     if (left !== undefined) {
-      this.#notices.add((machine) => machine.onStopFollowing?.(left.leader, left.term, left.reason));
+      this.#callbacks.add((machine) => machine.onStopFollowing?.(left.leader, left.term, left.reason));
     }
-    if (started) this.#notices.add((machine) => machine.onLeaderStart?.(term));
-    if (joined !== undefined) this.#notices.add((machine) => machine.onStartFollowing?.(joined.leader, joined.term));
-    if (hasNewLeader) this.#notices.add((machine) => machine.onLeaderChange?.(lead, term));
-    if (stopped !== undefined || started) this.lookAtReplicators();
+    if (started) this.#callbacks.add((machine) => machine.onLeaderStart?.(term));
+    if (joined !== undefined) this.#callbacks.add((machine) => machine.onStartFollowing?.(joined.leader, joined.term));
+    if (hasNewLeader) this.#callbacks.add((machine) => machine.onLeaderChange?.(lead, term));
+    if (stopped !== undefined || started) this.updateReplicators();
     return change;
   }
 
   /** Looks whom this peer replicates to, and how that goes. */
-  lookAtReplicators(): void {
+  updateReplicators(): void {
     const { peerId: self, isLeader, members, host } = this.#group;
     const { electionTicks, tickMs } = host.limits;
-    this.#replicators?.look({
+    this.#replicators?.update({
       isLeader,
       others: members.all.filter(({ peerId }: PeerInfo) => peerId !== self),
       nowMs: host.nowMs,
@@ -83,10 +83,10 @@ export class RoleReports {
   /** The peer leads and follows no more: queues that as the last thing to tell. */
   end(why: string): void {
     const { isLeader, followed } = this.#role;
-    if (isLeader) this.#notices.add((machine) => machine.onLeaderStop?.(why));
+    if (isLeader) this.#callbacks.add((machine) => machine.onLeaderStop?.(why));
     else if (followed !== undefined) {
-      this.#notices.add((machine) => machine.onStopFollowing?.(followed.leader, followed.term, why));
+      this.#callbacks.add((machine) => machine.onStopFollowing?.(followed.leader, followed.term, why));
     }
-    this.lookAtReplicators();
+    this.updateReplicators();
   }
 }

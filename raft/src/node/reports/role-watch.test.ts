@@ -15,8 +15,8 @@ const status = (term: number, lead: number, state: BasicStatus["state"]): BasicS
 
 describe("role watch", () => {
   let watch: RoleWatch;
-  const look = (term: number, lead: number, state: BasicStatus["state"]): string => {
-    const change = watch.look(status(term, lead, state));
+  const update = (term: number, lead: number, state: BasicStatus["state"]): string => {
+    const change = watch.update(status(term, lead, state));
     if (change === undefined) return "nothing";
     const { stopped, started, left, joined } = change;
     return [
@@ -34,14 +34,14 @@ describe("role watch", () => {
   it("pairs the beginning and the end of following, over terms and leaders", () => {
     deepEqual(
       [
-        look(1, 2, "follower"),
-        look(1, 2, "follower"),
-        look(2, 2, "follower"),
-        look(2, 3, "follower"),
-        look(2, 0, "preCandidate"),
-        look(3, 0, "candidate"),
-        look(3, 1, "leader"),
-        look(4, 2, "follower"),
+        update(1, 2, "follower"),
+        update(1, 2, "follower"),
+        update(2, 2, "follower"),
+        update(2, 3, "follower"),
+        update(2, 0, "preCandidate"),
+        update(3, 0, "candidate"),
+        update(3, 1, "leader"),
+        update(4, 2, "follower"),
       ],
       [
         "follows 2@1",
@@ -57,7 +57,7 @@ describe("role watch", () => {
   });
 
   it("notices a leadership that came back in another term between two looks", () => {
-    equal(look(3, 1, "leader"), "leads");
-    equal(look(5, 1, "leader"), "stops, leads");
+    equal(update(3, 1, "leader"), "leads");
+    equal(update(5, 1, "leader"), "stops, leads");
   });
 });

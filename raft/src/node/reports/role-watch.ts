@@ -37,7 +37,7 @@ export class RoleWatch {
   }
 
   /** Compares with the last look; undefined if nothing changed. */
-  look({ term, lead, state }: BasicStatus): RoleChange | undefined {
+  update({ term, lead, state }: BasicStatus): RoleChange | undefined {
     const isLeader = state === "leader";
     const isNewTerm = term !== this.#term;
     const hasNewLeader = lead !== this.#leader || (isNewTerm && lead !== 0);

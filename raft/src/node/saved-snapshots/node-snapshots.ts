@@ -29,7 +29,7 @@ export interface NodeSnapshotsOptions {
   /** How far the state machine is. */
   readonly progress: { readonly applied: number; readonly appliedBytes: number };
   /** Runs something between two batches of entries. */
-  atRest(pause: Pause): void;
+  betweenBatches(pause: Pause): void;
   /** A snapshot was stored: the log may be cut. */
   onStored(): void;
 }
@@ -44,12 +44,12 @@ export interface OpenedSnapshots {
   readonly lost: string | undefined;
 }
 
-export type SnapshotFigures = Omit<NodeMetrics["snapshots"], "loaded" | "sent" | "notSent">;
+export type SnapshotStats = Omit<NodeMetrics["snapshots"], "loaded" | "sent" | "notSent">;
 
 /** A snapshot lent for sending: it stays until it is given back. */
-export interface LentSnapshot {
+export interface PinnedSnapshot {
   readonly stored: StoredSnapshot;
-  readonly giveBack: () => void;
+  readonly release: () => void;
 }
 
 interface Save {
@@ -63,7 +63,7 @@ export class NodeSnapshots implements ScheduledGroup {
   /** Newest first. Invariant: the first is whole, all have the log's beginning or more. */
   #stored: StoredSnapshot[] = [];
   #useless: string[] = [];
-  readonly #lent = new Map<string, number>();
+  readonly #pins = new Map<string, number>();
   #current: Save | undefined;
   #next: Promise<number> | undefined;
   #saved = 0;
@@ -91,7 +91,7 @@ export class NodeSnapshots implements ScheduledGroup {
     return this.#stored.at(-1)?.saved.index ?? 0;
   }
 
-  get figures(): SnapshotFigures {
+  get stats(): SnapshotStats {
     const newest = this.#stored[0];
     return {
       saved: this.#saved,
@@ -128,12 +128,12 @@ export class NodeSnapshots implements ScheduledGroup {
     const { storage, groupId, peerId, logger } = this.#options;
     const { snapshots, damaged } = await storage.open({ groupId, peerId });
     const unusable: string[] = [];
-    const complain = (directory: string, why: string): void => {
+    const markUnusable = (directory: string, why: string): void => {
       unusable.push(why);
       this.#useless.push(directory);
       logger.log("error", "a snapshot is not usable", { groupId, directory, why });
     };
-    for (const { directory, error } of damaged) complain(directory, error.message);
+    for (const { directory, error } of damaged) markUnusable(directory, error.message);
     for (const stored of snapshots) {
       const lost = whatLogLost(stored, log);
       if (lost !== undefined) return { newest: undefined, unusable, lost };
@@ -142,7 +142,7 @@ export class NodeSnapshots implements ScheduledGroup {
       else {
         const why = this.#stored.length > 0 ? undefined : await this.#damage(stored);
         if (why === undefined) this.#stored.push(stored);
-        else complain(stored.directory, why);
+        else markUnusable(stored.directory, why);
       }
     }
     return { newest: this.#stored[0], unusable, lost: undefined };
@@ -184,18 +184,18 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /** Lends the newest snapshot; undefined if there is none. */
-  lend(): LentSnapshot | undefined {
+  pin(): PinnedSnapshot | undefined {
     const stored = this.#stored[0];
     if (stored === undefined) return undefined;
     const { directory } = stored;
-    this.#lent.set(directory, (this.#lent.get(directory) ?? 0) + 1);
+    this.#pins.set(directory, (this.#pins.get(directory) ?? 0) + 1);
     return {
       stored,
-      giveBack: () => {
-        const count = (this.#lent.get(directory) ?? 0) - 1;
-        if (count > 0) this.#lent.set(directory, count);
+      release: () => {
+        const count = (this.#pins.get(directory) ?? 0) - 1;
+        if (count > 0) this.#pins.set(directory, count);
         else {
-          this.#lent.delete(directory);
+          this.#pins.delete(directory);
           void this.#prune();
         }
       },
@@ -245,7 +245,7 @@ export class NodeSnapshots implements ScheduledGroup {
     let directory: string | undefined;
     try {
       const begun = (directory = await storage.begin());
-      const isNew = await this.#atRest((position) => this.#write(begun, position));
+      const isNew = await this.#betweenBatches((position) => this.#write(begun, position));
       if (!isNew) await this.#discard(begun);
       return this.newestIndex;
     } catch (thrown) {
@@ -260,24 +260,24 @@ export class NodeSnapshots implements ScheduledGroup {
   }
 
   /** Calls `write` once the state machine is at rest and a slot is free; resolves with false if there is nothing new to save. */
-  #atRest(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
+  #betweenBatches(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
     const { groupId, slots } = this.#options;
     return new Promise((resolve, reject) => {
       let wasCalled = false;
       const begin = (position: SnapshotPosition): void => {
         const isNew = position.index > this.newestIndex;
         // The slot comes last: a state machine that is stuck would keep it from all other groups.
-        const giveBack = isNew ? slots.take(retry, wasCalled) : undefined;
-        if (isNew && giveBack === undefined) return;
+        const release = isNew ? slots.take(retry, wasCalled) : undefined;
+        if (isNew && release === undefined) return;
         if (this.#current !== undefined) this.#current.isCaptured = true;
         if (isNew) {
           write(position)
-            .finally(giveBack)
+            .finally(release)
             .then(() => resolve(true), reject);
         } else resolve(false);
       };
       const cancel = (): void => reject(closing(groupId));
-      const wait = (): void => this.#options.atRest({ begin, cancel });
+      const wait = (): void => this.#options.betweenBatches({ begin, cancel });
       const retry = (): void => {
         wasCalled = true;
         wait();
@@ -317,7 +317,7 @@ export class NodeSnapshots implements ScheduledGroup {
   /** Removes what is not kept any more, and what is damaged once there is a newer one. A crash half-way leaves more than needed, never less. */
   async #prune(): Promise<void> {
     const isSurplus = ({ directory }: StoredSnapshot, at: number): boolean =>
-      at >= this.#options.keep && !this.#lent.has(directory);
+      at >= this.#options.keep && !this.#pins.has(directory);
     const surplus = this.#stored.filter(isSurplus).map(({ directory }) => directory);
     this.#stored = this.#stored.filter((stored, at) => !isSurplus(stored, at));
     const gone = [...surplus, ...this.#useless];

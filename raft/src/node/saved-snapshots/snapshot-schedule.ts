@@ -2,7 +2,7 @@
 import type { Environment, TimerHandle } from "@rhea/common";
 
 /** How often groups are looked at. Ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** A save that failed is not tried again for so long. Ms. */
 const RETRY_MS = 60_000;
 /** Thresholds of the log are up to this much higher, differently for each snapshot. */
@@ -74,7 +74,7 @@ export class SnapshotSchedule {
   }
 
   #schedule(): void {
-    this.#timer = this.#options.scheduler.setTimer(LOOK_MS, () => {
+    this.#timer = this.#options.scheduler.setTimer(POLL_MS, () => {
       this.#schedule();
       const nowMs = this.#options.clock.monotonicMs();
       for (const [group, plan] of this.#plans) if (isDue(group, plan, nowMs)) this.#save(group, plan);

@@ -17,7 +17,7 @@ interface ReceivedFile {
 }
 
 /** One snapshot being written. Its calls must not overlap. */
-export class Reception {
+export class ChunkWriter {
   readonly #staging: SnapshotStaging;
   readonly #saved: SavedSnapshot;
   readonly #sizes: readonly number[];

@@ -10,8 +10,8 @@ import {
 } from "@rhea/common";
 import type { SnapshotChunk, SnapshotReplyInit } from "@rhea/proto";
 import type { InstalledSnapshot } from "../apply.js";
-import { receiverPatienceMs } from "./timeouts.js";
-import type { Reception } from "./chunk-writer.js";
+import { receiverTimeoutMs } from "./timeouts.js";
+import type { ChunkWriter } from "./chunk-writer.js";
 import type { StagedDone } from "./staged-slot.js";
 
 export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
@@ -19,9 +19,9 @@ export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
 /** Twice the sender's window: of one that does not keep to it no more is read. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
 
-export interface ArrivalOptions {
+export interface IncomingSnapshotOptions {
   readonly groupId: number;
-  readonly reception: Reception;
+  readonly writer: ChunkWriter;
   /** Whether its sender comes back after a broken connection: older ones do not. */
   readonly mayResume: boolean;
   /** Nothing is written before this has resolved. */
@@ -33,28 +33,28 @@ export interface ArrivalOptions {
 }
 
 /** Gives a stream its last answer. */
-export function answerAndClose(stream: ChunkStream, error: RheaError | undefined): void {
+export function replyAndClose(stream: ChunkStream, error: RheaError | undefined): void {
   stream.send(error === undefined ? { accepted: true, done: true } : { error: errorToWire(error) });
   stream.close();
 }
 
 /** Writes the chunks of all its connections in one queue, and answers on the newest. */
-export class Arrival {
+export class IncomingSnapshot {
   readonly groupId: number;
-  readonly #options: ArrivalOptions;
+  readonly #options: IncomingSnapshotOptions;
   /** `handedOver`: the files are the group's, which finishes the install even if nobody hears of it. */
-  #state: "receiving" | "handedOver" | "ended" = "receiving";
+  #state: "receiving" | "delivered" | "ended" = "receiving";
   #stream: ChunkStream | undefined;
   #tail: Promise<void> = Promise.resolve();
   #queuedBytes = 0;
   #timer: TimerHandle | undefined;
 
-  constructor(options: ArrivalOptions) {
+  constructor(options: IncomingSnapshotOptions) {
     this.#options = options;
     this.groupId = options.groupId;
     this.#enqueue(async () => {
       await options.ready;
-      await options.reception.open();
+      await options.writer.open();
     });
   }
 
@@ -63,8 +63,8 @@ export class Arrival {
     return this.#state === "receiving" && this.#stream === undefined;
   }
 
-  get isHandedOver(): boolean {
-    return this.#state === "handedOver";
+  get isDelivered(): boolean {
+    return this.#state === "delivered";
   }
 
   /** Goes on with this connection. This end may not have noticed yet that the one before is broken. */
@@ -90,8 +90,8 @@ export class Arrival {
     this.#expectMore();
     this.#queue(chunk.data.length);
     this.#enqueue(async () => {
-      if (chunk.end) return this.#handOver(chunk.totalHash);
-      await this.#options.reception.write(chunk);
+      if (chunk.end) return this.#deliver(chunk.totalHash);
+      await this.#options.writer.write(chunk);
       this.#queue(-chunk.data.length);
       this.#acknowledge(stream);
     });
@@ -100,26 +100,26 @@ export class Arrival {
   /** Removes what has come, unless the group has it. */
   abort(error: RheaError): void {
     if (this.#state !== "receiving") return;
-    const { reception, logger, groupId } = this.#options;
+    const { writer, logger, groupId } = this.#options;
     this.#end(error);
     this.#tail = this.#tail
-      .then(() => reception.discard())
+      .then(() => writer.discard())
       .catch((thrown: unknown) => {
         logger.log("warn", "cannot remove a staged snapshot", { groupId, why: RheaError.from(thrown).message });
       });
   }
 
-  async #handOver(totalHash: Uint8Array): Promise<void> {
-    const staged = await this.#options.reception.seal(totalHash);
+  async #deliver(totalHash: Uint8Array): Promise<void> {
+    const staged = await this.#options.writer.seal(totalHash);
     if (this.#state !== "receiving") return;
-    this.#state = "handedOver";
+    this.#state = "delivered";
     this.#timer?.cancel();
     this.#options.deliver(staged, (error) => this.#end(error));
   }
 
   #acknowledge(stream: ChunkStream): void {
-    const { reception, mayResume } = this.#options;
-    if (stream === this.#stream) stream.send({ writtenBytes: reception.writtenBytes, resumes: mayResume });
+    const { writer, mayResume } = this.#options;
+    if (stream === this.#stream) stream.send({ writtenBytes: writer.writtenBytes, resumes: mayResume });
   }
 
   #queue(bytes: number): void {
@@ -137,11 +137,11 @@ export class Arrival {
 
   #expectMore(): void {
     if (this.#state !== "receiving") return;
-    const { scheduler, reception } = this.#options;
-    const ms = receiverPatienceMs(reception.totalBytes);
+    const { scheduler, writer } = this.#options;
+    const ms = receiverTimeoutMs(writer.totalBytes);
     this.#timer?.cancel();
     this.#timer = scheduler.setTimer(ms, () => {
-      const has = `${reception.writtenBytes} of ${reception.totalBytes} bytes`;
+      const has = `${writer.writtenBytes} of ${writer.totalBytes} bytes`;
       this.abort(new RheaError("DEADLINE_EXCEEDED", `nothing came for ${ms} ms after ${has}`));
     });
   }
@@ -152,7 +152,7 @@ export class Arrival {
     this.#timer?.cancel();
     const stream = this.#stream;
     this.#stream = undefined;
-    if (stream !== undefined) answerAndClose(stream, error);
+    if (stream !== undefined) replyAndClose(stream, error);
     this.#options.onEnd(error);
   }
 }

@@ -4,15 +4,15 @@ import type { HostLimits } from "../api.js";
 import { truncationTarget, type Follower } from "./truncation.js";
 
 /** Entries that make a cut of the log worth a record at once; fewer are cut when the group has come to rest. */
-const WORTH_CUTTING = 1024;
+const CHECK_EVERY_ENTRIES = 1024;
 
 /** The cuts of one group's log. */
-export class LogCutter {
+export class LogTruncator {
   readonly #log: GroupLog;
   readonly #limits: HostLimits;
   #leaderTruncatedIndex = 0;
   #wanted = 0;
-  #lastLookApplied = 0;
+  #lastCheckedApplied = 0;
 
   constructor(log: GroupLog, limits: HostLimits) {
     this.#log = log;
@@ -25,16 +25,16 @@ export class LogCutter {
   }
 
   /** Whether so much was applied since the last look that a cut is worth a record. */
-  isWorthALook(applied: number): boolean {
-    return applied - this.#lastLookApplied >= WORTH_CUTTING;
+  isCheckDue(applied: number): boolean {
+    return applied - this.#lastCheckedApplied >= CHECK_EVERY_ENTRIES;
   }
 
   /**
    * Looks whether the log can be cut below `durableIndex`; true if it wants to be. `followers` gives a leader's live followers, undefined
    * for a follower; it is asked only where there is something to cut.
    */
-  look(applied: number, durableIndex: number, followers: () => readonly Follower[] | undefined): boolean {
-    this.#lastLookApplied = applied;
+  check(applied: number, durableIndex: number, followers: () => readonly Follower[] | undefined): boolean {
+    this.#lastCheckedApplied = applied;
     const { truncatedIndex, liveBytes } = this.#log;
     const durable = Math.min(applied, durableIndex);
     if (durable <= truncatedIndex) return false;

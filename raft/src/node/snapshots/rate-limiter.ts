@@ -3,19 +3,19 @@ import { sleep, type Clock, type Scheduler } from "@rhea/common";
 /** What may be sent at once after a rest. Ms of the rate. */
 const BURST_MS = 100;
 
-export interface SendingPaceOptions {
+export interface RateLimiterOptions {
   readonly maxBytesPerSecond: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
 
 /** Spreads what several transfers send over time. */
-export class SendingPace {
-  readonly #options: SendingPaceOptions;
+export class RateLimiter {
+  readonly #options: RateLimiterOptions;
   /** Monotonic ms at which what was sent until now is paid for. */
   #paidUntilMs = 0;
 
-  constructor(options: SendingPaceOptions) {
+  constructor(options: RateLimiterOptions) {
     this.#options = options;
   }
 

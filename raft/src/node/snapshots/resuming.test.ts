@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReplyInit } from "@rhea/proto";
 import { createRandom } from "@rhea/testkit";
 import type { HostLimits } from "../api.js";
-import { follow, TestWorld, voter, type TestStore } from "../testing/test-store.js";
+import { follow, TestCluster, voter, type TestStore } from "../testing/test-store.js";
 
 const [KIB, MIB] = [2 ** 10, 2 ** 20];
 const FILE_BYTES = 512 * KIB;
@@ -11,7 +11,7 @@ const NOISE = createRandom(1).bytes(65_521);
 
 /** A leader whose snapshots are large, and a fourth store that is to get one. */
 class Scene {
-  readonly world = new TestWorld();
+  readonly cluster = new TestCluster();
   leader!: TestStore;
   to!: TestStore;
   limits: Partial<HostLimits> = {};
@@ -27,20 +27,20 @@ class Scene {
   onReply = (reply: SnapshotReplyInit): SnapshotReplyInit | undefined => reply;
 
   async start(size: number, limits: Partial<HostLimits> = {}): Promise<void> {
-    const { world } = this;
+    const { cluster } = this;
     [this.size, this.limits] = [size, limits];
-    await world.start(3, [7], limits);
-    await world.write("one");
-    this.leader = await world.elected();
-    this.to = await world.addStore(limits);
-    for (const store of world.stores.slice(0, 3)) this.#saveLarge(store);
-    world.net.sim.tap = (_from, _to, path, message, isAnswer) => {
+    await cluster.start(3, [7], limits);
+    await cluster.write("one");
+    this.leader = await cluster.elected();
+    this.to = await cluster.addStore(limits);
+    for (const store of cluster.stores.slice(0, 3)) this.#saveLarge(store);
+    cluster.net.sim.tap = (_from, _to, path, message, isAnswer) => {
       if (path !== Snapshot.path || isAnswer) return;
       const { header, data } = message as SnapshotChunkInit;
       if (header !== undefined) this.connections++;
       this.sentBytes += data?.length ?? 0;
     };
-    world.net.sim.intercept = (path, _from, to, bytes) => {
+    cluster.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== Snapshot.path) return bytes;
       if (to !== this.to.name) {
         const reply = this.onReply(Snapshot.decodeResponse(bytes));
@@ -54,12 +54,12 @@ class Scene {
   }
 
   async addLearner(): Promise<void> {
-    await this.world.succeed(this.leader.node().addLearners([{ ...voter(4), role: "learner" }]));
+    await this.cluster.succeed(this.leader.node().addLearners([{ ...voter(4), role: "learner" }]));
   }
 
   /** Breaks all connections of the new store, and loses the message at hand. */
   reset(): SnapshotChunkInit | undefined {
-    this.world.net.sim.reset(this.to.name);
+    this.cluster.net.sim.reset(this.to.name);
     return undefined;
   }
 
@@ -75,21 +75,21 @@ class Scene {
   async cutOffHalfway(): Promise<void> {
     this.onChunk = (chunk) => {
       if (this.arrivedBytes < this.size / 2) return chunk;
-      this.world.net.isolate(this.to.name, this.world.names);
+      this.cluster.net.isolate(this.to.name, this.cluster.names);
       this.onChunk = (later) => later;
       return this.reset();
     };
     await this.addLearner();
-    await this.world.time.until("half has come", () => this.arrivedBytes >= this.size / 2);
-    await this.world.time.advance(100);
+    await this.cluster.time.until("half has come", () => this.arrivedBytes >= this.size / 2);
+    await this.cluster.time.advance(100);
   }
 
   async untilCaughtUp(): Promise<void> {
-    const { world, to } = this;
-    await world.time.until("it has caught up", () => world.leader()?.progressOf(to)?.isCaughtUp === true, 300_000);
-    await world.write("last");
+    const { cluster, to } = this;
+    await cluster.time.until("it has caught up", () => cluster.leader()?.progressOf(to)?.isCaughtUp === true, 300_000);
+    await cluster.write("last");
     deepEqual(to.texts(), this.leader.texts());
-    await world.time.advance(100);
+    await cluster.time.advance(100);
     for (const store of [this.leader, to]) deepEqual(await store.disk.list("snapshots"), [], store.name);
   }
 
@@ -138,7 +138,7 @@ describe("raft host: a snapshot over connections that break", () => {
     scene = new Scene();
   });
 
-  afterEach(() => scene.world.assertNoFatal());
+  afterEach(() => scene.cluster.assertNoFatal());
 
   for (const lifeBytes of [3 * MIB, 600 * KIB, 130 * KIB]) {
     it(`is saved once and sent at most 1.2 times if each connection carries ${lifeBytes / KIB} KiB`, async () => {
@@ -155,7 +155,7 @@ describe("raft host: a snapshot over connections that break", () => {
   it("goes on when a connection falls silent and the receiver takes it for open", async () => {
     await scene.start(8 * MIB);
     scene.onChunk = (chunk) => (scene.connections === 1 && scene.arrivedBytes >= 4 * MIB ? undefined : chunk);
-    const net = scene.world.net.of(scene.leader.name);
+    const net = scene.cluster.net.of(scene.leader.name);
     const connect = net.connect.bind(net);
     net.connect = (address) => {
       const channel = connect(address);
@@ -181,22 +181,22 @@ describe("raft host: a snapshot over connections that break", () => {
 
   it("sends nothing again if only the last answer is lost, with the peer's acknowledgement", async () => {
     await scene.start(2 * MIB);
-    const { world, to } = scene;
+    const { cluster, to } = scene;
     scene.onChunk = (chunk) => {
-      if (chunk.end === true) world.net.sim.block(to.name, scene.leader.name);
+      if (chunk.end === true) cluster.net.sim.block(to.name, scene.leader.name);
       return chunk;
     };
     await scene.addLearner();
-    await world.time.until("it is loaded", () => scene.loaded.length > 0);
+    await cluster.time.until("it is loaded", () => scene.loaded.length > 0);
     const { sentBytes } = scene;
-    world.net.heal();
+    cluster.net.heal();
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded, scene.sentBytes], [1, [1], sentBytes]);
   });
 
   it("keeps the log for a peer that gets a snapshot while far more is written than the log's limits", async () => {
     await scene.start(4 * MIB, { maxLogEntries: 20, maxLogBytes: 64 * KIB, maxSnapshotBytesPerSecond: MIB / 2 });
-    const { world, leader, to } = scene;
+    const { cluster, leader, to } = scene;
     scene.breakEvery(500 * KIB);
     await scene.addLearner();
     // The log after the snapshot takes its time too.
@@ -205,35 +205,35 @@ describe("raft host: a snapshot over connections that break", () => {
       ok(i < 2_000, "it is not loaded");
       if (scene.loaded.length > 0 && to.disk.intercept === undefined) release = to.holdSyncs("log");
       leader.propose(`w${i}`.padEnd(1_000));
-      await world.time.advance(20);
+      await cluster.time.advance(20);
     }
-    await world.time.advance(2_000);
+    await cluster.time.advance(2_000);
     ok(leader.node().applied > 400);
     release();
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded], [1, [1]]);
-    await world.time.advance(2_000);
+    await cluster.time.advance(2_000);
     equal(leader.node().status().truncatedIndex, leader.node().applied, "then the log is cut");
     equal(leader.progressOf(to)?.snapshotBytes, 0);
   });
 
   it("waits for a new voter as long as its snapshot moves", async () => {
     await scene.start(2 * MIB, { maxSnapshotBytesPerSecond: 64 * KIB });
-    const { world, leader } = scene;
+    const { cluster, leader } = scene;
     const adding = follow(leader.node().addPeer(voter(4), { catchUpTimeoutMs: 1_000 }));
-    await world.time.advance(20_000);
+    await cluster.time.advance(20_000);
     ok((leader.progressOf(scene.to)?.snapshotBytes ?? 0) >= MIB);
-    await world.time.until("it has ended", () => adding.done || adding.error !== undefined, 60_000);
+    await cluster.time.until("it has ended", () => adding.done || adding.error !== undefined, 60_000);
     equal(adding.error, undefined);
   });
 
   it("begins anew under another leader, whose snapshot takes the place of what has come", async () => {
     await scene.start(2 * MIB);
-    const { world, leader, to } = scene;
+    const { cluster, leader, to } = scene;
     await scene.cutOffHalfway();
     equal((await to.disk.list("snapshots")).length, 1);
-    await world.moveLeaders([7], world.others(leader)[0] as TestStore);
-    world.net.heal();
+    await cluster.moveLeaders([7], cluster.others(leader)[0] as TestStore);
+    cluster.net.heal();
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded], [2, [2]]);
   });
@@ -255,14 +255,14 @@ describe("raft host: a snapshot over connections that break", () => {
 
   it("removes what both ends hold when nothing has moved for long, and lets the log go", async () => {
     await scene.start(2 * MIB, { maxLogEntries: 5 });
-    const { world, leader, to } = scene;
+    const { cluster, leader, to } = scene;
     const { openFiles } = to.disk;
     await scene.cutOffHalfway();
     const held = async () => [(await leader.disk.list("snapshots")).length, (await to.disk.list("snapshots")).length];
-    await world.write("meanwhile", [leader]);
-    await world.time.advance(3_000);
+    await cluster.write("meanwhile", [leader]);
+    await cluster.time.advance(3_000);
     deepEqual(await held(), [1, 1]);
-    await world.time.advance(60_000);
+    await cluster.time.advance(60_000);
     deepEqual(await held(), [0, 0]);
     deepEqual([leader.host.stats().sendingSnapshots, to.disk.openFiles], [0, openFiles]);
     equal(leader.node().status().truncatedIndex, leader.node().applied);
@@ -270,19 +270,19 @@ describe("raft host: a snapshot over connections that break", () => {
 
   it("keeps a bounded number of snapshots whose senders do not come back", async () => {
     await scene.start(8, { maxSnapshots: 2 });
-    const { world, leader, to } = scene;
+    const { cluster, leader, to } = scene;
     let first: SnapshotChunkInit = {};
     scene.onChunk = (chunk) => (first = chunk.header === null ? first : chunk);
     await scene.addLearner();
-    await world.time.until("a transfer has begun", () => first.header !== undefined);
+    await cluster.time.until("a transfer has begun", () => first.header !== undefined);
     scene.onChunk = (chunk) => chunk;
-    await world.time.advance(1_000);
+    await cluster.time.advance(1_000);
     for (let groupId = 20; groupId < 30; groupId++) {
       to.addGroup(groupId, 14, []);
-      const stream = world.net.of(leader.name).connect(to.name).stream(Snapshot);
+      const stream = cluster.net.of(leader.name).connect(to.name).stream(Snapshot);
       stream.listen({ onMessage: () => stream.close(), onClose: () => undefined });
       stream.send({ ...first, header: { ...first.header, groupId } });
-      await world.time.advance(50);
+      await cluster.time.advance(50);
     }
     equal((await to.disk.list("snapshots")).length, 4);
   });
@@ -292,7 +292,7 @@ describe("raft host: a snapshot over connections that break", () => {
     await scene.cutOffHalfway();
     scene.to.kill();
     await scene.to.open();
-    scene.world.net.heal();
+    scene.cluster.net.heal();
     await scene.untilCaughtUp();
     deepEqual([scene.saves, scene.loaded], [1, [1]]);
   });

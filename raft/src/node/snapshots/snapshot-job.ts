@@ -20,7 +20,7 @@ export function snapshotJob(
     message,
     description,
     delivery,
-    open: () => group.openSnapshot(staging, to),
+    open: () => group.persistence.open(staging, to),
     isWanted: () => deliveries.isAwaited(delivery, group.core?.status()),
     onDone: (status) => group.onSnapshotSent(delivery, status),
   };

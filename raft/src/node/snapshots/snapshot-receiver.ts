@@ -3,12 +3,12 @@ import { createHash } from "node:crypto";
 import { RheaError, type Caller, type Logger, type RpcServer, type Scheduler } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftMessage, type SnapshotChunk } from "@rhea/proto";
 import { checkSnapshotFileName } from "../../snapshot/snapshot-files.js";
-import type { IdentityBook } from "../../transport/handshake.js";
+import type { Handshaker } from "../../transport/handshake.js";
 import type { SavedSnapshot } from "../api.js";
 import type { InstalledSnapshot } from "../apply.js";
 import { snapshotMetaFromWire } from "../messages/message-codec.js";
-import { answerAndClose, Arrival, type ChunkStream } from "./incoming-snapshot.js";
-import { Reception } from "./chunk-writer.js";
+import { replyAndClose, IncomingSnapshot, type ChunkStream } from "./incoming-snapshot.js";
+import { ChunkWriter } from "./chunk-writer.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
 /** Transfers that are remembered as done, for senders that did not hear it. */
@@ -17,11 +17,11 @@ const DONE_KEPT = 256;
 export interface SnapshotReceiveOptions {
   readonly maxSnapshots: number;
   readonly staging: SnapshotStaging;
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   /** Why this snapshot is not wanted, or undefined. */
-  judge(fromStore: number, header: RaftMessage): RheaError | undefined;
+  check(fromStore: number, header: RaftMessage): RheaError | undefined;
   /** Hands the sealed snapshot over; `done` is called once it is durable or has failed. */
   deliver(
     fromStore: number,
@@ -48,7 +48,7 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiveOptions;
   readonly #streams = new Set<ChunkStream>();
   /** By key, the oldest first. */
-  readonly #arrivals = new Map<string, Arrival>();
+  readonly #incoming = new Map<string, IncomingSnapshot>();
   readonly #done = new Set<string>();
   #unnumbered = 0;
 
@@ -58,7 +58,7 @@ export class SnapshotReceiver {
 
   /** Snapshots being received now. */
   get count(): number {
-    return [...this.#arrivals.values()].filter(({ isInterrupted }) => !isInterrupted).length;
+    return [...this.#incoming.values()].filter(({ isInterrupted }) => !isInterrupted).length;
   }
 
   /** Registers the method on the owner's server. */
@@ -69,38 +69,38 @@ export class SnapshotReceiver {
   close(): void {
     const error = new RheaError("SHUTTING_DOWN", "the store is closing");
     for (const stream of this.#streams) stream.close(error);
-    for (const arrival of this.#arrivals.values()) arrival.abort(error);
+    for (const incoming of this.#incoming.values()) incoming.abort(error);
   }
 
   #accept(stream: ChunkStream): void {
     this.#streams.add(stream);
-    let arrival: Arrival | undefined;
+    let incoming: IncomingSnapshot | undefined;
     let isFirst = true;
     stream.listen({
       onMessage: (chunk) => {
-        if (isFirst) arrival = this.#greet(stream, chunk);
-        else arrival?.take(stream, chunk);
+        if (isFirst) incoming = this.#handshake(stream, chunk);
+        else incoming?.take(stream, chunk);
         isFirst = false;
       },
       onClose: (error) => {
         this.#streams.delete(stream);
-        arrival?.detach(stream, error);
+        incoming?.detach(stream, error);
       },
     });
   }
 
   /** Undefined: the stream has had its last answer. */
-  #greet(stream: ChunkStream, chunk: SnapshotChunk): Arrival | undefined {
+  #handshake(stream: ChunkStream, chunk: SnapshotChunk): IncomingSnapshot | undefined {
     try {
       const offer = this.#read(chunk, stream.caller);
-      const arrival = this.#done.has(offer.key) ? undefined : this.#admit(offer);
-      if (arrival === undefined) answerAndClose(stream, undefined);
-      else arrival.attach(stream);
-      return arrival;
+      const incoming = this.#done.has(offer.key) ? undefined : this.#admit(offer);
+      if (incoming === undefined) replyAndClose(stream, undefined);
+      else incoming.attach(stream);
+      return incoming;
     } catch (thrown) {
       const error = RheaError.from(thrown);
       this.#warn(chunk.handshake?.storeId, error);
-      answerAndClose(stream, error);
+      replyAndClose(stream, error);
       return undefined;
     }
   }
@@ -114,42 +114,42 @@ export class SnapshotReceiver {
     for (const { name } of files) checkSnapshotFileName(name);
     const saved: SavedSnapshot = { ...snapshotMetaFromWire(header.snapshot), names: files.map(({ name }) => name) };
     const sizes = files.map(({ size }) => size);
-    const life = [handshake.storeId, handshake.incarnation, [...handshake.bootNonce]];
+    const senderBoot = [handshake.storeId, handshake.incarnation, [...handshake.bootNonce]];
     const number = transfer > 0 ? transfer : -++this.#unnumbered;
-    const facts = JSON.stringify([life, number, header.groupId, header.toPeer, header.term, saved, sizes]);
+    const facts = JSON.stringify([senderBoot, number, header.groupId, header.toPeer, header.term, saved, sizes]);
     const key = createHash("sha256").update(facts).digest("base64");
     return { key, mayResume: transfer > 0, handshake, header, saved, sizes };
   }
 
-  #admit(offer: Offer): Arrival {
+  #admit(offer: Offer): IncomingSnapshot {
     const { maxSnapshots } = this.#options;
-    const known = this.#arrivals.get(offer.key);
-    if (known?.isHandedOver === true) return known;
+    const known = this.#incoming.get(offer.key);
+    if (known?.isDelivered === true) return known;
     if (known === undefined && this.count >= maxSnapshots) {
       throw new RheaError("SERVER_BUSY", `${this.count} snapshots are being received: retry later`);
     }
-    const refusal = this.#options.judge(offer.handshake.storeId, offer.header);
+    const refusal = this.#options.check(offer.handshake.storeId, offer.header);
     if (refusal !== undefined) throw refusal;
     if (known !== undefined) return known;
     const replaced = new RheaError("UNAVAILABLE", "its connection broke, and another snapshot has taken its place");
-    const interrupted = () => [...this.#arrivals.values()].filter(({ isInterrupted }) => isInterrupted);
-    for (const arrival of interrupted()) if (arrival.groupId === offer.header.groupId) arrival.abort(replaced);
-    if (this.#arrivals.size >= 2 * maxSnapshots) interrupted()[0]?.abort(replaced);
+    const interrupted = () => [...this.#incoming.values()].filter(({ isInterrupted }) => isInterrupted);
+    for (const incoming of interrupted()) if (incoming.groupId === offer.header.groupId) incoming.abort(replaced);
+    if (this.#incoming.size >= 2 * maxSnapshots) interrupted()[0]?.abort(replaced);
     return this.#begin(offer);
   }
 
-  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: Offer): Arrival {
+  #begin({ key, mayResume, handshake: { storeId }, header, saved, sizes }: Offer): IncomingSnapshot {
     const { staging, identities, scheduler, logger } = this.#options;
-    const arrival = new Arrival({
+    const incoming = new IncomingSnapshot({
       groupId: header.groupId,
-      reception: new Reception(staging, saved, sizes),
+      writer: new ChunkWriter(staging, saved, sizes),
       mayResume,
-      ready: identities.whenNoted(storeId),
+      ready: identities.whenRecorded(storeId),
       scheduler,
       logger,
       deliver: (staged, done) => this.#options.deliver(storeId, header, staged, done),
       onEnd: (error) => {
-        this.#arrivals.delete(key);
+        this.#incoming.delete(key);
         if (error === undefined) {
           this.#done.add(key);
           this.totals.snapshotsReceived++;
@@ -158,8 +158,8 @@ export class SnapshotReceiver {
         if (this.#done.size > DONE_KEPT) this.#done.delete(oldest);
       },
     });
-    this.#arrivals.set(key, arrival);
-    return arrival;
+    this.#incoming.set(key, incoming);
+    return incoming;
   }
 
   #warn(fromStore: number | undefined, { code, message: why }: RheaError): void {

@@ -2,16 +2,16 @@
 import { RheaError, type DiskFile, type Environment } from "@rhea/common";
 import type { RaftMessageInit } from "@rhea/proto";
 import type { Message } from "../../core/types.js";
-import type { IdentityBook } from "../../transport/handshake.js";
+import type { Handshaker } from "../../transport/handshake.js";
 import type { GroupDescription } from "../api.js";
 import { messageToWire, snapshotMetaToWire } from "../messages/message-codec.js";
 import type { Delivery } from "./deliveries.js";
-import { SendingPace } from "./rate-limiter.js";
+import { RateLimiter } from "./rate-limiter.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 import { Transfer, type SentFile } from "./transfer.js";
 
 /** A transfer that is stuck for so long gives its place up to one for another store. */
-const GIVES_WAY_MS = 30_000;
+const PREEMPT_AFTER_MS = 30_000;
 /** After a transfer for which there was no room nothing is saved for that store for so long: each save writes the whole state. */
 const FULL_PAUSE_MS = 5_000;
 
@@ -32,7 +32,7 @@ export interface SnapshotSendOptions extends Pick<Environment, "clock" | "net" |
   readonly maxSnapshots: number;
   /** Over all transfers. */
   readonly maxBytesPerSecond: number;
-  readonly identities: IdentityBook;
+  readonly identities: Handshaker;
   resolve(storeId: number): string | undefined;
 }
 
@@ -41,7 +41,7 @@ export class SnapshotSender {
   readonly totals = { snapshotsSent: 0, snapshotsFailed: 0 };
   readonly #options: SnapshotSendOptions;
   readonly #transfers = new Map<Transfer, SnapshotJob>();
-  readonly #pace: SendingPace;
+  readonly #limiter: RateLimiter;
   /** Monotonic ms until which a store is left alone. */
   readonly #fullUntilMs = new Map<number, number>();
   #count = 0;
@@ -50,7 +50,7 @@ export class SnapshotSender {
 
   constructor(options: SnapshotSendOptions) {
     this.#options = options;
-    this.#pace = new SendingPace(options);
+    this.#limiter = new RateLimiter(options);
   }
 
   /** Snapshots being saved or sent now. */
@@ -62,7 +62,7 @@ export class SnapshotSender {
   send(job: SnapshotJob): void {
     const isFull = (this.#fullUntilMs.get(job.toStore) ?? 0) > this.#options.clock.monotonicMs();
     if (this.#count >= this.#options.maxSnapshots || this.#isClosed || isFull) {
-      if (!isFull) this.#makeRoomFor(job);
+      if (!isFull) this.#preemptFor(job);
       job.onDone("failure");
       return;
     }
@@ -92,13 +92,13 @@ export class SnapshotSender {
   }
 
   /** A store that is gone must not keep snapshots from all others for minutes. The transfer that loses least ends. */
-  #makeRoomFor({ toStore }: SnapshotJob): void {
+  #preemptFor({ toStore }: SnapshotJob): void {
     const stuck = [...this.#transfers].filter(
-      ([{ stuckMs }, job]) => stuckMs >= GIVES_WAY_MS && job.toStore !== toStore,
+      ([{ stuckMs }, job]) => stuckMs >= PREEMPT_AFTER_MS && job.toStore !== toStore,
     );
     const [transfer] = stuck.sort(([, a], [, b]) => a.delivery.writtenBytes - b.delivery.writtenBytes)[0] ?? [];
     transfer?.abort(
-      new RheaError("UNAVAILABLE", `nothing has moved for ${GIVES_WAY_MS} ms, and store ${toStore} waits`),
+      new RheaError("UNAVAILABLE", `nothing has moved for ${PREEMPT_AFTER_MS} ms, and store ${toStore} waits`),
     );
   }
 
@@ -141,7 +141,7 @@ export class SnapshotSender {
       clock,
       net,
       scheduler,
-      pace: this.#pace,
+      limiter: this.#limiter,
       files,
       first: { handshake: identities.handshake(toStore), header, transfer: ++this.#lastNumber },
       delivery,

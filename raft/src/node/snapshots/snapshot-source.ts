@@ -4,7 +4,7 @@ import type { PeerId } from "../../core/types.js";
 import type { SavedSnapshot, SnapshotPosition } from "../../snapshot/api.js";
 import { snapshotWriter } from "../../snapshot/snapshot-files.js";
 import type { StateMachine } from "../api.js";
-import type { LentSnapshot, NodeSnapshots } from "../saved-snapshots/node-snapshots.js";
+import type { PinnedSnapshot, NodeSnapshots } from "../saved-snapshots/node-snapshots.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
 export interface SnapshotSource {
@@ -34,16 +34,16 @@ export async function saveForSending(
 }
 
 /** Lends the newest stored snapshot, after saving one if its receiver is not in it: a peer takes none from before its time. */
-export async function lendForSending(snapshots: NodeSnapshots, to: PeerId): Promise<SnapshotSource> {
-  const isIn = ({ stored }: LentSnapshot): boolean => stored.saved.peers.some(({ peerId }) => peerId === to);
-  let lent = snapshots.lend();
-  if (lent === undefined || !isIn(lent)) {
-    lent?.giveBack();
+export async function pinForSending(snapshots: NodeSnapshots, to: PeerId): Promise<SnapshotSource> {
+  const isIn = ({ stored }: PinnedSnapshot): boolean => stored.saved.peers.some(({ peerId }) => peerId === to);
+  let pinned = snapshots.pin();
+  if (pinned === undefined || !isIn(pinned)) {
+    pinned?.release();
     await snapshots.save();
-    lent = snapshots.lend();
+    pinned = snapshots.pin();
   }
-  if (lent === undefined) throw new RheaError("NOT_FOUND", "no snapshot is stored yet");
-  const { giveBack } = lent;
-  const { directory, saved } = lent.stored;
-  return { disk: snapshots.disk, directory, saved, close: async () => giveBack() };
+  if (pinned === undefined) throw new RheaError("NOT_FOUND", "no snapshot is stored yet");
+  const { release } = pinned;
+  const { directory, saved } = pinned.stored;
+  return { disk: snapshots.disk, directory, saved, close: async () => release() };
 }

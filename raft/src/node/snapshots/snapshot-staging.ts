@@ -25,7 +25,7 @@ export class SnapshotStaging {
   readonly #directory: string;
   readonly #incarnation: number;
   /** Bytes that snapshots which are here, or on their way, may still take. */
-  readonly #claims = new Map<string, number>();
+  readonly #reservations = new Map<string, number>();
   #lastNumber = 0;
 
   constructor(disk: Disk, directory: string, incarnation: number) {
@@ -40,13 +40,13 @@ export class SnapshotStaging {
    */
   async receive(bytes: number): Promise<string> {
     const name = this.#nextName("receive");
-    this.#claims.set(name, COPIES * bytes);
+    this.#reservations.set(name, COPIES * bytes);
     try {
       await this.#requireSpace(name, bytes);
       await this.#make(name);
       return name;
     } catch (error) {
-      this.#claims.delete(name);
+      this.#reservations.delete(name);
       throw error;
     }
   }
@@ -70,8 +70,8 @@ export class SnapshotStaging {
     await this.disk.syncDir(this.filesOf(name));
     await replaceFile(this.disk, this.#path(name), MANIFEST_NAME, encodeManifest(manifest));
     await this.disk.syncDir(this.#directory);
-    const claim = this.#claims.get(name);
-    if (claim !== undefined) this.#claims.set(name, (claim * (COPIES - 1)) / COPIES); // its files are written
+    const reservation = this.#reservations.get(name);
+    if (reservation !== undefined) this.#reservations.set(name, (reservation * (COPIES - 1)) / COPIES); // its files are written
     return { staging: name, files: snapshotFiles(this.disk, this.filesOf(name), names), saved };
   }
 
@@ -91,7 +91,7 @@ export class SnapshotStaging {
     try {
       await this.disk.removeTree(this.#path(name));
     } finally {
-      this.#claims.delete(name);
+      this.#reservations.delete(name);
     }
   }
 
@@ -107,13 +107,13 @@ export class SnapshotStaging {
 
   async #requireSpace(name: string, bytes: number): Promise<void> {
     // Now, not after the wait: of two that come at once and do not fit together the first one does.
-    let claimed = 0;
-    for (const claim of this.#claims.values()) claimed += claim;
+    let reserved = 0;
+    for (const reservation of this.#reservations.values()) reserved += reservation;
     await this.disk.mkdir(this.#directory);
     const { freeBytes } = await this.disk.space(this.#directory);
-    if (freeBytes >= claimed + SPARE_BYTES) return;
+    if (freeBytes >= reserved + SPARE_BYTES) return;
     const what = `a snapshot of ${bytes} bytes does not fit into ${this.#path(name)}`;
-    const why = `${claimed} may be written for it and others, ${SPARE_BYTES} must stay free`;
+    const why = `${reserved} may be written for it and others, ${SPARE_BYTES} must stay free`;
     throw new RheaError("DISK_FULL", `${what}: ${freeBytes} bytes are free, ${why}`);
   }
 

@@ -1,92 +1,92 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { deferred, type DiskFile } from "@rhea/common";
 import { RaftMethods } from "@rhea/proto";
-import type { Group } from "../group.js";
-import { learner, TestWorld, voter, type TestStore } from "../testing/test-store.js";
+import type { NodeHandle } from "../node-handle.js";
+import { learner, TestCluster, voter, type TestStore } from "../testing/test-store.js";
 
 const LIMITS = { maxLogEntries: 50 };
 
 describe("raft host: snapshots and truncation", () => {
-  let world: TestWorld;
+  let cluster: TestCluster;
 
   /** Kills a follower, writes until the leader has cut its log, and returns both. */
   async function leaveBehind(): Promise<{ leader: TestStore; behind: TestStore }> {
-    await world.write("one");
-    const [leader, behind] = await world.leaderFirst();
+    await cluster.write("one");
+    const [leader, behind] = await cluster.leaderFirst();
     behind.kill();
-    for (let i = 0; i < 60; i++) await world.write(`w${i}`, [leader]);
-    await world.time.until("the log was cut", () => leader.node().status().truncatedIndex > 40, 60_000);
+    for (let i = 0; i < 60; i++) await cluster.write(`w${i}`, [leader]);
+    await cluster.time.until("the log was cut", () => leader.node().status().truncatedIndex > 40, 60_000);
     return { leader, behind };
   }
 
   const hasLoaded = (store: TestStore): boolean => store.machine().eventsOf("snapshot").length > 0;
 
   beforeEach(async () => {
-    world = new TestWorld();
-    await world.start(3, [7], LIMITS);
+    cluster = new TestCluster();
+    await cluster.start(3, [7], LIMITS);
   });
 
-  afterEach(() => world.assertNoFatal());
+  afterEach(() => cluster.assertNoFatal());
 
   it("cuts the logs of all peers once everybody has the entries", async () => {
-    for (let i = 0; i < 20; i++) await world.write(`w${i}`);
-    await world.time.advance(5_000);
-    for (const store of world.stores) {
+    for (let i = 0; i < 20; i++) await cluster.write(`w${i}`);
+    await cluster.time.advance(5_000);
+    for (const store of cluster.stores) {
       const { truncatedIndex, applied } = store.node().status();
       equal(truncatedIndex, applied, store.name);
     }
   });
 
   it("keeps what a live follower lacks, up to the limit", async () => {
-    await world.write("one");
-    const [leader, slow] = await world.leaderFirst();
+    await cluster.write("one");
+    const [leader, slow] = await cluster.leaderFirst();
     const { applied } = leader.node();
-    world.net.sim.intercept = (path, _from, to, bytes) => {
+    cluster.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Messages.path || to !== slow.name) return bytes;
       const batch = RaftMethods.Messages.decodeRequest(bytes);
       return RaftMethods.Messages.encodeRequest({ ...batch, messages: [] });
     };
-    for (let i = 0; i < 40; i++) await world.write(`w${i}`, [leader]);
-    await world.time.advance(3_000);
+    for (let i = 0; i < 40; i++) await cluster.write(`w${i}`, [leader]);
+    await cluster.time.advance(3_000);
     ok(leader.node().status().truncatedIndex <= applied);
-    for (let i = 40; i < 80; i++) await world.write(`w${i}`, [leader]);
-    await world.time.advance(3_000);
+    for (let i = 40; i < 80; i++) await cluster.write(`w${i}`, [leader]);
+    await cluster.time.advance(3_000);
     ok(leader.node().status().truncatedIndex > applied);
   });
 
   it("keeps a membership change that was applied before an entry that takes long: an election looks for it", async () => {
-    await world.write("one");
-    const [leader, slow] = await world.leaderFirst();
+    await cluster.write("one");
+    const [leader, slow] = await cluster.leaderFirst();
     const gate = deferred();
     slow.machine().beforeApply = (entries) =>
       entries.some(({ data }) => Buffer.from(data).toString() === "takes long") ? gate.promise : undefined;
-    world.net.isolate(slow.name, world.names);
-    for (let i = 0; i < 5; i++) await world.write(`w${i}`, [leader]);
-    await world.succeed(leader.node().addLearners([learner(9)]));
+    cluster.net.isolate(slow.name, cluster.names);
+    for (let i = 0; i < 5; i++) await cluster.write(`w${i}`, [leader]);
+    await cluster.succeed(leader.node().addLearners([learner(9)]));
     const { applied } = leader.node();
-    await world.write("takes long", [leader]);
-    world.net.heal();
-    await world.time.until("the change is applied", () => slow.node().applied === applied);
+    await cluster.write("takes long", [leader]);
+    cluster.net.heal();
+    await cluster.time.until("the change is applied", () => slow.node().applied === applied);
     const isCut = (): boolean => leader.node().status().truncatedIndex > applied;
-    await world.time.until("the leader's log was cut", isCut, 60_000);
-    await world.time.advance(3_000);
-    world.net.isolate(slow.name, world.names);
-    await world.time.advance(5_000);
+    await cluster.time.until("the leader's log was cut", isCut, 60_000);
+    await cluster.time.advance(3_000);
+    cluster.net.isolate(slow.name, cluster.names);
+    await cluster.time.advance(5_000);
     deepEqual(slow.fatal, []);
-    world.net.heal();
+    cluster.net.heal();
     gate.resolve();
-    await world.write("after");
+    await cluster.write("after");
     deepEqual(slow.texts(), leader.texts());
   });
 
   it("brings a peer that was away for long back by a snapshot", async () => {
     const { leader, behind } = await leaveBehind();
     await behind.open(LIMITS);
-    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    await cluster.time.until("caught up", () => behind.texts().length === leader.texts().length);
     ok(hasLoaded(behind));
-    await world.write("after");
+    await cluster.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.advance(100);
+    await cluster.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     deepEqual(await leader.disk.list("snapshots"), []);
     equal(leader.host.stats().sendingSnapshots, 0);
@@ -97,18 +97,18 @@ describe("raft host: snapshots and truncation", () => {
     const { leader, behind } = await leaveBehind();
     await behind.open(LIMITS);
     behind.machine().beforeLoad = () => new Promise(() => undefined);
-    await world.time.until("the install is recorded", () => behind.log.group(7)?.pendingInstall !== undefined);
-    await world.time.advance(50);
+    await cluster.time.until("the install is recorded", () => behind.log.group(7)?.pendingInstall !== undefined);
+    await cluster.time.advance(50);
     behind.kill();
     const before = behind.data.get(7)?.applied ?? 0;
-    world.net.isolate(behind.name, world.names);
+    cluster.net.isolate(behind.name, cluster.names);
     await behind.open(LIMITS);
-    await world.time.until("loaded", () => hasLoaded(behind));
+    await cluster.time.until("loaded", () => hasLoaded(behind));
     ok((behind.data.get(7)?.applied ?? 0) > before);
-    world.net.heal();
-    await world.write("after");
+    cluster.net.heal();
+    await cluster.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.advance(100);
+    await cluster.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
     equal(behind.log.group(7)?.pendingInstall, undefined);
   });
@@ -120,45 +120,45 @@ describe("raft host: snapshots and truncation", () => {
       behind.disk.intercept = (call, path) =>
         call === "write" && path.startsWith("log") ? new Promise(() => undefined) : undefined;
     };
-    await world.time.until("loaded", () => hasLoaded(behind));
+    await cluster.time.until("loaded", () => hasLoaded(behind));
     behind.kill();
-    world.net.isolate(behind.name, world.names);
+    cluster.net.isolate(behind.name, cluster.names);
     await behind.open(LIMITS);
-    await world.time.until("the install has ended", () => behind.log.group(7)?.pendingInstall === undefined);
+    await cluster.time.until("the install has ended", () => behind.log.group(7)?.pendingInstall === undefined);
     equal(hasLoaded(behind), false);
-    world.net.heal();
-    await world.write("after");
+    cluster.net.heal();
+    await cluster.write("after");
     deepEqual(behind.texts(), leader.texts());
-    await world.time.advance(100);
+    await cluster.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
   it("keeps the snapshot's members when older changes are still being applied, and changes none before it has them", async () => {
-    await world.write("one");
-    const [leader, slow] = await world.leaderFirst();
-    for (let i = 0; i < 2; i++) await world.addStore(LIMITS);
+    await cluster.write("one");
+    const [leader, slow] = await cluster.leaderFirst();
+    for (let i = 0; i < 2; i++) await cluster.addStore(LIMITS);
     const release = slow.machine().holdApplying();
-    await world.write("blocks", [leader]);
-    for (const storeId of [4, 5]) await world.succeed(leader.node().addLearners([learner(storeId)]));
+    await cluster.write("blocks", [leader]);
+    for (const storeId of [4, 5]) await cluster.succeed(leader.node().addLearners([learner(storeId)]));
     const { committed } = leader.node().status();
-    await world.time.until("the changes are committed there", () => slow.node().status().committed >= committed);
-    world.net.isolate(slow.name, world.names);
-    await world.succeed(leader.node().changePeers([1, 2, 3, 4, 5].map((storeId) => voter(storeId))));
+    await cluster.time.until("the changes are committed there", () => slow.node().status().committed >= committed);
+    cluster.net.isolate(slow.name, cluster.names);
+    await cluster.succeed(leader.node().changePeers([1, 2, 3, 4, 5].map((storeId) => voter(storeId))));
     for (let i = 0; i < 300; i++) leader.node().apply({ data: Buffer.from(`w${i}`) });
-    await world.time.until("cut", () => leader.node().status().truncatedIndex > committed + 10, 60_000);
-    world.net.heal();
-    await world.time.until("the install is recorded", () => slow.log.group(7)?.pendingInstall !== undefined);
-    await world.time.advance(50);
-    await world.succeed(leader.node().transferLeadershipTo(10 + slow.storeId));
-    equal((await world.errorOf(slow.node().removePeer(14)))?.code, "CONF_CHANGE_BUSY");
+    await cluster.time.until("cut", () => leader.node().status().truncatedIndex > committed + 10, 60_000);
+    cluster.net.heal();
+    await cluster.time.until("the install is recorded", () => slow.log.group(7)?.pendingInstall !== undefined);
+    await cluster.time.advance(50);
+    await cluster.succeed(leader.node().transferLeadershipTo(10 + slow.storeId));
+    equal((await cluster.errorOf(slow.node().removePeer(14)))?.code, "CONF_CHANGE_BUSY");
     release();
-    await world.write("after", [slow, leader]);
+    await cluster.write("after", [slow, leader]);
     deepEqual(slow.texts(), leader.texts());
-    const inCore = ({ host }: TestStore) => (host.group(7) as Group).core?.status().confState;
+    const inCore = ({ host }: TestStore) => (host.group(7) as NodeHandle).group.core?.status().confState;
     deepEqual(inCore(leader)?.voters, [11, 12, 13, 14, 15]);
     deepEqual(inCore(slow), inCore(leader));
     deepEqual(slow.node().status().confState, inCore(leader));
-    await world.succeed(slow.node().removePeer(14));
+    await cluster.succeed(slow.node().removePeer(14));
     deepEqual(inCore(slow)?.voters, [11, 12, 13, 15]);
   });
 
@@ -169,20 +169,20 @@ describe("raft host: snapshots and truncation", () => {
     const isWritten = (): boolean => behind.log.group(7)?.pendingInstall !== undefined;
     behind.disk.intercept = (call, path) =>
       call === "datasync" && path.startsWith("log") && isWritten() ? gate.promise : undefined;
-    await world.time.until("the install is written", isWritten);
-    await world.time.advance(1_000);
+    await cluster.time.until("the install is written", isWritten);
+    await cluster.time.advance(1_000);
     const progress = () => leader.progressOf(behind);
     equal(progress()?.state, "snapshot");
     ok((progress()?.match ?? 0) < 40);
     ok(!hasLoaded(behind));
     gate.resolve();
-    await world.time.until("caught up", () => progress()?.state === "replicate");
+    await cluster.time.until("caught up", () => progress()?.state === "replicate");
   });
 
   it("sends again when a chunk was damaged on its way", async () => {
     const { leader, behind } = await leaveBehind();
     let damaged = 0;
-    world.net.sim.intercept = (path, _from, to, bytes) => {
+    cluster.net.sim.intercept = (path, _from, to, bytes) => {
       if (path !== RaftMethods.Snapshot.path || to !== behind.name || damaged > 0) return bytes;
       const chunk = RaftMethods.Snapshot.decodeRequest(bytes);
       if (chunk.data.length === 0) return bytes;
@@ -192,7 +192,7 @@ describe("raft host: snapshots and truncation", () => {
       return RaftMethods.Snapshot.encodeRequest({ ...chunk, data });
     };
     await behind.open(LIMITS);
-    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    await cluster.time.until("caught up", () => behind.texts().length === leader.texts().length);
     equal(damaged, 1);
     ok(
       behind.lines.some((line) => line.includes("CORRUPTION")),
@@ -203,18 +203,18 @@ describe("raft host: snapshots and truncation", () => {
   it("sends again when the transfer broke", async () => {
     const { leader, behind } = await leaveBehind();
     let cuts = 0;
-    world.net.sim.intercept = (path, from, to, bytes) => {
+    cluster.net.sim.intercept = (path, from, to, bytes) => {
       if (path !== RaftMethods.Snapshot.path || to !== behind.name || cuts > 0) return bytes;
       cuts++;
-      world.net.cut(from, to);
+      cluster.net.cut(from, to);
       return undefined;
     };
     await behind.open(LIMITS);
-    await world.time.until("the transfer began", () => cuts > 0);
-    await world.time.advance(500);
-    world.net.heal();
-    await world.time.until("caught up", () => behind.texts().length === leader.texts().length);
-    await world.time.advance(100);
+    await cluster.time.until("the transfer began", () => cuts > 0);
+    await cluster.time.advance(500);
+    cluster.net.heal();
+    await cluster.time.until("caught up", () => behind.texts().length === leader.texts().length);
+    await cluster.time.advance(100);
     deepEqual(await behind.disk.list("snapshots"), []);
   });
 
@@ -244,19 +244,19 @@ describe("raft host: snapshots and truncation", () => {
     refuseOnce(leader, (create) => !create);
     refuseOnce(behind, (create) => create);
     await behind.open(LIMITS);
-    await world.time.until("caught up", () => behind.texts().length === 61, 60_000);
-    await world.time.advance(100);
+    await cluster.time.until("caught up", () => behind.texts().length === 61, 60_000);
+    await cluster.time.advance(100);
     deepEqual(refused, [leader.name, behind.name]);
     for (const file of opened) await rejects(file.read(0, 1), /EBADF/);
   });
 
   it("removes what transfers of an earlier process left, and nothing else", async () => {
-    const store = world.store(1);
+    const store = cluster.store(1);
     store.kill();
     const names = ["receive-1-9", "receive-2-1", "send-1-3"];
     for (const name of [...names, "other"]) store.disk.put(`snapshots/${name}/files/texts`, Buffer.from("x"));
     await store.open(LIMITS);
-    await world.time.advance(10);
+    await cluster.time.advance(10);
     deepEqual(await store.disk.list("snapshots"), ["other", "receive-2-1"]);
   });
 });

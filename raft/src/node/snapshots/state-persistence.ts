@@ -8,23 +8,20 @@ import type { GroupLog } from "../../log/api.js";
 import type { StateMachine } from "../api.js";
 import type { Applier, InstalledSnapshot, SnapshotToLoad } from "../apply.js";
 import type { GroupHost } from "../group-host.js";
-import { NodeSnapshots, type SnapshotFigures } from "../saved-snapshots/node-snapshots.js";
+import { NodeSnapshots, type SnapshotStats } from "../saved-snapshots/node-snapshots.js";
 import type { ResolvedSnapshotOptions } from "../saved-snapshots/snapshot-options.js";
-import { lendForSending, saveForSending, type SnapshotSource } from "./snapshot-source.js";
+import { pinForSending, saveForSending, type SnapshotSource } from "./snapshot-source.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 import type { AppliedState } from "../storage-adapter.js";
 
-export interface KeptGroup {
+export interface PersistedGroup {
   readonly groupId: number;
   readonly peerId: PeerId;
   readonly stateMachine: StateMachine;
   readonly log: GroupLog;
-  readonly host: Pick<
-    GroupHost<never>,
-    "options" | "saveSlots" | "snapshotSchedule" | "readStaged" | "finishInstall" | "condemn"
-  >;
+  readonly host: Pick<GroupHost<never>, "options" | "saveSlots" | "snapshotSchedule" | "registry">;
   /** Asks for a turn that leaves the core alone. */
-  wakeForUpkeep(): void;
+  scheduleMaintenance(): void;
   /** Cuts the log as far as it may be. */
   considerTruncation(): void;
 }
@@ -36,12 +33,12 @@ type StartPlan =
   /** The state at the log's beginning is nowhere yet, and the first members neither: they have to be, before anything is built on them. */
   | { readonly kind: "saveFirst" };
 
-export class StateKeeper {
-  readonly #group: KeptGroup;
+export class StatePersistence {
+  readonly #group: PersistedGroup;
   readonly #applier: Applier;
   readonly #snapshots: NodeSnapshots | undefined;
 
-  constructor(group: KeptGroup, applier: Applier, options: ResolvedSnapshotOptions | undefined) {
+  constructor(group: PersistedGroup, applier: Applier, options: ResolvedSnapshotOptions | undefined) {
     this.#group = group;
     this.#applier = applier;
     this.#snapshots = options === undefined ? undefined : this.#makeSnapshots(options);
@@ -53,8 +50,8 @@ export class StateKeeper {
   }
 
   /** Figures of saved snapshots; undefined without the option. */
-  get figures(): SnapshotFigures | undefined {
-    return this.#snapshots?.figures;
+  get stats(): SnapshotStats | undefined {
+    return this.#snapshots?.stats;
   }
 
   /** Up to where the state is safe without the log, and can be sent; undefined if the log is never cut. */
@@ -93,7 +90,7 @@ export class StateKeeper {
         return;
       }
       this.#applier.addSnapshot({ saved, prepare: () => snapshot.prepare(), onLoaded: beginAfter });
-      this.#group.wakeForUpkeep();
+      this.#group.scheduleMaintenance();
       return;
     }
     if (plan.kind === "saveFirst") await this.#snapshots?.save();
@@ -112,7 +109,7 @@ export class StateKeeper {
     return {
       saved,
       prepare: () => this.#snapshots?.adopt(snapshot, host.options.disk) ?? Promise.resolve(files),
-      onLoaded: () => host.finishInstall(groupId, snapshot),
+      onLoaded: () => host.registry.finishInstall(groupId, snapshot),
     };
   }
 
@@ -130,7 +127,7 @@ export class StateKeeper {
 
   /** Gives the snapshot to send to a peer that the log does not serve. */
   open(staging: SnapshotStaging, to: PeerId): Promise<SnapshotSource> {
-    if (this.#snapshots !== undefined) return lendForSending(this.#snapshots, to);
+    if (this.#snapshots !== undefined) return pinForSending(this.#snapshots, to);
     return saveForSending(staging, this.#group.stateMachine, this.#applier.positionNow());
   }
 
@@ -158,13 +155,13 @@ export class StateKeeper {
     // Who does not know the members learns them with a snapshot.
     const hasMembers = this.#applier.confState.voters.length > 0;
     const opened = await snapshots?.open(log);
-    if (opened?.lost !== undefined) throw host.condemn(groupId, opened.lost);
+    if (opened?.lost !== undefined) throw host.registry.markCorrupt(groupId, opened.lost);
     const { pendingInstall } = log;
     const newest = opened?.newest;
     if (snapshots !== undefined && newest !== undefined) {
       // The log goes on from it, so it is the leader's or a later one: a crash came before the log heard that the install was over.
       const onLoaded = (): void => {
-        if (pendingInstall !== undefined) host.finishInstall(groupId, { staging: pendingInstall.file });
+        if (pendingInstall !== undefined) host.registry.finishInstall(groupId, { staging: pendingInstall.file });
       };
       const prepare = () => Promise.resolve(snapshots.filesOf(newest));
       return { kind: "load", snapshot: { saved: newest.saved, prepare, onLoaded } };
@@ -186,7 +183,7 @@ export class StateKeeper {
   async #readInstall(file: string): Promise<SnapshotToLoad> {
     const { groupId, host } = this.#group;
     try {
-      return this.installation(await host.readStaged(file));
+      return this.installation(await host.registry.readStaged(file));
     } catch (error) {
       const cause = RheaError.from(error);
       const what = `group ${groupId}: the staged snapshot ${file} is unusable: ${cause.message}`;
@@ -208,9 +205,9 @@ export class StateKeeper {
       logger,
       nowMs: () => clock.monotonicMs(),
       progress: this.#applier,
-      atRest: (pause) => {
+      betweenBatches: (pause) => {
         this.#applier.addPause(pause);
-        this.#group.wakeForUpkeep();
+        this.#group.scheduleMaintenance();
       },
       onStored: () => this.#group.considerTruncation(),
     });

@@ -1,15 +1,15 @@
 /** For how long both ends hold on to a snapshot of which nothing moves. */
 
-const PATIENCE = { leastMs: 5_000, mostMs: 300_000, bytesPerMs: 4 * 1024 } as const;
+const TIMEOUT = { leastMs: 5_000, mostMs: 300_000, bytesPerMs: 4 * 1024 } as const;
 /** The receiver outlasts the sender's last attempt. */
 const RECEIVER_EXTRA_MS = 30_000;
 
 /** Ms without progress after which the sender gives up: the more, the more it would cost to begin anew. */
-export function senderPatienceMs(totalBytes: number): number {
-  return Math.min(PATIENCE.leastMs + Math.ceil(totalBytes / PATIENCE.bytesPerMs), PATIENCE.mostMs);
+export function senderTimeoutMs(totalBytes: number): number {
+  return Math.min(TIMEOUT.leastMs + Math.ceil(totalBytes / TIMEOUT.bytesPerMs), TIMEOUT.mostMs);
 }
 
 /** Ms without a chunk after which the receiver removes what it has. */
-export function receiverPatienceMs(totalBytes: number): number {
-  return senderPatienceMs(totalBytes) + RECEIVER_EXTRA_MS;
+export function receiverTimeoutMs(totalBytes: number): number {
+  return senderTimeoutMs(totalBytes) + RECEIVER_EXTRA_MS;
 }

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
 import type { Delivery } from "./deliveries.js";
-import { senderPatienceMs } from "./timeouts.js";
-import type { SendingPace } from "./rate-limiter.js";
+import { senderTimeoutMs } from "./timeouts.js";
+import type { RateLimiter } from "./rate-limiter.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /**
@@ -26,7 +26,7 @@ export interface SentFile {
 }
 
 export interface TransferOptions extends Pick<Environment, "clock" | "net" | "scheduler"> {
-  readonly pace: SendingPace;
+  readonly limiter: RateLimiter;
   readonly files: readonly SentFile[];
   /** What every connection begins with, beside the list of files. */
   readonly first: SnapshotChunkInit;
@@ -39,13 +39,13 @@ export interface TransferOptions extends Pick<Environment, "clock" | "net" | "sc
 }
 
 /** `broken`: another connection may help. */
-type Ending = { readonly kind: "done" } | { readonly kind: "broken" | "failed"; readonly error: RheaError };
+type Outcome = { readonly kind: "done" } | { readonly kind: "broken" | "failed"; readonly error: RheaError };
 
 interface Connection {
   readonly stream: RpcStream<SnapshotReply, SnapshotChunkInit>;
   /** What the receiver has, by its last answer here. */
   writtenBytes: number | undefined;
-  ending: Ending | undefined;
+  outcome: Outcome | undefined;
 }
 
 export class Transfer {
@@ -77,12 +77,12 @@ export class Transfer {
     let pauseMs: number = PAUSE_MS.least;
     for (let windowBytes = WINDOW.firstBytes; ; windowBytes = WINDOW.afterBreakBytes) {
       const movedBeforeMs = this.#movedMs;
-      const ending = await this.#connect(windowBytes);
-      if (ending.kind === "done") return;
+      const outcome = await this.#connect(windowBytes);
+      if (outcome.kind === "done") return;
       const hasMoved = this.#movedMs > movedBeforeMs;
-      const isHopeless = !hasMoved && this.stuckMs >= senderPatienceMs(this.#totalBytes);
-      if (ending.kind === "failed" || isHopeless || this.#restarts >= MAX_RESTARTS) throw ending.error;
-      this.#options.onBreak(ending.error);
+      const hasTimedOut = !hasMoved && this.stuckMs >= senderTimeoutMs(this.#totalBytes);
+      if (outcome.kind === "failed" || hasTimedOut || this.#restarts >= MAX_RESTARTS) throw outcome.error;
+      this.#options.onBreak(outcome.error);
       pauseMs = hasMoved ? PAUSE_MS.least : Math.min(2 * pauseMs, PAUSE_MS.most);
       await this.#wait(pauseMs);
     }
@@ -94,21 +94,21 @@ export class Transfer {
     this.#wake?.();
   }
 
-  async #connect(leastWindowBytes: number): Promise<Ending> {
+  async #connect(leastWindowBytes: number): Promise<Outcome> {
     const { net, first, files } = this.#options;
     this.#requireWanted();
     const channel = net.connect(this.#options.address());
     const stream = channel.stream(RaftMethods.Snapshot);
-    const connection: Connection = { stream, writtenBytes: undefined, ending: undefined };
+    const connection: Connection = { stream, writtenBytes: undefined, outcome: undefined };
     stream.listen({
       onMessage: (reply) => {
-        connection.ending ??= this.#hear(connection, reply);
+        connection.outcome ??= this.#onReply(connection, reply);
         this.#wake?.();
       },
       onClose: (thrown) => {
         const error = thrown ?? new RheaError("UNAVAILABLE", "the receiver closed the stream before it answered");
-        if (connection.ending !== undefined) return;
-        connection.ending = { kind: "broken", error: RheaError.from(error) };
+        if (connection.outcome !== undefined) return;
+        connection.outcome = { kind: "broken", error: RheaError.from(error) };
         this.#wake?.();
       },
     });
@@ -116,10 +116,10 @@ export class Transfer {
       stream.send({ ...first, files: files.map(({ name, size }) => ({ name, size })), totalBytes: this.#totalBytes });
       if (this.#resumes) await this.#until(connection, () => connection.writtenBytes !== undefined);
       await this.#sendRest(connection, leastWindowBytes);
-      while (connection.ending === undefined) await this.#awaitAnswer(connection);
-      return connection.ending;
+      while (connection.outcome === undefined) await this.#awaitReply(connection);
+      return connection.outcome;
     } finally {
-      connection.ending ??= { kind: "done" }; // its close is no news
+      connection.outcome ??= { kind: "done" }; // its close is no news
       stream.close();
       channel.close();
     }
@@ -128,7 +128,7 @@ export class Transfer {
   /** Sends what the receiver lacks, and the end; less if the connection ends. */
   async #sendRest(connection: Connection, leastWindowBytes: number): Promise<void> {
     const written = (): number => connection.writtenBytes ?? 0;
-    const isOver = (): boolean => connection.ending !== undefined;
+    const isOver = (): boolean => connection.outcome !== undefined;
     const from = written();
     let start = 0;
     for (const [fileIndex, { name, file, size }] of this.#options.files.entries()) {
@@ -144,7 +144,7 @@ export class Transfer {
         this.#hashedBytes = Math.max(this.#hashedBytes, end);
         await this.#until(connection, () => end - written() <= windowBytes);
         if (isOver()) return;
-        await this.#options.pace.wait(length);
+        await this.#options.limiter.wait(length);
         connection.stream.send({ fileIndex, offset, data, dataCrc: crc32(data) });
         offset += length;
       }
@@ -153,7 +153,10 @@ export class Transfer {
     if (!isOver()) connection.stream.send({ end: true, totalHash: this.#hash.copy().digest() });
   }
 
-  #hear(connection: Connection, { error: refusal, done, writtenBytes, resumes }: SnapshotReply): Ending | undefined {
+  #onReply(
+    connection: Connection,
+    { error: refusal, done, writtenBytes, resumes }: SnapshotReply,
+  ): Outcome | undefined {
     const { delivery, clock } = this.#options;
     if (refusal !== null) {
       const error = errorFromWire(refusal);
@@ -173,13 +176,13 @@ export class Transfer {
   }
 
   async #until(connection: Connection, holds: () => boolean): Promise<void> {
-    while (connection.ending === undefined && !holds()) await this.#awaitAnswer(connection);
+    while (connection.outcome === undefined && !holds()) await this.#awaitReply(connection);
   }
 
-  async #awaitAnswer(connection: Connection): Promise<void> {
+  async #awaitReply(connection: Connection): Promise<void> {
     if ((await this.#wait(SILENCE_MS)) === "woken") return;
     const error = new RheaError("DEADLINE_EXCEEDED", `the receiver has not answered for ${SILENCE_MS} ms`);
-    connection.ending ??= { kind: "broken", error };
+    connection.outcome ??= { kind: "broken", error };
   }
 
   async #wait(ms: number): Promise<"woken" | "over"> {

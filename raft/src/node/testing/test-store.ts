@@ -158,7 +158,7 @@ export class TextMachine implements StateMachine {
 /** One store of the world; `open` starts a process on its disk, `kill` ends it as SIGKILL does. */
 export class TestStore {
   readonly storeId: number;
-  readonly world: TestWorld;
+  readonly cluster: TestCluster;
   disk = new TestDisk();
   data = new Map<number, GroupData>();
   machines = new Map<number, TextMachine>();
@@ -171,8 +171,8 @@ export class TestStore {
   #host: RaftHost | undefined;
   #log: RaftLog | undefined;
 
-  constructor(world: TestWorld, storeId: number) {
-    this.world = world;
+  constructor(cluster: TestCluster, storeId: number) {
+    this.cluster = cluster;
     this.storeId = storeId;
   }
 
@@ -239,19 +239,19 @@ export class TestStore {
 
   /** Starts the process; groups it knew are started again. */
   async open(limits: Partial<HostLimits> = {}): Promise<void> {
-    const { time, net, rng } = this.world;
+    const { time, net, rng } = this.cluster;
     const disk = this.disk;
-    const { bootNonce, ...noting } = await this.#beginLife(rng.bytes(16));
+    const { bootNonce, ...noting } = await this.#beginIncarnation(rng.bytes(16));
     const logger = keepingLogger(this.lines);
     const onFailed = (error: RheaError): void => void this.fatal.push(error);
     const log = await openLog({ disk, directory: "log", clock: time.clock, logger, onFailed });
-    const { admission: authority } = this.world;
+    const { admission: authority } = this.cluster;
     const admission =
       authority === undefined
         ? undefined
         : {
             authority,
-            isPdAway: () => this.world.isPdAway,
+            isPdAway: () => this.cluster.isPdAway,
             lives: await LifeBook.open({ disk, directory: "log", onFailed }),
             ...noting,
           };
@@ -268,10 +268,10 @@ export class TestStore {
       net: net.of(this.name),
       clock: time.clock,
       scheduler: time.scheduler,
-      rng: createRandom(this.world.seed * 31 + this.storeId * 7 + this.incarnation),
+      rng: createRandom(this.cluster.seed * 31 + this.storeId * 7 + this.incarnation),
       logger,
       limits,
-      resolveStore: (storeId) => this.world.addresses.get(storeId) ?? `store-${storeId}`,
+      resolveStore: (storeId) => this.cluster.addresses.get(storeId) ?? `store-${storeId}`,
       onUnknownPeer: (message) => {
         this.unknown.push(message);
         if (this.createsPeers) this.addGroup(message.groupId, message.toPeer, []);
@@ -282,7 +282,7 @@ export class TestStore {
         endKey: Buffer.from("z"),
       }),
       onFatal: onFailed,
-      ...this.world.hostOptions,
+      ...this.cluster.hostOptions,
     });
     this.#host = host;
     this.#log = log;
@@ -303,7 +303,7 @@ export class TestStore {
 
   /** Ends the process at once. What the disk has is kept. */
   kill(): void {
-    this.world.net.kill(this.name);
+    this.cluster.net.kill(this.name);
     // Writes of the dead process must not reach the disk of its successor.
     this.disk = this.disk.clone();
     void this.host.close();
@@ -323,10 +323,10 @@ export class TestStore {
   }
 
   /** Advances the incarnation as a store does. */
-  async #beginLife(
+  async #beginIncarnation(
     random: Uint8Array,
   ): Promise<{ bootNonce: Uint8Array; noteTakingPart?: (isPartly: boolean) => Promise<void> }> {
-    if (this.world.admission === undefined) {
+    if (this.cluster.admission === undefined) {
       this.incarnation++;
       return { bootNonce: random };
     }
@@ -342,11 +342,11 @@ export class TestStore {
 
   #startGroup(data: GroupData, host: RaftHost): RaftNode {
     const { groupId, peerId, applied, appliedTerm, confState, peers } = data;
-    if (this.world.snapshots !== undefined) {
+    if (this.cluster.snapshots !== undefined) {
       const machine = new TextMachine({ ...data, texts: [] }, this.disk, true);
       this.machines.set(groupId, machine);
       const storage = fileSnapshotStorage({ disk: this.disk, directory: `state/${groupId}` });
-      const snapshots: SnapshotOptions = { ...this.world.snapshots, storage };
+      const snapshots: SnapshotOptions = { ...this.cluster.snapshots, storage };
       return host.createGroup({ groupId, peerId, stateMachine: machine, confState, peers, snapshots });
     }
     const machine = new TextMachine(data, this.disk, false);
@@ -359,7 +359,7 @@ export class TestStore {
 type LeaderFirst = [TestStore, TestStore, TestStore, TestStore, TestStore];
 
 /** Some stores, a net and a clock. */
-export class TestWorld {
+export class TestCluster {
   readonly seed: number;
   readonly time = new VirtualTime();
   readonly net = new TestNet(this.time, 1);

@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import type { RheaError } from "@rhea/common";
 import { CliMethods } from "@rhea/proto";
 import type { PeerInfo } from "../../node/index.js";
-import { rolesOf, TestWorld, type TestStore } from "../../node/testing/test-store.js";
+import { rolesOf, TestCluster, type TestStore } from "../../node/testing/test-store.js";
 import { createCliService, type CliService } from "./admin-client.js";
 import { createRouteTable } from "./route-table.js";
 import type { Configuration } from "./configuration.js";
@@ -17,24 +17,24 @@ const peer = (storeId: number, role: PeerInfo["role"] = "voter"): PeerInfo => ({
 const THREE: Configuration = [peer(1), peer(2), peer(3)];
 
 describe("CliService client", () => {
-  let world: TestWorld;
+  let cluster: TestCluster;
   let cli: CliService;
 
-  const run = <T>(call: Promise<T>, limitMs = 60_000): Promise<T> => world.time.finish(call, limitMs);
+  const run = <T>(call: Promise<T>, limitMs = 60_000): Promise<T> => cluster.time.finish(call, limitMs);
 
   async function failure(call: Promise<unknown>): Promise<RheaError> {
-    const error = await world.errorOf(call, 60_000);
+    const error = await cluster.errorOf(call, 60_000);
     ok(error, "the call succeeded");
     return error;
   }
 
   beforeEach(async () => {
-    world = new TestWorld();
-    await world.start(3);
-    await world.write("one");
-    const { time } = world;
+    cluster = new TestCluster();
+    await cluster.start(3);
+    await cluster.write("one");
+    const { time } = cluster;
     cli = createCliService({
-      net: world.net.of("tool"),
+      net: cluster.net.of("tool"),
       clock: time.clock,
       scheduler: time.scheduler,
       timeoutMs: 10_000,
@@ -43,11 +43,11 @@ describe("CliService client", () => {
 
   afterEach(() => {
     cli.close();
-    world.assertNoFatal();
+    cluster.assertNoFatal();
   });
 
   it("finds the leader by any member's address, and says where it is", async () => {
-    const leader = await world.elected();
+    const leader = await cluster.elected();
     for (const one of THREE) {
       const found = await run(cli.getLeader(GROUP, [one]));
       equal(found.storeId, leader.storeId);
@@ -57,8 +57,8 @@ describe("CliService client", () => {
   });
 
   it("changes members, learners and the leader", async () => {
-    await world.addStore();
-    await world.addStore();
+    await cluster.addStore();
+    await cluster.addStore();
     equal(rolesOf(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
     equal(rolesOf(await run(cli.addPeer(GROUP, THREE, peer(4)))), "11 12 13 14");
     equal(rolesOf(await run(cli.addLearners(GROUP, THREE, [peer(5)]))), "11 12 13 14 15l");
@@ -80,35 +80,35 @@ describe("CliService client", () => {
   });
 
   it("waits for a target of the leadership that has not applied its membership yet, but not for one that is gone", async () => {
-    const fourth = await world.addStore();
+    const fourth = await cluster.addStore();
     await run(cli.addLearners(GROUP, THREE, [peer(4)]));
-    await world.write("two");
-    const applying = new Promise<void>((resolve) => world.time.plan(3_000, resolve));
+    await cluster.write("two");
+    const applying = new Promise<void>((resolve) => cluster.time.plan(3_000, resolve));
     fourth.machine().beforeApply = () => applying;
-    await world.write("three", world.others(fourth));
+    await cluster.write("three", cluster.others(fourth));
     await run(cli.learnerToFollower(GROUP, THREE, peer(4)));
     await run(cli.transferLeader(GROUP, THREE, peer(4)));
-    equal(world.leader(), fourth);
-    world.store(1).kill();
-    const startMs = world.time.nowMs;
+    equal(cluster.leader(), fourth);
+    cluster.store(1).kill();
+    const startMs = cluster.time.nowMs;
     equal((await failure(cli.transferLeader(GROUP, THREE, peer(1)))).code, "TRANSFER_FAILED");
-    ok(world.time.nowMs - startMs < 3_000);
+    ok(cluster.time.nowMs - startMs < 3_000);
   });
 
   it("takes up a change at the next leader where the first one is replaced by it", async () => {
-    const [fourth, fifth] = [await world.addStore(), await world.addStore()];
-    const [leader, staying] = await world.leaderFirst();
+    const [fourth, fifth] = [await cluster.addStore(), await cluster.addStore()];
+    const [leader, staying] = await cluster.leaderFirst();
     const peers = [peer(staying.storeId), peer(4), peer(5)];
     const changed = await run(cli.changePeers(GROUP, THREE, peers));
     ok(changed.every(({ storeId }) => storeId !== leader.storeId || changed.length === 3));
     const answer = await run(cli.getPeers(GROUP, peers));
     deepEqual(answer.map(({ storeId }) => storeId).sort(), [staying.storeId, 4, 5].sort());
-    await world.write("two", [staying, fourth, fifth]);
+    await cluster.write("two", [staying, fourth, fifth]);
   });
 
   it("repeats a call whose leader is killed, at the one that is elected next", async () => {
-    await world.addStore();
-    const leader = await world.elected();
+    await cluster.addStore();
+    const leader = await cluster.elected();
     await run(cli.getLeader(GROUP, THREE));
     leader.kill();
     const members = await run(cli.addPeer(GROUP, THREE, peer(4, "learner")));
@@ -116,22 +116,22 @@ describe("CliService client", () => {
   });
 
   it("says what every process answered when none leads in time", async () => {
-    const leader = await world.elected();
-    for (const store of world.others(leader)) store.kill();
-    await world.time.until("it noticed", () => leader.node().leaderId === 0);
-    const startMs = world.time.nowMs;
+    const leader = await cluster.elected();
+    for (const store of cluster.others(leader)) store.kill();
+    await cluster.time.until("it noticed", () => leader.node().leaderId === 0);
+    const startMs = cluster.time.nowMs;
     const error = await failure(cli.addPeer(GROUP, THREE, peer(4), { timeoutMs: 3_000 }));
     equal(error.code, "LEADER_NOT_AVAILABLE");
     match(error.message, /group 7: no leader found within 3000 ms/);
     match(error.message, new RegExp(`${leader.name}: LEADER_NOT_AVAILABLE`));
     match(error.message, /UNAVAILABLE: store-\d: ECONNREFUSED/);
-    const tookMs = world.time.nowMs - startMs;
+    const tookMs = cluster.time.nowMs - startMs;
     ok(tookMs >= 3_000 && tookMs < 3_500, `${tookMs} ms`);
   });
 
   it("passes the leader's refusals on, with their codes, and does not repeat them", async () => {
     const first = cli.addPeer(GROUP, THREE, peer(9), { catchUpTimeoutMs: 2_000 });
-    await world.time.advance(500);
+    await cluster.time.advance(500);
     equal((await failure(cli.removePeer(GROUP, THREE, peer(1)))).code, "CONF_CHANGE_BUSY");
     equal((await failure(first)).code, "OPERATION_REFUSED");
     equal((await failure(cli.learnerToFollower(GROUP, THREE, peer(9)))).code, "NOT_FOUND");
@@ -142,11 +142,11 @@ describe("CliService client", () => {
   });
 
   it("resets one peer by force, and refuses where another one is there", async () => {
-    const [leader, left, lost] = await world.leaderFirst();
+    const [leader, left, lost] = await cluster.leaderFirst();
     equal((await failure(cli.resetPeer(GROUP, peer(left.storeId), [peer(left.storeId)]))).code, "OPERATION_REFUSED");
     leader.kill();
     lost.kill();
-    await world.time.until("it noticed", () => left.node().leaderId === 0);
+    await cluster.time.until("it noticed", () => left.node().leaderId === 0);
     const wrong = { ...peer(left.storeId), peerId: 99 };
     equal((await failure(cli.resetPeer(GROUP, wrong, [peer(left.storeId)]))).code, "NOT_FOUND");
     const nameless = { ...peer(left.storeId), peerId: 0 };
@@ -155,16 +155,16 @@ describe("CliService client", () => {
   });
 
   it("saves a snapshot at one peer", async () => {
-    const follower = world.others(await world.elected())[0] as TestStore;
+    const follower = cluster.others(await cluster.elected())[0] as TestStore;
     const { index } = await run(cli.snapshot(GROUP, peer(follower.storeId)));
     ok(index > 0 && index <= follower.node().applied);
   });
 
   it("spreads the leaders of several groups", async () => {
     const groups = [21, 22, 23, 24, 25, 26];
-    for (const groupId of groups) world.addGroup(groupId);
+    for (const groupId of groups) cluster.addGroup(groupId);
     for (const groupId of groups) {
-      await world.elected(groupId);
+      await cluster.elected(groupId);
       await run(cli.transferLeader(groupId, THREE, peer(1)));
     }
     const { leaders, failed } = await run(cli.rebalance(groups, THREE));
@@ -178,9 +178,9 @@ describe("CliService client", () => {
   });
 
   it("ends calls when it is closed", async () => {
-    for (const store of world.stores) store.kill();
+    for (const store of cluster.stores) store.kill();
     const resting = cli.getLeader(GROUP, THREE);
-    await world.time.advance(20);
+    await cluster.time.advance(20);
     const asking = cli.getLeader(GROUP, THREE);
     cli.close();
     for (const call of [asking, resting]) equal((await failure(call)).code, "SHUTTING_DOWN");
@@ -192,7 +192,7 @@ describe("CliService client", () => {
     await rejects(table.refreshLeader(GROUP), { code: "NOT_FOUND" });
     table.updateConfiguration(GROUP, THREE);
     equal(table.selectLeader(GROUP), undefined);
-    const leader = await world.elected();
+    const leader = await cluster.elected();
     const [a, b] = await run(Promise.all([table.refreshLeader(GROUP), table.refreshLeader(GROUP)]));
     equal(a, b);
     equal(table.selectLeader(GROUP)?.storeId, leader.storeId);
@@ -211,8 +211,8 @@ describe("CliService client", () => {
   });
 
   it("is refused by the server where a request lacks what it needs", async () => {
-    const leader = await world.elected();
-    const channel = world.net.of("tool").connect(leader.name);
+    const leader = await cluster.elected();
+    const channel = cluster.net.of("tool").connect(leader.name);
     const groupId = GROUP;
     const cases: readonly [keyof typeof CliMethods, object, RegExp][] = [
       ["GetLeader", {}, /names no group/],

@@ -184,12 +184,12 @@ class Client {
         break;
       } catch (error) {
         // The group takes no writes during an attempt, so it gets as much time between two. A new voter stands for election only once it has applied that it is one.
-        const restMs = Math.max(retryMs, clock.monotonicMs() - beganMs);
-        if (peer === "any" || RheaError.from(error).code !== "TRANSFER_FAILED" || left().timeoutMs < 3 * restMs)
+        const backoffMs = Math.max(retryMs, clock.monotonicMs() - beganMs);
+        if (peer === "any" || RheaError.from(error).code !== "TRANSFER_FAILED" || left().timeoutMs < 3 * backoffMs)
           throw error;
         const { peers: alive } = await this.callLeader(CliMethods.GetAlivePeers, groupId, configuration, {}, left());
         if (!alive.some(({ storeId }) => storeId === peer.storeId)) throw error;
-        await sleep(scheduler, restMs);
+        await sleep(scheduler, backoffMs);
       }
     }
     this.#calls.forget(groupId);

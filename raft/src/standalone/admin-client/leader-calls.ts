@@ -71,7 +71,7 @@ export class LeaderCalls {
         const hint = addressOfHint(error, configuration);
         if (hint === undefined || hint === address) this.#leaders.delete(groupId);
         else this.#leaders.set(groupId, hint);
-        if (hint === undefined || hint === address || hops % MAX_HOPS === MAX_HOPS - 1) await this.#rest(leftMs());
+        if (hint === undefined || hint === address || hops % MAX_HOPS === MAX_HOPS - 1) await this.#backOff(leftMs());
       }
     }
   }
@@ -111,11 +111,11 @@ export class LeaderCalls {
         } catch (thrown) {
           const error = RheaError.from(thrown);
           errors.set(address, error);
-          if (this.#isClosed || !isPassing(error)) throw error;
+          if (this.#isClosed || !isTransient(error)) throw error;
         }
       }
       if (leftMs() <= 0) return undefined;
-      await this.#rest(leftMs());
+      await this.#backOff(leftMs());
     }
   }
 
@@ -125,7 +125,7 @@ export class LeaderCalls {
     return error.retryable && !this.#isClosed;
   }
 
-  async #rest(leftMs: number): Promise<void> {
+  async #backOff(leftMs: number): Promise<void> {
     await sleep(this.#options.scheduler, Math.min(this.#options.retryMs, Math.max(0, leftMs)));
   }
 
@@ -163,6 +163,6 @@ function addressIn(
 }
 
 /** Whether another process may know better. */
-function isPassing(error: RheaError): boolean {
+function isTransient(error: RheaError): boolean {
   return error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
 }

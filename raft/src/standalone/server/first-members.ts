@@ -3,7 +3,7 @@
  * the group's first record; what the application says later is not looked at.
  */
 import { readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
-import { sealJson, unsealJson } from "../../identity/checksummed-json.js";
+import { encodeChecksummedJson, decodeChecksummedJson } from "../../identity/checksummed-json.js";
 import type { PeerInfo } from "../../node/api.js";
 
 const VERSION = 1;
@@ -20,7 +20,7 @@ export async function readFirstMembers(
 ): Promise<readonly PeerInfo[] | undefined> {
   const path = `${directory}/${nameOf(groupId)}`;
   if ((await disk.stat(path)) === undefined) return undefined;
-  const content = unsealJson(path, await readWholeFile(disk, path), VERSION);
+  const content = decodeChecksummedJson(path, await readWholeFile(disk, path), VERSION);
   if (content !== undefined) return (content as { peers: readonly PeerInfo[] }).peers;
   const advice = "remove its peer from the group and start with an empty directory and `join`";
   throw new RheaError("CORRUPTION", `${path}: the group's first members are damaged: ${advice}`, {
@@ -35,7 +35,7 @@ export async function writeFirstMembers(
   groupId: number,
   peers: readonly PeerInfo[],
 ): Promise<void> {
-  await replaceFile(disk, directory, nameOf(groupId), sealJson({ version: VERSION, peers }));
+  await replaceFile(disk, directory, nameOf(groupId), encodeChecksummedJson({ version: VERSION, peers }));
 }
 
 /** Forgets a group whose peer was removed. */

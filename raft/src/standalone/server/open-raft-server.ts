@@ -36,7 +36,7 @@ export function openRaftServer(
     const { log, incarnation } = await openStorage(settings, options, env, failure, closers);
     const { tickMs, electionTicks } = resolveLimits(options.limits);
     const electionMs = tickMs * electionTicks;
-    const groups = new ServedGroups({ settings, disk, scheduler, logger, log, farewellMs: electionMs, onFatal });
+    const groups = new ServedGroups({ settings, disk, scheduler, logger, log, removalGraceMs: electionMs, onFatal });
     const host = createRaftHost({
       clusterId,
       storeId,

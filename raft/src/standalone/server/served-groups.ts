@@ -14,7 +14,7 @@ export interface ServedGroupsOptions extends Pick<Environment, "disk" | "schedul
   readonly settings: Settings;
   readonly log: RaftLog;
   /** How long a removed peer lives on, so that those who wait for its last words get them; ms. */
-  readonly farewellMs: number;
+  readonly removalGraceMs: number;
   readonly onFatal: (error: RheaError) => void;
 }
 
@@ -80,9 +80,9 @@ export class ServedGroups {
     const group = this.#groups.get(groupId);
     if (group === undefined || this.#removing.has(groupId)) return;
     this.#removing.add(groupId);
-    const { scheduler, farewellMs, logger, onFatal } = this.#options;
+    const { scheduler, removalGraceMs, logger, onFatal } = this.#options;
     logger.log("info", "peer was removed from its group", { groupId });
-    scheduler.setTimer(farewellMs, () => {
+    scheduler.setTimer(removalGraceMs, () => {
       this.#destroy(group).catch((error: unknown) => onFatal(RheaError.from(error)));
     });
   }

@@ -1,0 +1,155 @@
+/**
+ * Creates, looks up and destroys the groups of a raft host, and writes their lifecycle records to the log. `GroupLifecycleHost` documents
+ * the methods that groups call.
+ */
+import { InvariantError, RheaError } from "@rhea/common";
+import type { StaleDiskCheck } from "../stale-disk/stale-disk-check.js";
+import type { Handshaker } from "../transport/handshake.js";
+import type { GroupOptions, RaftHostOptions, RaftNode } from "./api.js";
+import type { AppendPipeline } from "./append-pipeline.js";
+import type { InstalledSnapshot } from "./apply.js";
+import type { FastFailover } from "./elections/fast-failover.js";
+import type { AwaitedAppend, GroupHost, GroupLifecycleHost } from "./group-host.js";
+import { Group } from "./group.js";
+import type { HostLoop } from "./host-loop.js";
+import { appliedAtStart, deferredStart, createdRecords, defaultStart, whyAppliedDoesNotFit } from "./lifecycle.js";
+import { NodeHandle } from "./node-handle.js";
+import type { Quiescer } from "./quiesce/quiescer.js";
+import { resolveSnapshotOptions } from "./saved-snapshots/snapshot-options.js";
+import type { SnapshotStaging } from "./snapshots/snapshot-staging.js";
+import type { StoreConditions } from "./store-conditions.js";
+
+export interface GroupRegistryParts {
+  readonly options: RaftHostOptions;
+  readonly loop: HostLoop;
+  readonly conditions: StoreConditions;
+  readonly quiescer: Quiescer;
+  readonly failover: FastFailover;
+  readonly staleDisk: StaleDiskCheck;
+  readonly staging: SnapshotStaging;
+  readonly identities: Handshaker;
+  readonly appends: AppendPipeline<AwaitedAppend<Group>>;
+  readonly groups: Map<number, Group>;
+  readonly host: GroupHost<Group>;
+}
+
+export class GroupRegistry implements GroupLifecycleHost<Group> {
+  /** The public handles. Invariant: the same keys as `parts.groups`, which only this class modifies. */
+  readonly #nodes = new Map<number, NodeHandle>();
+  readonly #parts: GroupRegistryParts;
+
+  constructor(parts: GroupRegistryParts) {
+    this.#parts = parts;
+  }
+
+  node(groupId: number): RaftNode | undefined {
+    return this.#nodes.get(groupId);
+  }
+
+  nodes(): Iterable<RaftNode> {
+    return this.#nodes.values();
+  }
+
+  /** Implements `RaftHost.createGroup`. */
+  create(given: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode {
+    const { options, loop, quiescer, failover, staleDisk, appends, groups, host } = this.#parts;
+    const { groupId, peerId, campaignAtOnce = false } = given;
+    if (groups.has(groupId)) throw new RheaError("ALREADY_EXISTS", `group ${groupId} is already running here`);
+    const snapshots = resolveSnapshotOptions(given);
+    const { lifecycle } = options.log.group(groupId) ?? {};
+    const created = createdRecords(lifecycle, groupId, peerId, start ?? defaultStart(given));
+    const durable = created === undefined ? undefined : options.log.append(created);
+    const log = options.log.group(groupId);
+    if (log === undefined) throw new InvariantError(`group ${groupId}: the log does not know it after its creation`);
+    const applied = appliedAtStart(log, given);
+    const mismatch = whyAppliedDoesNotFit(log, applied);
+    if (mismatch !== undefined) throw this.markCorrupt(groupId, mismatch);
+    const group = new Group(host, { ...given, applied }, log, durable !== undefined, snapshots);
+    const node = new NodeHandle(group);
+    groups.set(groupId, group);
+    this.#nodes.set(groupId, node);
+    quiescer.add(group);
+    // With lease reads, a restarted peer waits for its election timeout, because a leader may still hold a lease that it granted.
+    const mayCampaignEarly = created === undefined && options.readOnly !== "leaseBased";
+    const begin = (): void => {
+      if (mayCampaignEarly) failover.add(group);
+      group.start(campaignAtOnce);
+    };
+    // The core assumes that the log it starts from is durable, but an earlier instance of the peer may still have appends in flight.
+    if (!staleDisk.mayStart(groupId)) staleDisk.hold(groupId, deferredStart(group, begin));
+    else if (created !== undefined || appends.isIdle) begin();
+    else
+      void appends.settle().then(() => {
+        if (groups.get(groupId) === group) loop.run(deferredStart(group, begin));
+      });
+    durable?.then(() => group.ready.onCreated(), loop.fail);
+    return node;
+  }
+
+  /** Implements `RaftHost.destroyGroup`. */
+  async destroy(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void> {
+    const { options, groups } = this.#parts;
+    const group = groups.get(groupId);
+    group?.shutdown();
+    const { lifecycle, pendingInstall } = options.log.group(groupId) ?? {};
+    if (lifecycle === undefined) throw new RheaError("NOT_FOUND", `group ${groupId} is not in this store's log`);
+    if (lifecycle.state === "destroyed") return;
+    const { confVer, version } = proof;
+    await options.log.append([{ kind: "destroyed", groupId, peerId: lifecycle.peerId, confVer, version }]);
+    // Its snapshots are removed in the background.
+    this.#clearState(group, pendingInstall?.file).catch((error: unknown) => {
+      options.logger.log("warn", "cannot remove a peer's snapshots", { groupId, why: RheaError.from(error).message });
+    });
+  }
+
+  retire(group: Group): void {
+    const { conditions, quiescer, failover, staleDisk, groups } = this.#parts;
+    quiescer.remove(group);
+    failover.remove(group);
+    if (groups.get(group.groupId) !== group) return;
+    groups.delete(group.groupId);
+    this.#nodes.delete(group.groupId);
+    staleDisk.drop(group.groupId);
+    conditions.setLoading(group.groupId, false);
+  }
+
+  markCorrupt(groupId: number, reason: string): RheaError {
+    const { options, loop } = this.#parts;
+    options.log.append([{ kind: "condemned", groupId, reason }]).catch(loop.fail);
+    return new RheaError("CORRUPTION", `group ${groupId}: ${reason}: remove the peer and add a new one`);
+  }
+
+  finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void {
+    const { options, loop } = this.#parts;
+    options.log.append([{ kind: "installed", groupId }]).then(() => this.discardStaged(snapshot), loop.fail);
+  }
+
+  readStaged(file: string): Promise<InstalledSnapshot> {
+    return this.#parts.staging.open(file);
+  }
+
+  discardStaged({ staging: name }: Pick<InstalledSnapshot, "staging">): void {
+    const { options, staging } = this.#parts;
+    staging.remove(name).catch((error: unknown) => {
+      options.logger.log("warn", "cannot remove a staged snapshot", {
+        staging: name,
+        why: RheaError.from(error).message,
+      });
+    });
+  }
+
+  forgetStores(storeIds: readonly number[]): void {
+    const { options, identities, groups } = this.#parts;
+    // With the stale-disk check, incarnations are recorded permanently and store ids are never reused.
+    if (options.admission !== undefined) return;
+    for (const storeId of storeIds) {
+      const isMember = [...groups.values()].some(({ members }) => members.onStore(storeId) !== undefined);
+      if (!isMember) identities.forget(storeId);
+    }
+  }
+
+  async #clearState(group: Group | undefined, staged: string | undefined): Promise<void> {
+    await group?.discard();
+    if (staged !== undefined) await this.#parts.staging.remove(staged);
+  }
+}

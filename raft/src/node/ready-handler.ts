@@ -1,0 +1,193 @@
+/**
+ * Handles one group's `Ready`s in the mode that etcd calls AsyncStorageWrites: appends go to the shared log, committed entries to the
+ * applier, and messages to the transport. The host calls it once per Ready cycle (`ready-cycle.ts`) and when an append becomes durable.
+ */
+import type { RheaError } from "@rhea/common";
+import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, type RawNode } from "../core/index.js";
+import type { Message, PeerId } from "../core/types.js";
+import type { GroupLog } from "../log/api.js";
+import type { Applier } from "./apply.js";
+import type { ClientRequests } from "./clients/client-requests.js";
+import type { AwaitedAppend, GroupHost, ReadyBatch } from "./group-host.js";
+import type { GroupAdmin } from "./members/group-admin.js";
+import type { CallbackQueue } from "./reports/callback-queue.js";
+import { reportCommitted } from "./reports/committed-report.js";
+import type { RoleReports } from "./reports/role-reports.js";
+import type { LogTruncator } from "./snapshots/log-truncator.js";
+import type { StagedSlot } from "./snapshots/staged-slot.js";
+import type { StatePersistence } from "./snapshots/state-persistence.js";
+import { StorageAppends } from "./storage-appends.js";
+
+/** Further Readies wait for the next cycle, so that no group starves the others. */
+const MAX_READIES_PER_CYCLE = 8;
+
+/** The view of `Group` that the handler needs. `G` is `Group` itself, which imports this file. */
+export interface ReadyGroup<G> {
+  readonly groupId: number;
+  readonly peerId: PeerId;
+  readonly term: number;
+  readonly applied: number;
+  readonly log: GroupLog;
+  readonly admin: GroupAdmin;
+  readonly host: GroupHost<G>;
+  /** Undefined unless the peer is running. */
+  readonly core: RawNode | undefined;
+  /** Stays defined after the peer has stopped. */
+  readonly startedCore: RawNode | undefined;
+  readonly isStopping: boolean;
+  considerTruncation(): void;
+  fail(error: RheaError): void;
+}
+
+export interface ReadyHandlerParts<G> {
+  readonly group: G;
+  readonly applier: Applier;
+  readonly requests: ClientRequests;
+  readonly callbacks: CallbackQueue;
+  readonly role: RoleReports;
+  readonly staged: StagedSlot;
+  readonly truncator: LogTruncator;
+  readonly persistence: StatePersistence;
+}
+
+export class ReadyHandler<G extends ReadyGroup<G>> {
+  readonly #parts: ReadyHandlerParts<G>;
+  #appends: StorageAppends;
+  /** Outgoing messages, buffered until the group's `created` record is durable. Undefined afterwards. */
+  #held: Message[] | undefined;
+
+  constructor(parts: ReadyHandlerParts<G>, isBeingCreated: boolean) {
+    this.#parts = parts;
+    this.#appends = new StorageAppends(parts.group.log, parts.staged);
+    if (isBeingCreated) this.#held = [];
+  }
+
+  /** Whether the group's `created` record is not durable yet. */
+  get isBeingCreated(): boolean {
+    return this.#held !== undefined;
+  }
+
+  get hasInflightAppends(): boolean {
+    return !this.#appends.isIdle;
+  }
+
+  /** Rereads term and vote from the log, after a forced membership reset has changed them. */
+  reload(): void {
+    this.#appends = new StorageAppends(this.#parts.group.log, this.#parts.staged);
+  }
+
+  /** Drains the core's Readies into `batch` and the outboxes. Never calls the state machine. */
+  collect(batch: ReadyBatch<G>): void {
+    const { group, requests, staged, truncator } = this.#parts;
+    const raw = group.core;
+    if (raw === undefined) return;
+    if (requests.submit(raw)) group.host.countReadRound();
+    let count = 0;
+    while (raw.hasReady() && count++ < MAX_READIES_PER_CYCLE) {
+      this.#updateRole(raw);
+      const { readStates, messages } = raw.ready();
+      for (const { requestCtx, index } of readStates) requests.confirmRead(requestCtx, index);
+      for (const message of messages) this.#dispatch(message, batch);
+    }
+    if (raw.hasReady()) group.host.markDirty(group);
+    if (staged.isFull) staged.end(undefined);
+    const truncation = truncator.takeRecord();
+    if (truncation !== undefined) batch.records.push(truncation);
+  }
+
+  /** Runs queued callbacks and applies committed entries. With `isDeferred`, the entries wait for the next cycle. */
+  applyCommitted(isDeferred: boolean): void {
+    const { group, applier, requests, callbacks, truncator } = this.#parts;
+    if (group.isStopping) return;
+    const failure = callbacks.flush(group.groupId);
+    if (failure !== undefined) group.fail(failure);
+    if (applier.hasWork && isDeferred) group.host.markDirty(group);
+    else if (applier.hasWork) {
+      applier.run();
+      group.admin.onApplied(group.applied);
+      group.log.release?.(group.startedCore?.spentIndex() ?? 0);
+      if (truncator.isCheckDue(group.applied)) group.considerTruncation();
+    }
+    callbacks.flushDropped();
+    requests.onApplied(group.applied);
+  }
+
+  /** Called when an append is durable: delivers the responses that waited for it. */
+  onDurable({ responses, hasRecords, installed, hardState }: AwaitedAppend<G>): void {
+    const { group, applier, requests, staged, persistence } = this.#parts;
+    if (hasRecords) this.#appends.onDurable();
+    if (hardState !== undefined) group.host.options.observer?.onHardState?.(group.groupId, group.peerId, hardState);
+    if (group.core === undefined) return;
+    if (installed !== undefined) {
+      applier.addSnapshot(persistence.installation(installed));
+      requests.onInstalled(installed.saved.index);
+      staged.end(undefined);
+    }
+    this.respond(responses);
+  }
+
+  /** Called when the group's `created` record is durable: sends the messages that were held until then. */
+  onCreated(): void {
+    const { group } = this.#parts;
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    if (group.core !== undefined) for (const message of held) this.#send(message);
+  }
+
+  /** Delivers the responses of a finished append or apply, to the local core or to other peers. */
+  respond(responses: readonly Message[]): void {
+    const { group } = this.#parts;
+    if (group.core === undefined) return;
+    for (const message of responses) {
+      if (message.to === group.peerId) group.startedCore?.step(message);
+      else this.#send(message);
+    }
+    group.host.markDirty(group);
+  }
+
+  /** Detects a change of term, leader or role, and notifies the components that depend on it. */
+  #updateRole(raw: RawNode): void {
+    const { group, requests, role, truncator } = this.#parts;
+    const status = raw.basicStatus();
+    const change = role.update(status);
+    if (change === undefined) return;
+    if (change.stopped !== undefined) requests.onDeposed();
+    if (change.started) {
+      // All groups' heartbeats fall on the same ticks, so that one message per store carries them.
+      const behind = group.host.tick % group.host.limits.heartbeatTicks;
+      for (let i = 0; i < behind; i++) raw.tick();
+      group.host.options.observer?.onLeader?.(group.groupId, group.peerId, status.term, group.log.lastIndex);
+      group.admin.onElected();
+    }
+    if (change.hasNewLeader) {
+      group.admin.onLeader(status.lead);
+      truncator.setLeaderTruncatedIndex(0);
+      requests.onNewLeader(raw);
+    }
+  }
+
+  #dispatch(message: Message, batch: ReadyBatch<G>): void {
+    const { group, applier } = this.#parts;
+    if (message.to === LOCAL_APPEND_THREAD) this.#append(message, batch);
+    else if (message.to === LOCAL_APPLY_THREAD) {
+      reportCommitted(group.host.options.observer, group, message.entries);
+      applier.addEntries(message.entries, message.responses ?? []);
+    } else this.#send(message);
+  }
+
+  #append(message: Message, batch: ReadyBatch<G>): void {
+    const { group } = this.#parts;
+    const awaited = this.#appends.take<G>(group, message, batch);
+    if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);
+    else batch.awaited.push(awaited);
+  }
+
+  #send(message: Message): void {
+    const { group } = this.#parts;
+    // A leader whose disk is stalled goes silent, so that its followers elect another. Raft resends dropped appends after a rejection.
+    if (group.host.isDiskStalled && (message.type === "heartbeat" || message.type === "app")) return;
+    if (this.#held !== undefined) this.#held.push(message);
+    else if (message.type === "snap") group.host.transport.sendSnapshot(group, message);
+    else group.host.transport.send(group, message);
+  }
+}

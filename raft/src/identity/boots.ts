@@ -1,40 +1,43 @@
 /**
- * Starts in vain. An incarnation counts the starts that took part in something: else an older image of a disk, refused or left alone and started again
- * and again, would come to a higher one than anybody has met. What tells its starts apart are their boot nonces, and each names those before it: who met one
- * that is not among them has met another disk.
+ * Boot nonces, by which other stores detect a rolled-back or copied disk. The incarnation counter rises only after a boot that participated in raft;
+ * otherwise a stale disk could overtake the real one just by restarting often. Boots within one incarnation differ in their nonces, and each nonce lists
+ * the marks (8-byte prefixes) of the earlier ones. A store that has seen a boot missing from that list has seen another disk.
  */
 
 /** Random bytes at the beginning of a boot nonce; the marks of earlier boots follow. */
 const RANDOM_BYTES = 16;
 /** Bytes of a boot nonce by which later boots name it. */
 const MARK_BYTES = 8;
-/** Starts in vain that are remembered: the others may not have met any later one. */
+/** The most boots that are listed. Old ones matter, because other stores may have seen no later one. */
 const MAX_BOOTS = 4_096;
 /** The longest boot nonce. */
 export const MAX_NONCE_BYTES = RANDOM_BYTES + MAX_BOOTS * MARK_BYTES;
 
-/** The boots of an incarnation so far, in hex; none of them has taken part in anything. */
+/** The inactive ("vain") boots of an incarnation: those that ended, or still wait, without participating in raft. */
 export interface VainBoots {
   /** The incarnation: an earlier version of this program advances it and leaves the rest as it is. */
   readonly incarnation: number;
   /** The first 8 bytes of their boot nonces, the oldest first. */
   readonly marks: readonly string[];
-  /** The newest frame of the log as the first of them found it; absent: none has opened the log. */
+  /** The log's newest frame (write batch) at the first of these boots. Absent if none has opened the log. */
   readonly frame?: number;
 }
 
 /**
- * Incarnations that took part in some groups while others still waited, or without PD's word. Who knows the disk for an older image may be among those that had not
- * answered, so the higher numbers that follow prove nothing by themselves: later starts name these boots too.
+ * Incarnations that ran some groups before the stale-disk check had finished for all, or without PD's confirmation. A store that had not responded may
+ * know that the disk is stale, so the higher incarnations that follow prove nothing. Later nonces therefore list these boots too.
  */
 export interface UnprovenBoots {
-  /** The last of them; they say nothing to any incarnation but the next. */
+  /** The last such incarnation. The record applies only to the one after it. */
   readonly to: number;
-  /** For each, the oldest first: a heading with its number, where it found the log's end (0: not said), and the marks of its boots, the one that took part first. */
+  /**
+   * Per incarnation, oldest first: a heading with its number, the log's end at its start (0 if unknown), and the marks of its boots, the active one
+   * first.
+   */
   readonly marks: readonly string[];
 }
 
-/** A mark that begins so is a heading, no boot's. */
+/** The prefix that distinguishes a heading from a boot's mark. */
 const HEADING = "00000000";
 const markOfNumber = (number: number): string => number.toString(16).padStart(2 * MARK_BYTES, "0");
 
@@ -47,7 +50,7 @@ export function addUnproven(
   return { to: incarnation, marks: all.slice(0, MAX_BOOTS) };
 }
 
-/** Returns what a boot names: those of its own incarnation and, where a nonce has the room, the unproven ones before. */
+/** Returns the marks for a new nonce: those of its own incarnation, preceded by the unproven ones if they fit. */
 export function namedBoots(own: readonly string[], unproven: UnprovenBoots | undefined): readonly string[] {
   const all = [...(unproven?.marks ?? []), ...own];
   return all.length < MAX_BOOTS ? all : own;
@@ -70,7 +73,7 @@ function unprovenOf(
   return found;
 }
 
-/** One start of a process. */
+/** One boot of a process: its incarnation and boot nonce. */
 export interface Life {
   /** From its identity file: rises with every start after one that took part in something. */
   readonly incarnation: number;
@@ -80,13 +83,13 @@ export interface Life {
   readonly logEnd?: number;
 }
 
-/** Whether `life` names all boots that its disk had in the incarnation of `met`, and `met` is not among them: that ran on another disk. */
+/** Whether the boot `met` ran on another disk than the boot `life`: the latter lists all boots of that incarnation, and `met` is not among them. */
 export function isOfAnotherDisk(life: Life, met: Life): boolean {
   const namesAll = [life, ...unprovenOf(life.bootNonce)].some(({ incarnation }) => incarnation === met.incarnation);
   return namesAll && Buffer.compare(life.bootNonce, met.bootNonce) !== 0 && !isNamedBy(life.bootNonce, met.bootNonce);
 }
 
-/** Returns where the log of `life` ended at its first start after the boot with that mark, as far back as it tells; 0: not said. */
+/** Returns where the log on the disk of `life` ended at its first start after the given boot, as far back as the nonce shows. 0 if unknown. */
 export function logEndAfter(
   life: Life,
   { incarnation, boot }: { readonly incarnation: number; readonly boot: string | undefined },
@@ -108,7 +111,7 @@ export function bootNonceAfter(earlier: readonly string[], random: Uint8Array): 
   return Buffer.concat([random, Buffer.from(earlier.join(""), "hex")]);
 }
 
-/** Returns the marks of the boots in vain of the last incarnation. */
+/** Returns the marks of the inactive boots of `incarnation`. */
 export function marksOf(incarnation: number, boots: VainBoots | undefined): readonly string[] {
   return boots?.incarnation === incarnation ? boots.marks : [];
 }

@@ -1,4 +1,4 @@
-/** The form of the small files that say who a process is and whom it knows: a line of JSON with the content as text, and that text's CRC. */
+/** The format of small metadata files such as `identity.json`: one line of JSON that holds the content as a string, and that string's CRC. */
 import { RheaError, crc32 } from "@rhea/common";
 
 export function encodeChecksummedJson(content: object): Buffer {

@@ -1,4 +1,4 @@
-/** Looks every second whether the identity files of a running process are still there, and when its disk fails. */
+/** Detects a lost or replaced volume under a running process, by verifying its identity files every second and after a disk error. */
 import type { RheaError, Scheduler, TimerHandle } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
 import { identityVerifier, type Identity, type IdentityDirectories } from "./identity.js";
@@ -10,13 +10,13 @@ const UNREADABLE = "the identity file cannot be read";
 
 /** A running watch on the identity files, as returned by `watchIdentity`. */
 export interface IdentityWatch {
-  /** Ends the process by an error. If its disk failed because it is gone, that is what it says: it calls for another repair. */
+  /** Reports a fatal error. A disk error becomes DISK_LOST if the identity files are gone, because that needs a different repair. */
   fail(error: RheaError): void;
-  /** Ends the watch; nothing more is reported by itself. */
+  /** Stops polling. */
   close(): void;
 }
 
-/** Starts looking; `verify` tells what is wrong, if anything is. `onFatal` is called once by the watch itself, which then stops. */
+/** Starts polling `verify`, which returns the problem if there is one. At the first problem the watch calls `onFatal` and stops. */
 export function watchIdentity(
   verify: () => Promise<RheaError | undefined>,
   scheduler: Scheduler,
@@ -57,7 +57,7 @@ export function watchIdentity(
     const error = await verify();
     if (isClosed) return;
     if (error === undefined) later();
-    // The file may have gone in the middle of this look.
+    // The file may have vanished during this poll.
     else fail(error.code === "INTERNAL" && isOfDisk(error) ? diskError(UNREADABLE, error.cause) : error);
   };
   later();

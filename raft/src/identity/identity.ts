@@ -1,6 +1,6 @@
 /**
- * Who a process is, on disk: the same small file in the log's and the data's directory. A process that lost one of them has lost its votes
- * or its data and must never go on under its id.
+ * A process's on-disk identity: the same small file in the log directory and the data directory. A process that lost either directory has lost its votes
+ * or its data, and must never run under its id again. Stores, PD members and standalone raft servers claim the identity at startup.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { diskError } from "../snapshot/disk-errors.js";
@@ -22,9 +22,9 @@ export interface Identity {
   readonly uuid: string;
   /** Starts so far; 0 in a file that no process has run on yet. */
   readonly incarnation: number;
-  /** Boots of this incarnation, while none of them has taken part in anything. */
+  /** The inactive boots of this incarnation. Present until a boot participates in raft. */
   readonly vainBoots?: VainBoots;
-  /** Boots of the incarnations before, while none of them has taken part in all of its groups. */
+  /** Boots of earlier incarnations that ran before the stale-disk check had finished for all groups. */
   readonly unproven?: UnprovenBoots;
 }
 
@@ -59,7 +59,7 @@ export async function readIdentity(
   if (log === undefined)
     throw lost(`${places.logDirectory}/${FILE} is missing, ${places.dataDirectory}/${FILE} is there`);
   if (data === undefined) {
-    // Nothing ran on it yet: the creation was cut between the two files.
+    // Creation was interrupted between the two files, so nothing has run yet.
     if (log.incarnation === 0) return { log, data: log };
     throw lost(`${places.dataDirectory}/${FILE} is missing, ${places.logDirectory}/${FILE} is there`);
   }
@@ -86,10 +86,11 @@ export async function createIdentity(
 }
 
 /**
- * Advances the incarnation for this start, durable in both directories, log first. Throws DISK_LOST where there is none. A start that was cut
- * between the two has run nothing: its incarnation is taken again, so that many such starts in a row (a full volume) do not look like
- * directories that grew apart. `bootNonce`: that of a process which says when it takes part ({@link noteTakingPart}); one that never did leaves its
- * incarnation to the next. Without it every start takes part.
+ * Advances the incarnation for this start, durably in both directories, log first. Throws DISK_LOST if there is no identity. If the previous start was
+ * interrupted between the two files, its incarnation is reused, so that repeated failures (a full volume) do not look like diverged directories.
+ *
+ * A caller that passes `bootNonce` must call {@link noteTakingPart} before it participates in raft; until then, the next start reuses the incarnation.
+ * Without `bootNonce`, every start gets a new incarnation.
  */
 export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uint8Array): Promise<ClaimedIdentity> {
   const found = await readIdentity(places);
@@ -97,7 +98,7 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
   const { vainBoots, unproven, ...identity } = found.log;
   const previousIncarnation = found.data.incarnation;
   const isWhole = identity.incarnation === previousIncarnation;
-  // A start that was cut has not opened the log. Where the data's file has no boots, its writer did not tell.
+  // An interrupted start has not opened the log. If the data's file lists no boots, its writer did not record them.
   const hasRun =
     found.data.vainBoots?.incarnation === previousIncarnation &&
     (vainBoots === undefined || vainBoots.frame !== undefined);
@@ -120,8 +121,8 @@ export async function claimIdentity(places: IdentityDirectories, bootNonce?: Uin
 }
 
 /**
- * Gives the newest frame that the log had when this incarnation began; its first start notes `frame` as that, durably. Starts in vain write frames
- * too: if those counted, an older image would only have to be started often enough. Throws DISK_FULL, DISK_FAILED.
+ * Returns the log's newest frame (write batch) at the start of this incarnation; the first boot durably records `frame` as that. Inactive boots write
+ * frames too, and if those counted, restarts alone could make a stale log look current. Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteFoundFrame(places: IdentityDirectories, identity: Identity, frame: number): Promise<number> {
   const { vainBoots, unproven } = identity;
@@ -132,8 +133,8 @@ export async function noteFoundFrame(places: IdentityDirectories, identity: Iden
 }
 
 /**
- * Notes, durably, that this start takes part in something, before it does: the next one is another incarnation. `isPartly`: some of its groups
- * still wait, or PD has not spoken; to be called again when that is over. Throws DISK_FULL, DISK_FAILED.
+ * Durably records that this boot is about to participate in raft, so that the next one gets a new incarnation. Pass `isPartly` while some groups or PD's
+ * confirmation are still awaited, and call again afterwards. Throws DISK_FULL, DISK_FAILED.
  */
 export async function noteTakingPart(places: IdentityDirectories, identity: Identity, isPartly = false): Promise<void> {
   // The file knows where the log ended.
@@ -156,7 +157,7 @@ async function noteBoots(
   }
 }
 
-/** Checks that both files are still the ones of `identity`; gives the reason if not. For a process that runs. */
+/** For a running process: returns an error unless both files still match `identity`. */
 export async function verifyIdentity(places: IdentityDirectories, identity: Identity): Promise<RheaError | undefined> {
   for (const directory of [places.logDirectory, places.dataDirectory]) {
     let found: Identity | undefined;
@@ -174,7 +175,7 @@ export async function verifyIdentity(places: IdentityDirectories, identity: Iden
   return undefined;
 }
 
-/** {@link verifyIdentity} for one who asks again and again: files that were right, and have not changed since, are not read. */
+/** {@link verifyIdentity} for polling: files that were valid and have not changed are not read again. */
 export function identityVerifier(
   places: IdentityDirectories,
   identity: Identity,
@@ -195,8 +196,8 @@ export function identityVerifier(
 }
 
 /**
- * Takes the directories of a copied store over into another cluster, where they are still of one of `copyOf`; all else stays. File by file:
- * where it was cut, the next start goes on with it.
+ * Moves the directories of a copied store to cluster `clusterId`, if they still belong to a cluster in `copyOf`. Other fields are unchanged. If it is
+ * interrupted between the files, the next start completes it.
  */
 export async function moveIdentity(
   places: IdentityDirectories,
@@ -217,7 +218,7 @@ async function writeBoth(places: IdentityDirectories, identity: Identity): Promi
   }
 }
 
-/** Makes no directory: one that is taken away from a running process must stay away. */
+/** Does not create the directory, which would hide its loss from a running process. */
 async function writeFile(disk: Disk, directory: string, identity: Identity): Promise<void> {
   await replaceFile(disk, directory, FILE, encodeChecksummedJson({ version: VERSION, ...identity }));
 }

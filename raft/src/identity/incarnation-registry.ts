@@ -1,6 +1,7 @@
 /**
- * The newest life of every other process that this one has met, on disk: an older image of a disk is known by it even where everybody has
- * restarted. docs/internals/store-identity.md says what rests on it.
+ * The incarnation registry (`LifeBook` in the public API): a durable record of the newest boot and log position seen of every other store. Handshakes
+ * are checked against it, so a rolled-back disk is detected even after all processes have restarted. A `Life` is one boot: an incarnation and its nonce.
+ * See docs/internals/store-identity.md.
  */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "./boots.js";
@@ -11,7 +12,7 @@ const VERSION = 1;
 /** Recorded for a store that was declared lost. No handshake may name so high an incarnation. */
 const BANNED: Life = { incarnation: 2 ** 33, bootNonce: new Uint8Array(0) };
 
-/** How far the log of a store was durable, as it said in this life of it. */
+/** The newest durable log frame (write batch) that a store reported, and the boot that reported it. */
 interface ReportedLog {
   readonly incarnation: number;
   readonly frame: number;
@@ -19,35 +20,35 @@ interface ReportedLog {
   readonly boot: string | undefined;
 }
 
-/** Why the word of PD and any one store is not enough for this disk. */
+/** Why this disk needs more confirmations at startup than those of PD (the placement driver) and any one store. */
 export interface Doubt {
-  /** Its files are copies: nobody knows how long the originals went on. */
+  /** Whether its files are copies. The originals may have kept running for any time. */
   readonly isCopy: boolean;
-  /** When it was last written, PD was away and only these stores heard how far its log went. Empty: PD did. */
+  /** The only stores that know how far the log got, because PD was unreachable when it was last written. Empty if PD knows. */
   readonly witnesses: readonly number[];
-  /** Those of later starts, in which some groups took part and others still waited for the first. */
+  /** The witnesses of later starts that ran some groups while others still waited for the first witnesses. */
   readonly later?: readonly (readonly number[])[];
 }
 
-/** Of a disk that is the original, and that PD heard of to the end. */
+/** An original disk that reported to PD until its process ended. */
 export const NO_DOUBT: Doubt = { isCopy: false, witnesses: [] };
 
-/** One store of each set has to answer. */
+/** At least one store of each set must confirm the disk. */
 export function witnessSets({ witnesses, later = [] }: Doubt): (readonly number[])[] {
   return [witnesses, ...later].filter((set) => set.length > 0);
 }
 
-/** Where a book is kept. */
+/** Where an incarnation registry is stored. */
 export interface LifeBookPlace {
-  /** Where the directory is. */
+  /** The disk that holds the directory. */
   readonly disk: Disk;
-  /** The log's directory, where the votes are that the lives belong to. */
+  /** The log's directory, so that the registry shares a volume with the votes. */
   readonly directory: string;
-  /** The book could not be written: the process must stop, as after any failed write. */
+  /** Called if the registry cannot be written. The process must stop, as after any failed write. */
   readonly onFailed: (error: RheaError) => void;
 }
 
-/** Lives by store id. */
+/** The incarnation registry: the newest known boot of each store, by store id. */
 export class LifeBook {
   readonly #place: LifeBookPlace | undefined;
   readonly #newest = new Map<number, Life>();
@@ -65,12 +66,12 @@ export class LifeBook {
     this.#place = place;
   }
 
-  /** A book that ends with the process. */
+  /** Creates a registry that is not persisted. */
   static inMemory(): LifeBook {
     return new LifeBook(undefined);
   }
 
-  /** Opens the book of a directory; none there: nobody was met. Throws CORRUPTION, VERSION_UNSUPPORTED. */
+  /** Opens a directory's registry, which is empty if there is no file. Throws CORRUPTION, VERSION_UNSUPPORTED. */
   static async open(place: LifeBookPlace): Promise<LifeBook> {
     const path = `${place.directory}/${FILE}`;
     const registry = new LifeBook(place);
@@ -87,22 +88,22 @@ export class LifeBook {
     return registry;
   }
 
-  /** As found at this start. It is handed on from start to start until {@link LifeBook.endDoubt}. */
+  /** The extra confirmations that this disk needs. They carry over restarts until {@link LifeBook.endDoubt}. */
   get doubt(): Doubt {
     return this.#doubt;
   }
 
-  /** Sees to it that there is a file by which a copy shows, also where nobody has been met. */
+  /** Ensures that the file exists and contains its own creation time, which exposes a copy. */
   stamp(): void {
     if (!this.#hasBirthTime) void this.#save();
   }
 
-  /** All groups take part. The disk says so with the next {@link LifeBook.noteWitnesses}. */
+  /** Called when the stale-disk check has finished. Persisted by the next {@link LifeBook.noteWitnesses}. */
   endDoubt(): void {
     this.#doubt = NO_DOUBT;
   }
 
-  /** Writes down whom the next start has to ask, beside those that this one is still in doubt about. */
+  /** Persists the stores that the next start must probe, in addition to those that this start still waits for. */
   noteWitnesses(witnesses: readonly number[]): void {
     const open = witnessSets(this.#doubt);
     const isNew = witnesses.length > 0 && !open.some((set) => set.join() === witnesses.join());
@@ -114,8 +115,8 @@ export class LifeBook {
   }
 
   /**
-   * Takes note of a life. Gives STALE_IDENTITY if a newer one was met, another boot of the same one, or a longer log in an earlier one: an image that
-   * was taken while the store ran has the newest incarnation, but not the newest log.
+   * Records a store's boot. Returns STALE_IDENTITY if a newer incarnation is known, or a boot from another disk, or a longer log from an earlier boot.
+   * The last catches a volume snapshot of a running store, which has the newest incarnation but not the newest log.
    */
   meet(storeId: number, life: Life): RheaError | undefined {
     if (this.#newest.get(storeId)?.incarnation === BANNED.incarnation) {
@@ -143,7 +144,7 @@ export class LifeBook {
     return undefined;
   }
 
-  /** Whether no newer life of a store was met than this one, which was. */
+  /** Whether this boot, which was recorded earlier, is still the store's newest. */
   isNewest(storeId: number, { incarnation, bootNonce }: Life): boolean {
     const known = this.#newest.get(storeId);
     return (
@@ -151,12 +152,12 @@ export class LifeBook {
     );
   }
 
-  /** Resolves when the newest life of a store is durable; undefined if it is. Stays open if the disk fails. */
+  /** Resolves when the record of a store's newest boot is durable; undefined if it already is. Never settles if the disk fails. */
   whenDurable(storeId: number): Promise<void> | undefined {
     return this.#unsaved.has(storeId) ? this.#settle(storeId) : undefined;
   }
 
-  /** Takes note of how far a store's log is durable; kept with the next {@link LifeBook.keepLogs}. */
+  /** Records a store's newest durable log frame. Persisted by the next {@link LifeBook.keepLogs}. */
   hearOfLog(storeId: number, { incarnation, bootNonce }: Life, frame: number): void {
     const heard = this.#logs.get(storeId);
     if (heard !== undefined && (incarnation < heard.incarnation || frame <= heard.frame)) return;
@@ -164,12 +165,12 @@ export class LifeBook {
     this.#hasUnsavedLogs = true;
   }
 
-  /** Writes down what was heard of logs, if there is news. For every some seconds. */
+  /** Persists reported log positions, if any have changed. Call it every few seconds. */
   keepLogs(): void {
     if (this.#hasUnsavedLogs && this.#place !== undefined) void this.#save();
   }
 
-  /** Forgets the lives of a store that may begin anew, with an empty disk. */
+  /** Forgets a store, so that it may rejoin with an empty disk. */
   forget(storeId: number): void {
     this.#logs.delete(storeId);
     if (this.#newest.delete(storeId) && this.#place !== undefined) void this.#save();
@@ -191,7 +192,7 @@ export class LifeBook {
     while (this.#unsaved.has(storeId)) await (this.#queued ?? this.#writing);
   }
 
-  /** Writes the book once for all that comes while it is being written. */
+  /** Writes the file. Changes that arrive during a write share the next one. */
   #save(): Promise<void> {
     this.#queued ??= this.#writing.then(() => {
       this.#queued = undefined;
@@ -215,7 +216,7 @@ export class LifeBook {
       const { message } = RheaError.from(cause);
       const file = `${place.directory}/${FILE}`;
       place.onFailed(new RheaError("DISK_FAILED", `${file}: ${message}`, { cause, details: { file } }));
-      await new Promise<never>(() => undefined); // nothing may rest on a life that is not noted
+      await new Promise<never>(() => undefined); // nothing may depend on an unrecorded boot
     }
     for (const storeId of saved) {
       if (written.get(storeId) === this.#newest.get(storeId)) this.#unsaved.delete(storeId);
@@ -223,7 +224,7 @@ export class LifeBook {
   }
 }
 
-/** Whether a log was heard of in an earlier start than this one. */
+/** Whether the log position was reported by an earlier boot than this one. */
 function isEarlier(heard: ReportedLog, { incarnation, bootNonce }: Life): boolean {
   if (heard.incarnation !== incarnation) return heard.incarnation < incarnation;
   return heard.boot !== undefined && heard.boot !== bootMark(bootNonce);
@@ -234,13 +235,13 @@ function stale(storeId: number, why: string): RheaError {
   return new RheaError("STALE_IDENTITY", `store ${storeId} comes with ${why}; ${advice}`);
 }
 
-/** Store, incarnation, boot nonce in hex; then, where its log was heard of: in which incarnation, its newest durable frame, and the boot's mark. */
+/** Store id, incarnation, boot nonce in hex; then, if a log position was reported: the incarnation, the frame, and the boot's mark. */
 type Row = [number, number, string, number?, number?, string?];
 
 interface Content {
   readonly lives: readonly Row[];
   readonly doubt?: Doubt;
-  /** Of the very file that this was written to. */
+  /** The creation time of the file that this content was written to. A copy has a different one. */
   readonly bornMs?: number | undefined;
 }
 

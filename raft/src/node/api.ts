@@ -1,6 +1,6 @@
 /**
- * The host's border, JRaft's Node, Task, StateMachine and CliService for many groups in one process: `state-machine.ts` is what an embedder
- * writes, `node-api.ts` one group's peer, `host-api.ts` the host of all groups.
+ * The host's public API: JRaft's Node, Task and StateMachine, for many groups in one process. `state-machine.ts` is what the application implements,
+ * `node-api.ts` one group's peer, and `host-api.ts` the host of all groups.
  */
 export type {
   AdmissionSettings,

@@ -1,4 +1,7 @@
-/** Appends of turns: several may be in flight; responses leave when the records they depend on are durable. */
+/**
+ * Pipelines the log appends of successive Ready cycles. Several may be in flight, and responses are released once the records they depend on are
+ * durable.
+ */
 import type { LogRecord, RaftLog } from "../log/api.js";
 
 interface InflightAppend<T> {

@@ -28,7 +28,7 @@ export interface AppliedGroup {
   fail(error: RheaError): void;
 }
 
-/** Spreads what applying brings about over the parts of a group that wait for it. */
+/** Connects a group's `Applier` to the components that react to applied entries: the core, pending proposals, membership changes and the host. */
 export class ApplyAdapter implements ApplyTarget {
   readonly groupId: number;
   readonly stateMachine: StateMachine;

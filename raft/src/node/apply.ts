@@ -1,6 +1,6 @@
 /**
- * Feeds one group's committed entries to its state machine, in log order: batches of user entries, membership changes at their place,
- * installed snapshots. A state machine that answers with a promise holds back its own group only.
+ * Feeds one group's committed entries to its state machine in log order: batches of user entries, membership changes and installed snapshots. A state
+ * machine that returns a promise blocks only its own group. `ReadyHandler` queues the work and runs it.
  */
 import { EMPTY_BYTES, InvariantError, RheaError } from "@rhea/common";
 import { nextConfState } from "../core/index.js";
@@ -19,16 +19,16 @@ export interface InstalledSnapshot {
   readonly saved: SavedSnapshot;
 }
 
-/** A snapshot that the state machine is to have instead of what it has. */
+/** A snapshot that replaces the state machine's state. */
 export interface SnapshotToLoad {
   readonly saved: SavedSnapshot;
-  /** Brings the files to where they are read from. */
+  /** Makes the files available for reading. */
   prepare(): Promise<SnapshotFiles>;
   /** The state machine has replaced its state. */
   onLoaded(): void;
 }
 
-/** What runs between two batches. */
+/** A task that runs between two batches, such as capturing a snapshot. */
 export interface Pause {
   begin(position: SnapshotPosition): void;
   /** Called instead when applying has ended for good. */
@@ -50,15 +50,15 @@ export interface ApplyTarget {
   resetMembership(confState: ConfState): ConfState;
   /** Whether the core has the configuration of a snapshot above this index already, which waits to be loaded here. */
   isPassed(index: number): boolean;
-  /** A change's entry was applied: those who wait for it may go on. */
+  /** Called after a membership change's entry was applied. */
   onChangeApplied(entry: Entry, wasAccepted: boolean): void;
-  /** These members are in the configuration no more; this peer may be among them. */
+  /** Called with the members that left the configuration, which may include this peer. */
   onLeft(members: readonly PeerInfo[]): void;
-  /** Monotonic ms, as they are now. */
+  /** The current monotonic time, not the host's cached one. */
   clockMs(): number;
   /** The term of an entry; 0 if the log does not have it. */
   termOf(index: number): number;
-  /** Hands the core what it wants to hear once entries are applied. */
+  /** Delivers the core's `storageApplyResp` messages. */
   respond(responses: readonly Message[]): void;
   /** Asks for another turn: there is more to apply. */
   wake(): void;
@@ -84,7 +84,7 @@ type Item =
 export class Applier {
   /** The highest index the state machine has. */
   applied: number;
-  /** The term of that entry, kept here: once the leader's snapshot is durable the log knows it no more. */
+  /** The term of that entry. Cached, because installing a snapshot removes the entry from the log. */
   #appliedTerm: number;
   /** Bytes of entries applied since the start. */
   appliedBytes = 0;
@@ -92,7 +92,7 @@ export class Applier {
   #batches = 0;
   #applyMs = 0;
   #loaded = 0;
-  /** The state machine's answer that is awaited. */
+  /** The state machine's call in progress. */
   #pending: Promise<void> | undefined;
   confState: ConfState;
   readonly #target: ApplyTarget;
@@ -111,7 +111,7 @@ export class Applier {
     return this.#queue.length > 0 && this.#state === "free";
   }
 
-  /** Whether all that was handed over is applied, and nothing waits for the state machine. */
+  /** Whether the queue is empty and no call of the state machine is in progress. */
   get isIdle(): boolean {
     return this.#queue.length === 0 && this.#state === "free";
   }
@@ -239,7 +239,7 @@ export class Applier {
       const change = changeOfEntry(entry);
       const { peers: named, isReset } = decodeChangeContext(change.context);
       if (!isReset && !this.#fits(change)) {
-        // It has no effect on any replica, as all judge it by the same membership; the state machine only counts the index.
+        // Every replica rejects it, because all check it against the same membership. The state machine only advances its index.
         this.#target.onChangeApplied(entry, false);
         this.#applyBatch([{ index: entry.index, term: entry.term, data: EMPTY_BYTES, context: undefined }]);
         return;
@@ -267,7 +267,7 @@ export class Applier {
     return reset === undefined ? this.#target.applyConfChange(change) : this.#target.resetMembership(reset);
   }
 
-  /** Brings the list of members in line and returns those who are not in it any more. */
+  /** Updates the member list from the configuration, and returns the members that were removed. */
   #updateMembers(named: readonly PeerInfo[]): readonly PeerInfo[] {
     const { members } = this.#target;
     const before = members.all;
@@ -285,7 +285,7 @@ export class Applier {
     }
   }
 
-  /** The place in the log that the state machine is at. */
+  /** The state machine's current log position and membership. */
   positionNow(): SnapshotPosition {
     return { index: this.applied, term: this.#appliedTerm, confState: this.confState, peers: this.#target.members.all };
   }

@@ -1,23 +1,23 @@
-/** What a follower that keeps up has stored by now, told by what its group had committed a while ago. */
+/** A delayed commit index, by which a leader decides whether a follower keeps up. `StoreConditions` uses it before it withholds entries from a full disk. */
 import type { RaftStatus } from "../core/types.js";
 
-/** The pace of a group, as its leader sees it. Until it was watched for as long as followers may be behind, all of them keep up. */
+/** The commit index as of at least `withinMs` ago. It is 0 at first, so all followers count as keeping up. */
 export class CommitWatermark {
   readonly #withinMs: number;
   #due = 0;
-  /** What is due once this is old enough. */
+  /** Becomes the watermark once it is `withinMs` old. */
   #sample = { commit: 0, atMs: -Infinity };
-  /** The commit index while there is something to commit, and since when it is that. */
+  /** While entries are uncommitted: the commit index, and when it last advanced. */
   #waiting: { readonly commit: number; readonly sinceMs: number } | undefined;
 
-  /** `withinMs`: how far behind a follower may be that keeps up. */
+  /** `withinMs`: the lag that still counts as keeping up. */
   constructor(withinMs: number) {
     this.#withinMs = withinMs;
   }
 
   /**
-   * Returns the index that followers which keep up have stored. Infinity: nothing was committed for too long although there is something to
-   * commit, so nobody does; whoever hung then has to store first what the log had. To be asked again and again while it matters.
+   * Returns the index that a follower must have to count as keeping up. Returns Infinity while commits are stalled; after a stall, followers must first
+   * store the whole log as of then. It samples only when called, so call it regularly.
    */
   due({ commit, lastIndex }: RaftStatus, nowMs: number): number {
     if (nowMs - this.#sample.atMs >= this.#withinMs) {

@@ -27,7 +27,7 @@ export function coreConfig(owner: CoreOwner, storage: Storage, priority: number)
   const { rng, logger } = options;
   const onEvent = (event: RaftEvent): void => {
     const loudness = raftEventLevel(event.kind);
-    // Elections of thousands of groups are no news; who leads is.
+    // With thousands of groups, only the result of an election is logged at info level.
     const level = loudness === "info" && event.kind !== "becameLeader" ? "debug" : loudness;
     if (logger.isEnabled(level)) logger.log(level, event.kind, { groupId, ...event });
   };

@@ -1,20 +1,20 @@
-/** Notices a disk that does not answer, apart from a process that does not get to hear its answers. */
+/** Detects a stalled log disk. It counts ticks as well as time, so that a paused process is not mistaken for a stalled disk. */
 import type { LogStats } from "../log/api.js";
 
-/** Looks at the log once per tick. */
+/** The host calls it once per tick. */
 export class DiskStallDetector {
   readonly #limitTicks: number;
   readonly #limitMs: number;
   #syncs = -1;
   #ticks = 0;
 
-  /** `limitTicks`: for how many ticks a write may wait, and as long. */
+  /** `limitTicks`: how long a write may be pending. */
   constructor(limitTicks: number, tickMs: number) {
     this.#limitTicks = limitTicks;
     this.#limitMs = limitTicks * tickMs;
   }
 
-  /** Whether a write has been waiting for too long, while so many ticks brought no answer to any. */
+  /** Whether a write has been pending beyond the limit, and no fsync has completed for that many ticks. */
   isStalled({ oldestPendingMs, syncs }: LogStats): boolean {
     if (syncs !== this.#syncs || oldestPendingMs === 0) {
       this.#syncs = syncs;

@@ -1,4 +1,4 @@
-/** What a group and its host want of each other, beside plain calls down. */
+/** The interface through which a `Group` calls its host, which runs all groups of the process. A separate file avoids an import cycle. */
 import type { RheaError } from "@rhea/common";
 import type { HardState, Message, PeerId } from "../core/types.js";
 import type { LogRecord } from "../log/api.js";
@@ -20,7 +20,7 @@ export interface AwaitedAppend<Group> {
   readonly hardState: HardState | undefined;
 }
 
-/** What the host gathers from the groups it visits in one turn. */
+/** The log writes that the host collects from all groups in one Ready cycle. */
 export interface ReadyBatch<Group> {
   readonly records: LogRecord[];
   readonly awaited: AwaitedAppend<Group>[];
@@ -36,7 +36,7 @@ export interface Membership {
 export interface GroupLifecycleHost<Group> {
   /** Takes a group out of the host. */
   retire(group: Group): void;
-  /** Excludes a peer for good; returns the error to tell. */
+  /** Durably marks a peer as corrupt, so that it never starts again. Returns the error to report. */
   markCorrupt(groupId: number, reason: string): RheaError;
   /** Writes the `installed` record and removes the staged files. */
   finishInstall(groupId: number, snapshot: Pick<InstalledSnapshot, "staging">): void;
@@ -44,7 +44,7 @@ export interface GroupLifecycleHost<Group> {
   readStaged(file: string): Promise<InstalledSnapshot>;
   /** Removes staged files that the core did not want. */
   discardStaged(snapshot: InstalledSnapshot): void;
-  /** A member on each of these stores left a group: a store with no member of any group here may come back as a new one. */
+  /** Called when peers on these stores left a group. A store that shares no group with this one may then rejoin with an empty disk. */
   forgetStores(storeIds: readonly number[]): void;
 }
 
@@ -53,19 +53,19 @@ export interface GroupHost<Group> {
   readonly limits: HostLimits;
   /** Ticks since the start, aligned over all groups. */
   readonly tick: number;
-  /** Monotonic time of the present turn. */
+  /** Monotonic time at the start of the current event. */
   readonly nowMs: number;
-  /** The log has not answered for an election timeout. */
+  /** Whether a log write has been pending for an election timeout. */
   readonly isDiskStalled: boolean;
-  /** Puts the group on the list of the next turn, and ends its rest. */
+  /** Unquiesces the group and schedules it for the next Ready cycle. */
   markDirty(group: Group): void;
-  /** Puts the group on the list of the next turn for something that leaves its core alone: a rest goes on. */
+  /** Schedules the group without unquiescing it, for work that does not touch its core. */
   markForMaintenance(group: Group): void;
-  /** Ends a group's rest because of a message from this store, before its core is touched. */
+  /** Unquiesces the group for a message from this store. Call it before stepping the core. */
   wake(group: Group, byStore: number): void;
   /** Whether a group may campaign now: not while too many do, nor when this process stops. If it may, it is counted. */
   mayCampaign(group: Group): boolean;
-  /** What this process and the others can take on. */
+  /** Whether this and other stores are stopping, low on space or loading. */
   readonly conditions: {
     readonly takesLeadership: boolean;
     mayTransferTo(storeId: number): boolean;
@@ -84,7 +84,7 @@ export interface GroupHost<Group> {
   readonly saveSlots: SaveSlots;
   /** Bounds the proposals of all groups of this process. */
   readonly proposalBudget: ProposalBudget;
-  /** What all groups of this process have on their way to other stores. */
+  /** The inflight bytes per destination store, over all groups. */
   readonly loads: StoreLoads;
   /** Saves snapshots when they are due. */
   readonly snapshotSchedule: SnapshotSchedule;
@@ -95,6 +95,6 @@ export interface GroupHost<Group> {
 export interface PeerLocation {
   readonly peerId: PeerId;
   readonly storeId: number;
-  /** Where its members say so. */
+  /** Present if the membership records addresses. */
   readonly address?: string;
 }

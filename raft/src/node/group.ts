@@ -43,9 +43,9 @@ export class Group {
   readonly persistence: StatePersistence;
   readonly log: GroupLog;
   readonly host: GroupHost<Group>;
-  /** Whether the host has it on its list for the next turn. Owned by the host. */
+  /** Whether the group is scheduled for the next Ready cycle. Owned by the host. */
   isDirty = false;
-  /** Its part in resting. Owned by the host. */
+  /** Owned by the host's `Quiescer`. */
   readonly quiescence = new QuiesceState<Group>();
   readonly deliveries = new Deliveries();
   readonly #logger: Logger;
@@ -103,7 +103,7 @@ export class Group {
     );
   }
 
-  /** Starts the core, after loading what the state machine has to have before. */
+  /** Starts the core, after loading a snapshot if the state machine needs one. */
   start(campaignAtOnce: boolean): void {
     const begin = (): void => {
       if (this.#state === "resuming") this.#startCore(campaignAtOnce);
@@ -143,7 +143,7 @@ export class Group {
   readIndex(): Promise<void> {
     if (this.#state !== "running")
       return Promise.reject(this.#error ?? notRunning(this.groupId, this.#state === "resuming"));
-    // A group that is read from time to time stays awake in between.
+    // A group that is read regularly does not quiesce between reads.
     this.quiescence.idleSince = this.host.tick;
     return this.#requests.read();
   }
@@ -169,7 +169,7 @@ export class Group {
     else void pending.then(() => this.#end());
   }
 
-  /** Removes what is stored of its state, once nothing of it runs any more. */
+  /** Removes the peer's stored snapshots, once it has fully stopped. */
   async discard(): Promise<void> {
     await this.join();
     await this.persistence.discard();
@@ -216,12 +216,12 @@ export class Group {
     });
   }
 
-  /** Leader of this group as of the last turn; used for counting. */
+  /** Whether this peer was the leader in the last Ready cycle. */
   get knownIsLeader(): boolean {
     return this.#role.isLeader && this.#state === "running";
   }
 
-  /** The core, while it may be used. */
+  /** Undefined unless the peer is running. */
   get core(): RawNode | undefined {
     return this.#state === "running" ? this.#raw : undefined;
   }
@@ -256,7 +256,7 @@ export class Group {
     return this.contacts.storeOf(peerId);
   }
 
-  /** Takes a message of another peer in. */
+  /** Steps a message from another peer. */
   receive(fromStore: number, message: Message): void {
     if (this.#state !== "running" || message.to !== this.peerId) return;
     const decision = this.admin.check(message, this.#raw);
@@ -264,19 +264,19 @@ export class Group {
     if (decision.kind !== "accept") return;
     if (message.type === "timeoutNow" && !this.host.conditions.takesLeadership) return;
     this.host.wake(this, fromStore);
-    // Reads are passed on by followers under the name of who asked: they do not tell where that peer is.
+    // A forwarded read keeps its original sender, so it does not show which store that peer is on.
     if (message.type !== "readIndex") this.contacts.record(message.from, fromStore, this.host.nowMs);
     if (this.#raw !== undefined && this.candidacy.accepts(this.#raw, message)) this.#raw.step(message);
     this.host.markDirty(this);
   }
 
-  /** Takes a heartbeat in, with the place where its leader's log begins. */
+  /** Steps a heartbeat, which also carries the leader's truncated index. */
   receiveHeartbeat(fromStore: number, message: Message, leaderTruncatedIndex: number): void {
     this.receive(fromStore, message);
     if (this.#raw?.basicStatus().lead === message.from) this.#truncator.setLeaderTruncatedIndex(leaderTruncatedIndex);
   }
 
-  /** Takes a snapshot in whose files are staged; `done` hears when it is durable, or that it brought nothing. */
+  /** Steps a snapshot whose files are staged. `done` is called once it is durable, ignored or rejected. */
   receiveSnapshot(fromStore: number, message: Message, staged: InstalledSnapshot, done: StagedDone): void {
     if (this.#state !== "running" || message.to !== this.peerId || this.isInstalling) {
       this.host.registry.discardStaged(staged);
@@ -287,7 +287,7 @@ export class Group {
     this.receive(fromStore, message);
   }
 
-  /** One step of time. */
+  /** Ticks the core and the timeouts of pending requests. */
   passTick(): void {
     const raw = this.#raw;
     if (this.#state !== "running" || raw === undefined) return;
@@ -298,7 +298,7 @@ export class Group {
     this.admin.onTick();
   }
 
-  /** A message to this peer was lost. */
+  /** Called when a message to `peerId` was lost. */
   onUnreachable(peerId: PeerId): void {
     if (!this.isLeader) return;
     this.host.markDirty(this);
@@ -313,7 +313,7 @@ export class Group {
     this.host.markDirty(this);
   }
 
-  /** The process of this leader is gone for certain: do not wait for its timeout. True if a campaign makes sense. */
+  /** Forgets the leader if it is on this store, whose process is known to be dead. Returns whether this peer should campaign. */
   forgetLeader(storeId: number): boolean {
     const leader = this.leaderId;
     if (leader === 0 || leader === this.peerId || this.storeOf(leader) !== storeId) return false;
@@ -322,27 +322,27 @@ export class Group {
     return isVoter(this.#applier.confState, this.peerId);
   }
 
-  /** Cuts the log as far as it may be, with the next append. */
+  /** Schedules a log truncation for the next append, if one is possible. */
   considerTruncation(): void {
     const { core } = this;
     const { durableIndex } = this.persistence;
     if (core === undefined || durableIndex === undefined) return;
-    // The core hears later what was applied, and reads the log from there before it campaigns.
+    // The core's applied index lags, and the core reads the log from there before it campaigns.
     const limit = Math.min(durableIndex, core.basicStatus().applied);
     const wants = this.#truncator.check(this.applied, limit, () => this.#followers());
     if (!wants) return;
-    // A leader's followers are to hear of it; on a follower it changes nothing that others know.
+    // A leader unquiesces to announce the truncation. A follower's truncation concerns nobody else.
     if (this.isLeader) this.host.markDirty(this);
     else this.host.markForMaintenance(this);
   }
 
-  /** What has to be looked at from time to time only; the host calls it about once a second. */
+  /** Periodic maintenance. The host calls it about once a second. */
   maintain(): void {
     this.considerTruncation();
     this.#role.updateReplicators();
   }
 
-  /** The outcome of what was asked under a lost leadership will not be known here. */
+  /** Called when a deposed leader stops waiting for the outcome of its proposals. */
   onProposalsAbandoned(): void {
     if (!this.isLeader) this.admin.dropChange(leadershipLost(this.groupId, this.leaderHint()));
   }

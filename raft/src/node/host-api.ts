@@ -1,4 +1,7 @@
-/** The host of many groups as its owner sees it: what it needs, its limits, its figures. */
+/**
+ * The public API of the host, which runs all raft groups of a process. A Ready cycle ("turn" in API names) processes all groups that have work, at most
+ * once per event-loop iteration.
+ */
 import type { Authority } from "../stale-disk/start-decision.js";
 import type { ListedStore, WaitingGroup } from "../stale-disk/stale-disk-check.js";
 import type { LifeBook } from "../identity/incarnation-registry.js";
@@ -22,8 +25,8 @@ export interface HostLimits {
   /** Default 256. */
   readonly maxInflightMessages: number;
   /**
-   * Bytes of entries on their way to one follower, which has them in memory until its disk has them; default 8 MiB, at least one message. A
-   * quarter of what other groups have on their way to the same process is taken off, so that all together have 4 times as much at most.
+   * Inflight entry bytes per follower, which holds them in memory until they are on disk; default 8 MiB, at least one message. The window shrinks by a
+   * quarter of what other groups have in flight to the same process, so the total is at most 4 times this.
    */
   readonly maxInflightBytes: number;
   /** Uncommitted bytes per group; default 64 MiB. */
@@ -48,7 +51,7 @@ export interface HostLimits {
   readonly maxSnapshotSaves: number;
 }
 
-/** How replication to a peer goes. */
+/** The state of replication to a peer. */
 export type ReplicatorState = "created" | "online" | "offline" | "error" | "destroyed";
 
 /** Replication from a leader here to one of its peers changed its state. */
@@ -65,7 +68,7 @@ export interface ReplicatorChange {
   readonly state: ReplicatorState;
 }
 
-/** Hears what consensus does in one process, for checks over many of them. */
+/** Observes consensus events in one process, so that invariants can be checked across processes. */
 export interface RaftObserver {
   /** A peer began to lead `term`; its log reaches to `lastIndex`. */
   onLeader?(groupId: number, peerId: PeerId, term: number, lastIndex: number): void;
@@ -84,20 +87,23 @@ export interface RaftObserver {
   onHardState?(groupId: number, peerId: PeerId, state: HardState): void;
 }
 
-/** How a restarted process proves that its disk is no older image, before its peers vote, acknowledge or lead. */
+/** Settings of the stale-disk check: a restarted process proves that its disk was not rolled back before its peers vote, acknowledge or lead. */
 export interface AdmissionSettings {
   /**
-   * Who has the last word where the stores of a group's other voters do not all answer. "pd": the placement driver, which speaks through
-   * {@link RaftHost.admit}. "members": nobody; a majority of the voters is enough after 3 s.
+   * Who confirms the disk if the stores of a group's other voters do not all respond. "pd": the placement driver, through {@link RaftHost.admit}.
+   * "members": a majority of the voters, after 3 s.
    */
   readonly authority: Authority;
-  /** The lives of other processes that were met. */
+  /** The registry of other processes' incarnations. */
   readonly lives: LifeBook;
-  /** Makes durable that this start takes part: called before the first group does, and again when PD has spoken and none waits, if that was not so then (`isPartly`). What it rejects with stops the process. */
+  /**
+   * Durably records that this boot participates in raft. Called before the first group starts, with `isPartly` if the check has not finished for all
+   * groups, and in that case again when it has. A rejection stops the process.
+   */
   readonly noteTakingPart?: (isPartly: boolean) => Promise<void>;
-  /** Whether the placement driver does not hear how far the log goes at present. Default: it does. */
+  /** Whether the placement driver is currently not receiving this store's log position. Default: false. */
   readonly isPdAway?: (() => boolean) | undefined;
-  /** Up to which frame others are told that the log is durable. Default: as the log says. */
+  /** The durable log frame that is reported to other stores. Default: the log's own. */
   readonly durableFrame?: () => number | undefined;
 }
 
@@ -109,11 +115,11 @@ export interface RaftHostOptions {
   readonly storeId: number;
   /** How often this process has started; must rise at every start after one that took part in something, and be durable before. */
   readonly incarnation: number;
-  /** 16 random bytes of this start: two boots of one incarnation are told apart. Behind them the boots before, see `bootNonceAfter`. */
+  /** 16 random bytes that distinguish the boots of one incarnation, followed by the marks of earlier boots. See `bootNonceAfter`. */
   readonly bootNonce: Uint8Array;
-  /** What this build can do, for others to know. */
+  /** The feature level that this build supports, sent in handshakes. */
   readonly featureLevel: number;
-  /** Default: groups take part at once, and lives of others are remembered as long as this process runs. */
+  /** Enables the stale-disk check. Default: groups start at once, and the incarnations of other processes are remembered only in memory. */
   readonly admission?: AdmissionSettings | undefined;
   /** The opened log. Its owner closes it, after the host. */
   readonly log: RaftLog;
@@ -121,15 +127,15 @@ export interface RaftHostOptions {
   readonly disk: Disk;
   /** Staging place of incoming and outgoing snapshots. */
   readonly snapshotDirectory: string;
-  /** The way to other processes. */
+  /** Connects to other processes. */
   readonly net: Net;
   /** The source of monotonic and wall-clock time. */
   readonly clock: Clock;
-  /** Timers and the turn. */
+  /** Schedules timers and Ready cycles. */
   readonly scheduler: Scheduler;
   /** Randomness: election timeouts, read contexts. */
   readonly rng: Rng;
-  /** Hears of elections, refusals and failures. */
+  /** Receives elections, rejections and failures. */
   readonly logger: Logger;
   /** Times and bounds. */
   readonly limits?: Partial<HostLimits> | undefined;
@@ -140,7 +146,7 @@ export interface RaftHostOptions {
   resolveStore?(storeId: number): string | undefined;
   /** The name in a store's certificate: a certificate that names another cannot call as that store. Undefined, the default: not known, not checked. */
   readonly storeName?: (storeId: number) => string | undefined;
-  /** `host:port` at which others reach this process: said to them, for those that have no other way to know it. Default: not said. */
+  /** The `host:port` that this process advertises in handshakes, for stores that cannot resolve it otherwise. Default: none. */
   readonly address?: string;
   /**
    * How reads are confirmed; default "safe": by a round of heartbeats. "leaseBased": a leader that a quorum has answered within an election
@@ -165,7 +171,7 @@ export interface RaftHostOptions {
   onFatal(error: RheaError): void;
   /** Told of replication from leaders here to their peers, after the turn's records were collected. Must not throw. */
   onReplicatorStateChange?(change: ReplicatorChange): void;
-  /** Hears what consensus does; for the simulator. Whatever it throws is fatal. */
+  /** For the simulator. Any exception that it throws is fatal. */
   readonly observer?: RaftObserver | undefined;
 }
 
@@ -178,7 +184,7 @@ export interface HostStats {
   readonly groups: number;
   /** Those that this process leads. */
   readonly leaders: number;
-  /** Turns since the start. */
+  /** Ready cycles since the start. */
   readonly turns: number;
   /** Raft messages sent, heartbeats apart. */
   readonly messagesSent: number;
@@ -186,7 +192,7 @@ export interface HostStats {
   readonly messagesReceived: number;
   /** Rounds that confirmed reads. */
   readonly readIndexRounds: number;
-  /** Snapshots on their way out. */
+  /** Snapshots being sent. */
   readonly sendingSnapshots: number;
   /** Snapshots coming in. */
   readonly receivingSnapshots: number;
@@ -198,24 +204,24 @@ export interface HostStats {
   readonly snapshotsFailed: number;
   /** Snapshots that came in whole and were taken, since the start. */
   readonly snapshotsReceived: number;
-  /** Groups held back until it is sure that this process's disk is no older image. */
+  /** Groups that wait for the stale-disk check. */
   readonly waitingGroups: number;
-  /** Groups that rest: without ticks and heartbeats of their own, as nothing happens in them. */
+  /** Quiesced groups: idle, and without ticks or heartbeats of their own. */
   readonly quietGroups: number;
-  /** The log has not answered for an election timeout: leaders hold their heartbeats back and give up. */
+  /** Whether a log write has been pending for an election timeout. Leaders then stop sending heartbeats and transfer leadership. */
   readonly isDiskStalled: boolean;
-  /** One for each store that was spoken to. */
+  /** One for each store that was dialled. */
   readonly links: readonly LinkStats[];
 }
 
 /** Many groups, one log, one transport. */
 export interface RaftHost {
   /**
-   * Registers raft's and, unless `cli` is false, CliService's methods on a server that the owner listens with. `membersBy`: who alone changes the members
-   * of groups, and how to ask; CliService's calls that would do so are refused with it, but for ResetPeers, which is for when nobody else can.
+   * Registers raft's methods and, unless `cli` is false, CliService's on the application's server. If `membersBy` is set, it names the only component
+   * that may change membership, and CliService rejects membership changes with that text. ResetPeers, the last resort, stays allowed.
    */
   addServices(server: RpcServer, options?: { readonly cli?: boolean; readonly membersBy?: string }): void;
-  /** Starts time, turns and connections. */
+  /** Starts ticks, Ready cycles and connections. */
   start(): void;
   /**
    * Creates and starts a group; writes its `created` record if the log has none. Usable at once; its first messages leave after the
@@ -232,11 +238,11 @@ export interface RaftHost {
   groups(): Iterable<RaftNode>;
   /** Stops a group and writes its tombstone; resolves when that is durable. The embedder then clears its data. */
   destroyGroup(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void>;
-  /** The placement driver knew no newer life of this process, and has noted this one durably. */
+  /** For the stale-disk check: reports that the placement driver knows no newer incarnation of this process and has durably recorded this one. */
   admit(): void;
   /** Takes note of the stores that the placement driver lists: all at first, then those that change. */
   meet(stores: readonly ListedStore[]): void;
-  /** Returns the groups that are held back ({@link AdmissionSettings}), and for whom. */
+  /** Returns the groups that wait for the stale-disk check ({@link AdmissionSettings}), and the stores that they wait for. */
   waitingGroups(): readonly WaitingGroup[];
   /**
    * Before this process stops: hands all leaderships to other voters. Resolves when none is left that somebody could take, or after

@@ -1,9 +1,9 @@
 /**
- * node: the multi-group host. Called by the owner of a process (the store), on the event loop; calls the state machines of its groups,
- * never re-entrantly. It knows nothing of regions, keys or PD: what a group is for is its state machine's business.
+ * node: the multi-raft host. The application (a store or PD) calls it on the event loop, and it calls the groups' state machines, never re-entrantly. It
+ * knows nothing of regions or keys.
  *
- * Who calls whom: host -> group -> {apply, clients/, members/, elections/, snapshots/, reports/}; host -> {turn, quiet/, messages/ ->
- * ../transport}. Data flows one way: message or proposal -> group -> core -> (turn) log and links -> apply -> state machine.
+ * `host` wires up `host-loop` (scheduling), `host-ticker`, `host-transport`, `group-registry` and `ready-cycle`. Each `group` has a public `node-handle`
+ * and a `ready-handler`. Data flows one way: message or proposal -> group -> core -> Ready -> log and transport -> apply.
  */
 export { createRaftHost } from "./host.js";
 export { resolveLimits } from "./limits.js";

@@ -1,4 +1,4 @@
-/** Whether and from where a peer may live here: what its log says of its creation, its destruction and its damage. */
+/** The rules for creating and restarting a peer, given its lifecycle in the log: live, destroyed (a tombstone) or `condemned` (marked corrupt). */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { GroupLifecycle, GroupLog, LogRecord } from "../log/api.js";
@@ -23,13 +23,13 @@ export function defaultStart({ confState, stateMachine }: GroupOptions): LogStar
 
 /** Returns the applied index a peer starts with: what was created at the default start has nothing to apply there. */
 export function appliedAtStart({ truncatedIndex }: GroupLog, { applied = 0, snapshots }: GroupOptions): number {
-  // Where it really is comes with the snapshot that is loaded first.
+  // The real index comes from the snapshot that is loaded at startup.
   if (snapshots !== undefined) return truncatedIndex;
   return applied === 0 && truncatedIndex === DEFAULT_START.index ? DEFAULT_START.index : applied;
 }
 
 /**
- * Returns the records that begin a peer's life here, or undefined if it has begun.
+ * Returns the records that create a peer, or undefined if it already exists.
  * @throws RheaError CORRUPTION for a condemned peer, ALREADY_EXISTS when another peer lives here, OPERATION_REFUSED for a peer id at or
  * below a destroyed one.
  */
@@ -58,8 +58,8 @@ export function createdRecords(
 }
 
 /**
- * Says whether a message may make the embedder create a peer: not one that is condemned here, nor one that was destroyed. A damaged log may not
- * know which peer that was: then only a membership later than the one that proved its end brings another, else it could come back without its vote.
+ * Whether an incoming message may create a peer: not if the group is marked corrupt here, or that peer was destroyed. After log damage the tombstone may
+ * lack the peer id. Then the message must have a newer `confVer`, or the old peer could return without its vote.
  */
 export function mayBeCreated(lifecycle: GroupLifecycle | undefined, peerId: PeerId, confVer: number): boolean {
   if (lifecycle?.state === "condemned") return false;
@@ -78,7 +78,7 @@ export function whyAppliedDoesNotFit(log: GroupLog, applied: number): string | u
   return `applied index ${applied} is not within its log (${truncatedIndex} to ${lastIndex})`;
 }
 
-/** Wraps the start of a peer that is held back: who created it is not there any more to hear why it cannot run. */
+/** Wraps a delayed start so that an exception fails the peer, since the caller of `createGroup` can no longer catch it. */
 export function deferredStart(peer: { fail(error: RheaError): void }, begin: () => void): () => void {
   return () => {
     try {

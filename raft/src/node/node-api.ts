@@ -1,4 +1,4 @@
-/** One group's peer as its user sees it: how it is started, asked and watched. */
+/** The public API of one group's peer: options, requests, status and metrics. */
 import type { RheaError } from "@rhea/common";
 import type { ConfState, PeerId, RaftStateType } from "../core/types.js";
 import type { SnapshotStorage } from "../snapshot/api.js";
@@ -105,13 +105,13 @@ export interface NodeMetrics {
   readonly log: { readonly firstIndex: number; readonly lastIndex: number; readonly bytes: number };
   /** Proposals made here. */
   readonly proposals: {
-    /** Now waiting for their turn or in the log, not applied yet. */
+    /** Currently queued or in the log, and not yet applied. */
     readonly pending: number;
     /** Their bytes. */
     readonly pendingBytes: number;
     /** Now waiting for room. */
     readonly waitingForRoom: number;
-    /** Taken in. */
+    /** Accepted in total. */
     readonly proposed: number;
     /** Their bytes. */
     readonly proposedBytes: number;
@@ -121,7 +121,7 @@ export interface NodeMetrics {
     readonly dropped: number;
     /** Applied with their context. */
     readonly applied: number;
-    /** Ms from the turn that proposed them to the turn that applied them, over those applied. */
+    /** Total ms from proposal to apply, over the applied proposals. */
     readonly latencyMs: number;
   };
   /** Calls of `onApply`. */
@@ -203,7 +203,7 @@ export interface RaftNode {
   readonly peerId: PeerId;
   /** Whether this peer leads, as far as it knows. */
   readonly isLeader: boolean;
-  /** Whether it leads, and rests with all members: they have the whole log and answer, and its status stays as it is until it wakes. */
+  /** Whether this peer leads and is quiesced with all members, which have the whole log and are responsive. Its status is constant until it wakes. */
   readonly isAllQuiet: boolean;
   /** The leader as far as known; 0: none. */
   readonly leaderId: PeerId;

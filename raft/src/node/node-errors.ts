@@ -40,7 +40,7 @@ export function noLeader(groupId: number, what: string): RheaError {
   });
 }
 
-/** A read knows what it has to show, but that does not get here, or is not applied. */
+/** A read has its index, but this peer did not apply that far in time. */
 export function notApplied(groupId: number): RheaError {
   const why = "this peer cannot catch up with its leader: ask another one, or retry later";
   return new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId}: read: ${why}`, { details: { regionId: groupId } });
@@ -70,7 +70,7 @@ export function changeBusy(groupId: number): RheaError {
   });
 }
 
-/** No voter is near enough to take leadership over. */
+/** No voter is a suitable transfer target. */
 export function noSuccessor(groupId: number): RheaError {
   const why = "no other voter is reachable and up to date: check its peers' progress";
   return new RheaError("TRANSFER_FAILED", `group ${groupId}: leadership cannot move: ${why}`, {
@@ -78,7 +78,7 @@ export function noSuccessor(groupId: number): RheaError {
   });
 }
 
-/** The process of the peer that is to lead is in no condition to. */
+/** The target's process does not accept leadership. */
 export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: number): RheaError {
   const why = `the process of peer ${peerId} on store ${storeId} is shutting down, cannot be reached, is still loading, or is short of disk space: choose another`;
   return new RheaError("TRANSFER_FAILED", `group ${groupId}: leadership cannot move: ${why}`, {

@@ -9,7 +9,7 @@ export interface PeerInfo {
   readonly storeId: number;
   /** Whether it has a vote. */
   readonly role: "voter" | "learner";
-  /** How gladly it is elected, as in JRaft: -1 not judged, 0 never, else the higher the sooner. Absent: not said when it was added. */
+  /** Election priority, as in JRaft: -1 for none, 0 never campaigns, and higher values campaign sooner. Absent if it was added without one. */
   readonly priority?: number;
   /** `host:port` of its raft server as others reach it, where members know each other by it instead of by a directory of stores. */
   readonly address?: string;

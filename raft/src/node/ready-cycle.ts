@@ -1,12 +1,14 @@
-/** The turn: once per event-loop turn at most, the groups in which something happened are visited together. */
+/**
+ * The Ready cycle, which is etcd's Ready loop for many groups: at most once per event-loop iteration, the host processes all groups that have work. They
+ * share one log append, and one message batch per store.
+ */
 import type { Group } from "./group.js";
 import type { ReadyBatch } from "./group-host.js";
 
-/** What a turn does beside visiting groups. */
 export interface ReadyCycleOptions {
-  /** Asks for {@link Turn.run} in the next turn of the event loop. */
+  /** Schedules {@link ReadyCycle.run} for the next event-loop iteration. */
   schedule(): void;
-  /** Writes the records; `awaited` is told once they are durable. */
+  /** Writes the records, and delivers `awaited` once they are durable. */
   write(output: ReadyBatch<Group>): void;
   /** Sends what was put into the outboxes. */
   flush(): void;
@@ -14,7 +16,6 @@ export interface ReadyCycleOptions {
   onApplied(): void;
 }
 
-/** Groups to visit, and the visit. */
 export class ReadyCycle {
   readonly #options: ReadyCycleOptions;
   #dirty: Group[] = [];
@@ -26,7 +27,7 @@ export class ReadyCycle {
     this.#options = options;
   }
 
-  /** Turns so far. */
+  /** Cycles so far. */
   get count(): number {
     return this.#count;
   }
@@ -40,7 +41,7 @@ export class ReadyCycle {
     return this.#isCollecting;
   }
 
-  /** Puts a group on the list of the next turn. */
+  /** Schedules a group for the next cycle. */
   mark(group: Group): void {
     if (group.isDirty) return;
     group.isDirty = true;
@@ -58,10 +59,11 @@ export class ReadyCycle {
     this.#isCollecting = true;
     for (const group of groups) group.ready.collect(output);
     this.#isCollecting = false;
-    // Nothing of the embedder has run since the records were collected.
+    // No application code has run since the records were collected.
     this.#options.write(output);
     this.#options.flush();
-    // The disk begins when this turn ends. A lone follower applies while it works, not before: its leader waits for the disk alone. Never twice in a row.
+    // The disk write starts only when this cycle ends. A lone follower therefore defers applying by one cycle, so that it overlaps with the write and
+    // does not delay the ack to the leader. It never defers twice in a row.
     this.#hasDeferredApply = !this.#hasDeferredApply && groups.length === 1 && output.records.length > 0;
     for (const group of groups) group.ready.applyCommitted(this.#hasDeferredApply && !group.knownIsLeader);
     this.#options.onApplied();

@@ -1,4 +1,4 @@
-/** What an embedder writes: proposals, and the state machine that applies them. */
+/** The interfaces that an application implements: proposals, and the state machine that applies them. */
 import type { RheaError } from "@rhea/common";
 import type { ConfState, EntryType, PeerId } from "../core/types.js";
 import type { SavedSnapshot, SnapshotFiles, SnapshotWriter } from "../snapshot/api.js";
@@ -67,7 +67,7 @@ export interface StateMachine {
    * resolves. Throwing puts the group in `error` for good.
    */
   onApply(entries: readonly CommittedEntry[]): void | Promise<void>;
-  /** Judges a committed change at its place in the log. False: it has no effect (the same answer on every replica). */
+  /** Validates a committed change at its log position. False rejects it. The result must be the same on every replica. */
   onConfChange?(change: CommittedConfChange): boolean;
   /** Told after the change took effect. */
   onConfigurationCommitted?(confState: ConfState, peers: readonly PeerInfo[], index: number): void;

@@ -14,8 +14,8 @@ export interface AppliedState {
 }
 
 /**
- * Lays the state machine's knowledge over the log: a commit index that is not older than what was applied, and snapshots that
- * stand for "the state as it will be when it is sent".
+ * The core's `Storage` over a group's log. It raises the commit index to the applied index, and returns placeholder snapshots whose files are created
+ * only when they are sent.
  */
 export class LogStorage implements Storage {
   readonly #log: GroupLog;

@@ -1,4 +1,4 @@
-/** Turns the core's orders to store into records of the turn, and keeps what is on its way to the disk. */
+/** Converts one group's `storageAppend` messages (etcd's MsgStorageAppend) into log records, and counts its inflight appends. Used by `ReadyHandler`. */
 import type { GroupLog, LogRecord } from "../log/api.js";
 import type { Entry, HardState, Message, PeerId } from "../core/types.js";
 import type { InstalledSnapshot } from "./apply.js";
@@ -11,7 +11,7 @@ export class StorageAppends {
   #inflight = 0;
   #term: number;
   #vote: PeerId;
-  /** The newest hard state that was not worth a record. */
+  /** The newest hard state that was not written, because only its commit index had changed. */
   #skipped: HardState | undefined;
 
   constructor({ groupId, hardState }: GroupLog, staged: StagedSlot) {
@@ -21,15 +21,15 @@ export class StorageAppends {
     this.#vote = hardState.vote;
   }
 
-  /** Whether nothing of this group is on its way to the disk. */
+  /** Whether the group has no append in flight. */
   get isIdle(): boolean {
     return this.#inflight === 0;
   }
 
   /**
-   * Adds the records of a group's order to its turn and returns what waits for them. What changes the commit index only is not worth a
-   * record: it is found again. But not where a membership change is stored: whoever has one must know after a restart that the change before
-   * it is committed, else it could be elected by the voters of long ago, and commit beside those of today.
+   * Adds a message's records to the batch, and returns the responses that wait for them. A change of only the commit index is not written, since it can
+   * be relearned. It is written with a membership change, though: after a restart the peer must know that the previous change is committed, or an
+   * outdated quorum could elect it.
    */
   take<Group>(group: Group, message: Message, { records }: ReadyBatch<Group>): AwaitedAppend<Group> {
     const { entries, snapshot, term, vote, commit, responses = [] } = message;
@@ -63,7 +63,7 @@ export class StorageAppends {
     return { group, responses, hasRecords: true, installed, hardState };
   }
 
-  /** The records of one order are durable. */
+  /** Called when the records of one message are durable. */
   onDurable(): void {
     this.#inflight--;
   }
@@ -74,8 +74,8 @@ function isChange({ type }: Entry): boolean {
 }
 
 /**
- * Puts the commit index before each membership change, as a power failure may keep the records up to anywhere; never one beyond the entries
- * before it: what the log has there may still be another leader's. Returns the last one told and the entries that are still to be put.
+ * Writes the commit index before each membership change, because a power failure may keep any prefix of the records. The index never exceeds the
+ * preceding entries, since the log beyond them may still be another leader's. Returns the last commit index written and the remaining entries.
  */
 function putChanges(
   records: LogRecord[],

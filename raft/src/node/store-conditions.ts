@@ -1,7 +1,7 @@
 /**
- * What each process says it can take on. A process that stops takes no leadership. One that is short of disk space leads only where nobody has
- * more room: a leader takes writes, and its groups can go on without it. Nor is a group handed to a peer that is still loading its state.
- * What was said holds for that life of the process.
+ * The conditions that stores report with their heartbeats (stopping, low on disk space, loading), and their effect on leadership and replication. A
+ * stopping store accepts no leadership. A store that is low on space leads only if no other voter has enough, because a group can proceed without a
+ * follower but not without its leader. A peer that is still loading its state is no transfer target. A report is valid for one incarnation of its store.
  */
 import type { ProcessCondition } from "@rhea/proto";
 import type { Message, PeerId } from "../core/types.js";
@@ -12,7 +12,6 @@ import type { Membership } from "./group-host.js";
 import { tryTransferLeadership } from "./elections/leader-transfer.js";
 import type { Links } from "./messages/links.js";
 
-/** What a process can take on. */
 interface Condition {
   /** It is about to stop. */
   readonly isLeaving: boolean;
@@ -21,10 +20,9 @@ interface Condition {
   readonly loading: ReadonlySet<number>;
 }
 
-/** Of a process that has said nothing. */
+/** Assumed for a store that has reported nothing. */
 const HEALTHY: Condition = { isLeaving: false, space: "enough", loading: new Set() };
 
-/** What this needs of its host. */
 export interface StoreConditionsOptions {
   /** This process's store. */
   readonly storeId: number;
@@ -32,7 +30,7 @@ export interface StoreConditionsOptions {
   readonly groups: () => Iterable<Group>;
   /** Asks for a turn, in which links send what they have. */
   readonly schedule: () => void;
-  /** A voter not heard of for longer does not count as one that is there. */
+  /** A voter that is silent for longer counts as down. */
   readonly activeWithinMs: number;
 }
 
@@ -41,21 +39,21 @@ export class StoreConditions {
   readonly #options: StoreConditionsOptions;
   #own = HEALTHY;
   readonly #others = new Map<number, { readonly incarnation: number; readonly condition: Condition }>();
-  /** Of groups with a peer on a process that has next to no disk space. */
+  /** Only for groups with a peer on a store that is out of disk space. */
   readonly #watermarks = new WeakMap<Group, CommitWatermark>();
 
   constructor(options: StoreConditionsOptions) {
     this.#options = options;
-    // What an earlier start of this process said may still count: one that took part in nothing had the same incarnation.
+    // Overwrite any earlier report: a previous boot that never joined a group had the same incarnation.
     options.links.broadcastCondition({});
   }
 
-  /** Whether this process may be elected, and takes leaderships that others hand over. */
+  /** Whether this process may campaign and accepts leader transfers. */
   get takesLeadership(): boolean {
     return !this.#own.isLeaving;
   }
 
-  /** Takes note of a change in this process and tells the others. */
+  /** Updates the local condition and broadcasts it. */
   change(condition: Partial<Condition>): void {
     this.#own = { ...this.#own, ...condition };
     const { isLeaving: leaving, space, loading } = this.#own;
@@ -86,7 +84,7 @@ export class StoreConditions {
     return members.all.some(({ storeId }) => this.isLoading(storeId, groupId));
   }
 
-  /** Takes in what a store said of itself. A leadership that was on its way to one that takes none stays here. */
+  /** Records a store's report. Aborts leader transfers to it if it no longer accepts leadership. */
   onReport(storeId: number, incarnation: number, reported: ProcessCondition): void {
     const { leaving, lowSpace, noSpace } = reported;
     const loading = reported.loading.length === 0 ? HEALTHY.loading : new Set(reported.loading);
@@ -97,13 +95,13 @@ export class StoreConditions {
       for (const group of this.#options.groups()) group.admin.abortTransferTo(storeId);
   }
 
-  /** A store was heard of in this life of it: what it said in an earlier one is void. */
+  /** Discards the report of an earlier incarnation of the store. */
   onStore(storeId: number, incarnation: number): void {
     const known = this.#others.get(storeId);
     if (known !== undefined && known.incarnation < incarnation) this.#others.delete(storeId);
   }
 
-  /** Once per heartbeat interval: gives away what another process had better lead. */
+  /** Transfers leadership of the groups that another store is better placed to lead. */
   onHeartbeatTick(): void {
     if (this.#own.space === "enough" && this.#own.loading.size === 0) return;
     for (const group of this.#options.groups()) {
@@ -113,14 +111,14 @@ export class StoreConditions {
     }
   }
 
-  /** Nothing can be written here at present: offers all leaderships to voters that have the whole log. */
+  /** For a stalled disk: transfers every group's leadership to a voter that has the whole log. */
   evictLeaders(): void {
     for (const group of this.#options.groups()) {
       tryTransferLeadership(group, this.#options.activeWithinMs, ({ peerId }, core) => core.isFollowerSettled(peerId));
     }
   }
 
-  /** Whether this process is short of disk space or loading, and another voter's is neither: that one had better lead. */
+  /** Whether another voter should lead: this store is low on space or loading, and that voter's store is neither. */
   yields({ groupId, members }: Membership): boolean {
     if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;
     const isFit = (storeId: number) =>
@@ -128,7 +126,7 @@ export class StoreConditions {
     return members.all.some(({ role, storeId }) => role === "voter" && isFit(storeId));
   }
 
-  /** Whether leaderships may be handed to a store: not while it stops or cannot be reached, nor from one with room to one without. */
+  /** Whether a store may be a transfer target. It must be reachable and not stopping, and have space unless this store lacks it too or is stopping. */
   mayTransferTo(storeId: number): boolean {
     const { isLeaving, space } = this.#own;
     if (this.#of(storeId).isLeaving || this.#options.links.isDown(storeId)) return false;
@@ -149,9 +147,9 @@ export class StoreConditions {
   }
 
   /**
-   * Whether a message for a peer is better held back: its process has next to no disk space, and would stop with the last of it, while the
-   * group has a majority without it. That majority has to prove itself by what it stores: heartbeats are answered also where the disk hangs.
-   * It may well be slower than the full process, which would else get every entry. A leader whose own disk hangs gives up by itself.
+   * Whether to withhold entries or a snapshot from a peer whose disk is almost full, because the group has a healthy majority without it. Health is
+   * measured by stored entries, since a store with a hung disk still acks heartbeats. That majority may be slower than the full store, which would
+   * otherwise get every entry. A leader whose own disk hangs transfers leadership instead.
    */
   withholds(group: Group, { type, entries, to }: Message): boolean {
     if (type !== "snap" && (type !== "app" || entries.length === 0)) return false;

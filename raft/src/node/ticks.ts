@@ -1,15 +1,15 @@
-/** Steps of time, at an even pace as far as the process gets to run. */
+/** The timer that drives a host's raft ticks. */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 
 export interface TicksOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly tickMs: number;
-  /** `isLate`: by more than half a tick, so that the time since the last one was not ticked away in full. */
+  /** `isLate`: the tick is more than half an interval overdue. */
   onTick(isLate: boolean): void;
 }
 
-/** Calls `onTick` every `tickMs`. After a stall of the process ticks are skipped, not made up for: time that nobody could use must not end terms. */
+/** Calls `onTick` every `tickMs`. Ticks missed during a process pause are skipped, because replaying them would trigger needless elections. */
 export class Ticks {
   readonly #options: TicksOptions;
   #timer: TimerHandle | undefined;

@@ -1,6 +1,8 @@
 /**
- * Holds the peers of a restarted process back until somebody who would know has said that its disk is no older image: the placement driver, or,
- * group by group, the stores of all other voters. docs/internals/store-identity.md says why that is enough. Called by the host only.
+ * The stale-disk check ("admission" in the public API and on the wire). Raft is unsafe if a disk was rolled back, for example to a volume snapshot,
+ * because the replica has forgotten votes and entries. So after a restart the host delays each group until PD (the placement driver) or the stores of
+ * the group's other voters confirm that they have seen no newer incarnation (start) of this process. This file sends and serves those probes;
+ * `start-decision.ts` has the rule, and docs/internals/store-identity.md the argument.
  */
 import { RheaError, type Caller, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {
@@ -20,14 +22,13 @@ import { VoteFloors, type LogEnd } from "./vote-floors.js";
 const CALL_MS = 2_000;
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 1_000;
-/** Where nobody stands above the members, a majority is enough after this time: losing a member must not keep the others from starting. */
+/** Without a PD, a majority is enough after this time, so that one lost member cannot keep the others from starting. */
 const MAJORITY_AFTER_MS = 3_000;
-/** A wait is worth a line after this time. */
+/** A warning is logged if groups still wait after this time. */
 const WARN_AFTER_MS = 2_000;
 
-/** What admission needs of its host. */
 export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "scheduler" | "logger"> {
-  /** Undefined: nothing is held back. `noteTakingPart`: makes durable that this process takes part in something. */
+  /** Undefined disables the check. `noteTakingPart` durably records that this incarnation participates in raft. */
   readonly settings:
     | {
         readonly authority: Authority;
@@ -37,26 +38,26 @@ export interface StaleDiskCheckOptions extends Pick<Environment, "net" | "schedu
     | undefined;
   readonly identities: Handshaker;
   readonly resolve: (storeId: number) => string | undefined;
-  /** A group's members as known here, with whether `storeId` has one; undefined: never heard of it. */
+  /** A group's membership as known locally, and whether `storeId` has a replica in it. Undefined for an unknown group. */
   readonly membersOf: (groupId: number, storeId: number) => KnownMembers | undefined;
   readonly groups: ReadonlyMap<number, { readonly log: GroupLog }>;
-  /** Somebody has met a newer life of this process, or its disk failed: it must stop. */
+  /** Called when this disk turns out to be stale, or fails. The process must stop. */
   onFatal(error: RheaError): void;
 }
 
-/** A peer that is held back. */
+/** A group whose local peer waits for the stale-disk check. */
 export interface WaitingGroup {
-  /** The id of the group whose peer is held back. */
+  /** The id of the waiting group. */
   readonly groupId: number;
-  /** The stores that have to answer; none: only the placement driver can tell. */
+  /** The stores that have yet to respond. Empty if only the placement driver can confirm the disk. */
   readonly stores: readonly number[];
 }
 
 /** A store as the placement driver lists it. */
 export interface ListedStore extends Life {
-  /** Whose life it is. */
+  /** The store that this incarnation belongs to. */
   readonly storeId: number;
-  /** It was removed for good, or its disk is lost or an older image. */
+  /** Whether the store was permanently removed, or its disk is lost or stale. */
   readonly isLost: boolean;
 }
 
@@ -74,7 +75,7 @@ export class StaleDiskCheck {
   });
   readonly #options: StaleDiskCheckOptions;
   readonly #storeId: number;
-  /** What begins the peers that wait, by group. */
+  /** The start callbacks of the waiting peers, by group id. */
   readonly #waiting = new Map<number, () => void>();
   readonly #responses = new Map<number, StoreResponse>();
   readonly #listed = new Set<number>();
@@ -87,10 +88,10 @@ export class StaleDiskCheck {
   #isAccepted = false;
   #hasTimedOut = false;
   #hasWarned = false;
-  /** It is durable that this process takes part in something. */
+  /** Whether it is durably recorded that this incarnation participates in raft. */
   #isRecorded: boolean;
   #recording: Promise<void> | undefined;
-  /** What is noted says that somebody who may know better has not answered. */
+  /** Whether that record is provisional, because PD or a required store has not responded yet. */
   #isPartly = false;
 
   constructor(options: StaleDiskCheckOptions) {
@@ -113,13 +114,13 @@ export class StaleDiskCheck {
     this.#scheduleWarning();
   }
 
-  /** The peer is gone: nothing is to begin any more. */
+  /** Cancels the wait of a peer that was shut down. */
   drop(groupId: number): void {
     this.floors.onEnded(groupId);
     this.#waiting.delete(groupId);
   }
 
-  /** Begins to ask. */
+  /** Starts probing other stores. */
   start(): void {
     if (this.#state !== "new") return;
     this.#state = "probing";
@@ -133,7 +134,7 @@ export class StaleDiskCheck {
     this.#evaluate();
   }
 
-  /** The placement driver knew no newer life and has noted this one durably. */
+  /** Called when PD knows no newer incarnation of this store and has durably recorded this one. */
   accept(): void {
     // The advice to start PD is out of date now.
     if (this.#hasWarned && !this.#isAccepted) this.#scheduleWarning();
@@ -141,7 +142,7 @@ export class StaleDiskCheck {
     this.#evaluate();
   }
 
-  /** What the placement driver says of stores: of all at first, then of those that change. */
+  /** Takes PD's list of stores: all of them at first, then those that change. */
   meet(stores: readonly ListedStore[]): void {
     for (const store of stores) {
       const { storeId } = store;
@@ -157,13 +158,13 @@ export class StaleDiskCheck {
     return this.#isRecorded;
   }
 
-  /** Whether nothing is left to find out about this disk. */
+  /** Whether the check has finished for all groups. */
   get isSettled(): boolean {
     if (this.#waiting.size > 0 || !this.floors.areReached()) return false;
     return this.#state === "open" || !this.#doubt.isCopy || this.#isConfirmedByPd;
   }
 
-  /** A copy does not know the groups and members that came after it was made: for it, PD's word counts only when all stores have answered. */
+  /** A copied disk does not know groups and members that were added after the copy, so PD's confirmation counts only once all stores have responded. */
   get #isConfirmedByPd(): boolean {
     return this.#isAccepted && (!this.#doubt.isCopy || (this.#listed.size > 0 && this.#pendingStores().length === 0));
   }
@@ -178,12 +179,12 @@ export class StaleDiskCheck {
     this.#evaluate();
   }
 
-  /** Another store showed signs of life: it can answer now. */
+  /** Called when another store connects. Probes it again without backoff. */
   onStoreSeen(storeId: number): void {
     this.#lost.delete(storeId);
     const probe = this.#probes.get(storeId);
     if (probe === undefined || probe.isUnderWay || this.#responses.get(storeId) === "confirmed") return;
-    // One that could not answer may have been upgraded.
+    // A store that did not support probes may have been upgraded.
     this.#responses.delete(storeId);
     probe.timer?.cancel();
     probe.timer = undefined;
@@ -222,8 +223,6 @@ export class StaleDiskCheck {
     this.#stopProbing();
   }
 
-  // --- asking ---
-
   #decide(groupId: number) {
     const { settings, membersOf } = this.#options;
     const { authority = "members" } = settings ?? {};
@@ -250,7 +249,7 @@ export class StaleDiskCheck {
     return settings?.authority === "pd" ? settings.lives.doubt : NO_DOUBT;
   }
 
-  /** Begins whoever may take part and asks whom the others wait for. */
+  /** Starts the groups that may start, and probes the stores that the other groups wait for. */
   #evaluate(): void {
     if (this.#state !== "probing") return;
     const asked = new Map<number, number[]>();
@@ -282,13 +281,13 @@ export class StaleDiskCheck {
     }
   }
 
-  /** Whether it is durable that this process takes part in something; sees to it if not. */
+  /** Whether this incarnation's participation is durably recorded. If not, starts that write. */
   #ensureRecorded(): boolean {
     if (!this.#isRecorded && this.#recording === undefined) this.#record(!this.#isProven());
     return this.#isRecorded;
   }
 
-  /** Whether all have answered who have to. PD is among them: an older disk does not know the groups that it was given since. */
+  /** Whether all required confirmations are in. PD's is required, because a stale disk does not know the groups that it was given later. */
   #isProven(): boolean {
     if (this.#options.settings?.authority === "pd" && !this.#isConfirmedByPd) return false;
     return [...this.#waiting.keys()].every((groupId) => this.#decide(groupId).kind === "admitted");
@@ -340,7 +339,7 @@ export class StaleDiskCheck {
     this.#evaluate();
   }
 
-  /** Asks one store; gives what it told of groups, or why there is no answer that counts. */
+  /** Probes one store. Returns the newer memberships that it knows, or an error if there is no valid response. */
   async #sendProbe(
     storeId: number,
     groupIds: readonly number[],
@@ -357,7 +356,7 @@ export class StaleDiskCheck {
       const request = { handshake: identities.handshake(storeId), groups, wantsLogEnds: this.#doubt.isCopy };
       const { handshake, later, logEnds } = await channel.unary(RaftMethods.Admission, request, { timeoutMs: CALL_MS });
       if (handshake === null) return new RheaError("INTERNAL", `store ${storeId} answered without a handshake`);
-      // The word of an older image counts for nothing; that process hears of it by its own questions.
+      // Ignore a responder whose own disk is stale. It finds that out from its own probes.
       const doubt = identities.checkReply(handshake, storeId);
       if (doubt?.code === "STALE_IDENTITY") this.#markLost(storeId);
       if (doubt !== undefined) return new RheaError("UNAVAILABLE", doubt.message, { cause: doubt });
@@ -401,8 +400,6 @@ export class StaleDiskCheck {
     this.#probes.clear();
   }
 
-  // --- answering ---
-
   async #handleRequest(
     { handshake, groups, wantsLogEnds }: AdmissionRequest,
     caller: Caller | undefined,
@@ -428,7 +425,7 @@ export class StaleDiskCheck {
     return { handshake: identities.handshake(storeId), later, logEnds: wantsLogEnds ? this.#logEndsFor(storeId) : [] };
   }
 
-  /** Of all groups that the two share, not only those asked about: an older disk does not know the children of later splits. */
+  /** Covers all groups that the two stores share, not only the requested ones: a stale disk does not know the children of later splits. */
   #logEndsFor(storeId: number): (LogEnd & { readonly groupId: number; readonly currentTerm: number })[] {
     const { groups, membersOf } = this.#options;
     return [...groups].flatMap(([groupId, { log }]) => {

@@ -1,7 +1,10 @@
-/** Whether a peer may take part again after a restart of its process, judged from what is known of its group. Pure. */
+/**
+ * The rule of the stale-disk check: whether a replica may rejoin its group after a restart, given who has confirmed that the disk was not rolled back. A
+ * pure function, called by `StaleDiskCheck`. PD is the placement driver; an incarnation is one start of a process.
+ */
 import { witnessSets, type Doubt } from "../identity/incarnation-registry.js";
 
-/** Who has a vote in a group, as far as somebody knows. */
+/** One store's view of a group's voters. */
 export interface KnownMembers {
   /** Counts membership changes. */
   readonly confVer: number;
@@ -12,45 +15,45 @@ export interface KnownMembers {
 }
 
 /**
- * What a store answered. `fine`: it has met no newer life of this process, and has noted the present one durably. `unable`: it is of a version
- * that remembers nobody.
+ * A store's response to a probe. `confirmed`: it has seen no newer incarnation of this process, and has durably recorded the current one. `unsupported`:
+ * its version does not record incarnations.
  */
 export type StoreResponse = "confirmed" | "unsupported";
 
-/** Who has the last word where stores do not answer. */
+/** Who confirms a disk when not all stores respond. */
 export type Authority =
-  /** The placement driver remembers every life. */
+  /** The placement driver, which records every incarnation. */
   | "pd"
-  /** Nobody stands above the members: a majority of them is enough after a time. */
+  /** A majority of the members, after a timeout. */
   | "members";
 
 export interface StartFacts {
   /** This process. */
   readonly storeId: number;
   readonly authority: Authority;
-  /** The group as this process knows it: an older disk knows an older group. */
+  /** The local view of the membership, which is outdated on a stale disk. */
   readonly own: KnownMembers;
-  /** The latest that others have told of it. */
+  /** The newest membership that other stores have reported. */
   readonly reported: KnownMembers | undefined;
   readonly responses: ReadonlyMap<number, StoreResponse>;
-  /** With `pd`: it has accepted this life, durably, and knew no newer one. */
+  /** With `pd`: whether PD knew no newer incarnation and has durably recorded this one. */
   readonly isAccepted: boolean;
-  /** With `pd`: what the disk says of itself. */
+  /** With `pd`: what this disk records about further confirmations that it needs. */
   readonly doubt: Doubt;
-  /** Stores whose disks are lost, or older images: what only they knew is gone, and waiting does not bring it back. */
+  /** Stores whose disks are lost or stale. Waiting for them is pointless. */
   readonly lost: ReadonlySet<number>;
-  /** With `members`: the time for answers is over. */
+  /** With `members`: whether the timeout for responses has expired. */
   readonly hasTimedOut: boolean;
 }
 
 export type StartDecision =
   | { readonly kind: "admitted" }
-  /** It would decide alone in a group that has other voters by now. */
+  /** The disk is stale: it shows this peer as the only voter, but the group has other voters now. */
   | { readonly kind: "stale" }
-  /** `stores` have not answered yet, or cannot; none: only PD can know. */
+  /** `stores` have not confirmed yet. Empty if only PD can confirm. */
   | { readonly kind: "waits"; readonly stores: readonly number[] };
 
-/** Judges one group's peer. docs/internals/store-identity.md has the argument. */
+/** Decides for one group. docs/internals/store-identity.md has the safety argument. */
 export function decideStart(facts: StartFacts): StartDecision {
   const { storeId, own, reported, responses } = facts;
   const latest = reported !== undefined && isLater(reported, own) ? reported : own;
@@ -69,7 +72,7 @@ export function decideStart(facts: StartFacts): StartDecision {
   return decision(doubtful.length === 0 && isKnown, doubtful);
 }
 
-/** PD's word stands for the silent stores only as far as PD can know. */
+/** PD's confirmation replaces that of silent stores, except for periods that PD did not observe. */
 function decideWithPd(
   { responses, doubt, lost }: StartFacts,
   others: readonly number[],
@@ -78,7 +81,7 @@ function decideWithPd(
   const present = others.filter((id) => latest.voterStores.includes(id));
   const silent = others.filter((id) => !responses.has(id));
   if (doubt.isCopy && present.some((id) => !responses.has(id))) return decision(false, silent);
-  // A life that took part without PD is known to every other voter, but how far it went only to those that were there.
+  // Every other voter knows an incarnation that ran without PD, but only its witnesses (the stores connected then) know how far its log got.
   const sets = witnessSets(doubt).map((set) => present.filter((id) => set.includes(id) && !lost.has(id)));
   const hasAnswered = (oneOf: readonly number[]) => oneOf.length === 0 || oneOf.some((id) => responses.has(id));
   return decision([others, ...sets].every(hasAnswered), silent);
@@ -88,7 +91,7 @@ function decision(isAdmitted: boolean, stores: readonly number[]): StartDecision
   return isAdmitted ? { kind: "admitted" } : { kind: "waits", stores };
 }
 
-/** Whether `a` is news to who knows `b`: of two memberships of one count the one that names its voters. */
+/** Whether `a` is newer than `b`. At the same `confVer`, a view that lists the voters wins. */
 export function isLater(a: KnownMembers, b: KnownMembers): boolean {
   return a.confVer > b.confVer || (a.confVer === b.confVer && a.voterStores.length > 0 && b.voterStores.length === 0);
 }

@@ -1,7 +1,7 @@
 /**
- * A copied disk may lack the last entries that it acknowledged, and nobody may know. But whoever counted on them has them. So until its own log has
- * come as far, a copy votes as if it had the longest log of the other voters. Nor does it vote in a term that they have reached: it may have done so before.
- * docs/internals/store-identity.md.
+ * Voting restrictions for a store that starts from a copied disk. The copy may lack entries that the original acknowledged, but any peer that relied on
+ * those entries has them. So until its log catches up, the copy votes as if it had the longest log of the other voters: the group's floor. It also does
+ * not vote in a term that they have reached, because the original may have. See docs/internals/store-identity.md.
  */
 import type { Message } from "../core/types.js";
 
@@ -11,11 +11,11 @@ export interface LogEnd {
   readonly index: number;
 }
 
-/** The longest log that was told of each group. */
+/** The longest log reported for each group. `StaleDiskCheck` raises the floors, and `MessageRouter` enforces them. */
 export class VoteFloors {
   readonly #floors = new Map<number, LogEnd & { readonly storeId: number }>();
   readonly #spentTerms = new Map<number, number>();
-  /** Groups whose peer here has ended. Their floors stay, for one that may come again. */
+  /** Groups whose local peer has stopped. Their floors stay, in case the peer is created again. */
   readonly #ended = new Set<number>();
   readonly #ownEnd: (groupId: number) => LogEnd | undefined;
 
@@ -52,7 +52,10 @@ export class VoteFloors {
     );
   }
 
-  /** Whether all floors may be forgotten, those of groups still to come included. A spent term may be once its leader's entry is here: no rival has that. */
+  /**
+   * Whether all floors can be dropped, including those of groups not created yet. A term in which the original may have voted is safe once the log has
+   * an entry of that term, because no rival candidate has one.
+   */
   areReached(): boolean {
     for (const [groupId, term] of this.#spentTerms) if ((this.#ownEnd(groupId)?.term ?? term) < term) return false;
     return this.behind().length === 0 && [...this.#floors.keys()].every((groupId) => this.#ended.has(groupId));

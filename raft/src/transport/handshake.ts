@@ -1,4 +1,4 @@
-/** Who speaks with whom: what a handshake says, and what a process refuses. */
+/** The handshake that opens every raft stream between two stores, and its validation. */
 import { RheaError, callerUri, type Caller } from "@rhea/common";
 import type { Handshake, HandshakeInit } from "@rhea/proto";
 import { MAX_NONCE_BYTES } from "../identity/boots.js";
@@ -12,7 +12,7 @@ const MAX_INCARNATION = 2 ** 32;
 /** More frames than a log can have. */
 const MAX_FRAME = 2 ** 48;
 
-/** What this process says of itself. */
+/** What this process sends in its handshakes. */
 export interface LocalIdentity {
   readonly clusterId: number;
   readonly storeId: number;
@@ -25,7 +25,7 @@ export interface LocalIdentity {
   readonly durableFrame: () => number | undefined;
 }
 
-/** Judges handshakes: an older disk image which comes back is refused by the newest life that was met of its store. */
+/** Builds and checks handshakes. Rejects the wrong cluster, store or protocol, and a store whose disk was rolled back to an older incarnation. */
 export class Handshaker {
   readonly local: LocalIdentity;
   readonly #incarnations: LifeBook;
@@ -34,7 +34,7 @@ export class Handshaker {
   /** Number of the first frame that this process writes; 0: not said. */
   readonly #logEnd: number;
 
-  /** `lives`: default: remembered as long as the process lives. `nameOf`: `storeName` of the host's options. */
+  /** `incarnations` is the registry of other stores' boots. `nameOf` returns the name that a store's certificate must have. */
   constructor(
     local: LocalIdentity,
     incarnations: LifeBook = LifeBook.inMemory(),
@@ -47,32 +47,32 @@ export class Handshaker {
     this.#logEnd = found === undefined ? 0 : found + 1;
   }
 
-  /** Where a store said it is reached; undefined if it did not. */
+  /** The address that a store advertised, if any. */
   addressOf(storeId: number): string | undefined {
     return this.#addresses.get(storeId);
   }
 
-  /** Forgets the lives of a store that has no members any more: it may begin anew, with an empty disk. */
+  /** Forgets a store that has no replicas left, so that it may rejoin with an empty disk. */
   forget(storeId: number): void {
     this.#incarnations.forget(storeId);
   }
 
   /**
-   * Resolves when the life of a checked handshake is noted durably; undefined if it is. Nothing that comes from a life may count before, else
-   * an older image of that store would not be known after a restart of both.
+   * Resolves when the boot in a checked handshake is durably recorded; undefined if it already is. Its messages must wait for that, or a rollback of the
+   * sender's disk could go undetected after both stores restart.
    */
   whenRecorded(storeId: number): Promise<void> | undefined {
     return this.#incarnations.whenDurable(storeId);
   }
 
-  /** Whether no newer life is known than that of a checked handshake. */
+  /** Whether a checked handshake is still from its store's newest known boot. */
   isNewest(from: Handshake): boolean {
     return this.#incarnations.isNewest(from.storeId, from);
   }
 
-  /** A store said how far its log is durable. */
+  /** Records the newest durable log frame that a store reported. */
   hearOfLog(from: Handshake, logFrame: number): void {
-    // What cannot be must not be remembered: every later start of that store would come with an older log.
+    // Recording an impossible value would make every later start of that store look stale.
     if (logFrame <= MAX_FRAME) this.#incarnations.hearOfLog(from.storeId, from, logFrame);
   }
 
@@ -92,7 +92,7 @@ export class Handshaker {
     };
   }
 
-  /** Returns why a handshake must be refused, or undefined after taking note of it. `caller`: who sent it, by its certificate. */
+  /** Returns the reason to reject a handshake, or records it and returns undefined. `caller` is the sender's authenticated identity. */
   check(handshake: Handshake, caller?: Caller): RheaError | undefined {
     const { clusterId, storeId } = this.local;
     const from = `store ${handshake.storeId}`;
@@ -124,7 +124,7 @@ export class Handshaker {
     return refusal;
   }
 
-  /** Whether the address answered as the store that was called. */
+  /** Like `check`, and also verifies that the responder is the store that was dialled. */
   checkReply(handshake: Handshake, calledStoreId: number): RheaError | undefined {
     if (handshake.storeId === calledStoreId) return this.check(handshake);
     const stores = `store ${calledStoreId} answered as store ${handshake.storeId}`;

@@ -3,7 +3,6 @@ import { RheaError, type Logger, type RpcServer, type RpcStream, errorToWire } f
 import { RaftMethods, type Handshake, type RaftBatch, type RaftBatchReplyInit } from "@rhea/proto";
 import type { Handshaker } from "./handshake.js";
 
-/** Whom the receiving side tells. */
 export interface InboundOptions {
   readonly identities: Handshaker;
   readonly logger: Logger;
@@ -39,13 +38,13 @@ export class Inbound {
   #accept(stream: BatchStream): void {
     let caller: Handshake | undefined;
     let isOver = false;
-    /** What came before the caller's life was noted. */
+    /** Batches that arrived before the caller's incarnation was durably recorded. */
     let early: RaftBatch[] | undefined;
     const take = (batch: RaftBatch): void => {
-      // A replaced stream's late messages are harmless, raft has seen worse; but those after close() must not start anything.
+      // Raft tolerates late messages from a replaced stream, but nothing may be delivered after close().
       if (caller === undefined || this.#isClosed) return;
       if (!this.#options.identities.isNewest(caller)) {
-        // Where a disk was copied, both may run: what the older one says now, the newer one would not know. It hears why when it dials again.
+        // A disk and its copy may both be running, and the newer boot would not know what the older one promises. Its next handshake is rejected.
         stream.close();
         return;
       }

@@ -1,4 +1,4 @@
-/** What one process has to say to another: heartbeats and answers first, then the messages in order, bounded in bytes and number. */
+/** The send queue to one store: coalesced heartbeats and their acks first, then messages in order, bounded in bytes and count. `PeerLink` drains it. */
 import type {
   HeartbeatAckItemInit,
   HeartbeatItemInit,
@@ -16,7 +16,7 @@ const MESSAGE_OVERHEAD_BYTES = 64;
 const MAX_EMPTY_MESSAGES = 65_536;
 const NO_BYTES = new Uint8Array(0);
 
-/** An answer to heartbeats. */
+/** The store-level response to a heartbeat, with the result of comparing the digests of quiesced groups. */
 export interface HeartbeatAck extends ProcessHeartbeatAckInit {
   readonly sentMs: number;
   readonly compared: boolean;
@@ -76,13 +76,13 @@ export class Outbox {
     this.#acks.push(item);
   }
 
-  /** Adds the digests of resting groups and those that ceased to rest; an empty digest makes a heartbeat that only shows life. */
+  /** Sets the digest of quiesced groups, and adds the groups that have woken. An empty digest makes a plain ping. */
   setDigest(digest: Uint8Array, woken: readonly number[]): void {
     this.#digest = digest;
     if (woken.length > 0) this.#woken.push(...woken);
   }
 
-  /** Answers a heartbeat. Of several in one batch the oldest time counts, and all that was found. */
+  /** Queues a heartbeat ack. Several in one batch are merged, keeping the oldest send time. */
   answer({ sentMs, compared, differing, left }: HeartbeatAck): void {
     const earlier = this.#answer;
     this.#answer =
@@ -96,7 +96,7 @@ export class Outbox {
           };
   }
 
-  /** Tells what this process can take on: now, and with every heartbeat and answer from now on, since any of them may be lost. */
+  /** Sends this store's condition (stopping, low on space, loading) now and with every later heartbeat and ack, since any of them may be lost. */
   setCondition(condition: ProcessConditionInit): void {
     this.#condition = condition;
     this.#owesCondition = true;
@@ -136,7 +136,7 @@ export class Outbox {
     return batch;
   }
 
-  /** Drops heartbeats and answers: the next ones say the same. */
+  /** Drops heartbeats and acks, which the next round supersedes. */
   dropHeartbeats(): void {
     this.#heartbeats = [];
     this.#acks = [];

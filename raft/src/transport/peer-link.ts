@@ -1,6 +1,6 @@
 /**
- * The way to one other process: one stream that this side dials, a bounded queue, and a new attempt with back-off when it breaks.
- * What is lost is never repeated here: raft repairs it once it is told that a peer was unreachable.
+ * The outgoing connection to one store: a stream that this side dials, a bounded queue, and reconnection with backoff. It never resends lost messages;
+ * raft does, once the peer is reported unreachable.
  */
 import {
   LONG_STEP_BYTES,
@@ -22,15 +22,14 @@ const MAX_BACKOFF_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Bytes given to a stream and not yet sent, above which heartbeats are dropped. */
 const MAX_UNSENT_BYTES = 16 * 1024 * 1024;
-/** What may be on its way before the other side has answered the handshake. */
+/** Batches that may be sent before the handshake response arrives. */
 const UNANSWERED_BATCHES = 64;
 
-/** Least time after a line about a failure: before it is said again, and before a new outage or a refusal is. */
+/** The minimum time between log lines about failures: for the same failure, and for a new outage or rejection. */
 const LOG_MS = { again: 60_000, changed: 2_000 } as const;
 
 const REFUSALS: readonly string[] = ["CLUSTER_MISMATCH", "STALE_IDENTITY", "VERSION_UNSUPPORTED", "NOT_FOUND"];
 
-/** What a link needs and whom it tells. */
 export interface LinkOptions extends Pick<Environment, "net" | "clock" | "scheduler" | "rng" | "logger"> {
   readonly storeId: number;
   /** Bytes of entries that may wait; more are dropped. */
@@ -45,16 +44,16 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   onGone(storeId: number): void;
   /** The process at the other end answered the handshake. */
   onUp(storeId: number): void;
-  /** The process at the other end has met a newer life of this one: the disk here is an older image. */
+  /** The other process has seen a newer incarnation of this one, so the local disk is stale. */
   onStale(error: RheaError): void;
   onSent(messages: number): void;
 }
 
-/** A way to another store. */
+/** The state of the outgoing connection to one store. */
 export interface LinkStats {
   /** The store at the other end. */
   readonly storeId: number;
-  /** Idle: dials with the next message. Waiting: rests after a failure. */
+  /** `idle` dials with the next message; `waiting` is backing off after a failure. */
   readonly state: "idle" | "connecting" | "open" | "waiting" | "closed";
   /** Messages that have not left, heartbeats apart. */
   readonly queuedMessages: number;
@@ -67,7 +66,7 @@ export interface LinkStats {
 type LinkState =
   /** Nothing is connected; the next message dials. */
   | { readonly kind: "idle" }
-  /** Resting after a failure. */
+  /** Backing off after a failure. */
   | { readonly kind: "waiting"; readonly timer: TimerHandle }
   | {
       readonly kind: "open";
@@ -77,7 +76,6 @@ type LinkState =
     }
   | { readonly kind: "closed" };
 
-/** One way to one store. */
 export class PeerLink {
   readonly storeId: number;
   readonly outbox: Outbox;
@@ -160,7 +158,7 @@ export class PeerLink {
     }
   }
 
-  /** The other process showed signs of life: no need to rest any longer. */
+  /** Ends the backoff, because the other process is known to be alive. */
   wake(): void {
     this.#failures = 0;
     if (this.#state.kind !== "waiting") return;
@@ -258,7 +256,7 @@ export class PeerLink {
     this.#isAnswered = false;
     this.#dropAll();
     if (worked) {
-      // The process may be gone, or the connection only: an attempt at once tells.
+      // Redial at once, to find out whether the process died or only the connection.
       this.#wasReset = true;
       this.#state = { kind: "idle" };
       this.#dial();

@@ -1,4 +1,4 @@
-/** What clients ask of one group: proposals, and linearizable reads. */
+/** The pending client requests of one group: proposals and linearizable reads. They are batched, and passed to the core once per Ready cycle. */
 import { RheaError, type Logger, type Rng } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
@@ -20,7 +20,7 @@ export interface RequestTarget {
     readonly options: { readonly rng: Rng; readonly logger: Logger };
   };
   leaderHint(): PeerLocation;
-  /** The outcome of what was asked under a lost leadership will not be known here. */
+  /** Called when a deposed leader stops waiting for the outcome of its proposals. */
   onProposalsAbandoned(): void;
   /** Asks for a turn. */
   wake(): void;
@@ -31,7 +31,7 @@ export class ClientRequests {
   readonly proposals: ProposalQueue;
   readonly #group: RequestTarget;
   readonly #reads: ReadRounds;
-  /** Tick at which proposals of lost leaderships are given up; 0: none. */
+  /** The tick at which proposals from an earlier leadership are abandoned; 0 if there are none. */
   #dropProposalsAt = 0;
 
   constructor(group: RequestTarget, callbacks: CallbackQueue) {
@@ -50,12 +50,12 @@ export class ClientRequests {
     });
   }
 
-  /** Whether nothing waits for a turn, an answer or time to pass. */
+  /** Whether no request waits for a Ready cycle, a response or a timeout. */
   get isIdle(): boolean {
     return this.#dropProposalsAt === 0 && this.#reads.isEmpty && !this.proposals.hasWaiting;
   }
 
-  /** Takes a proposal in at the leader. */
+  /** Queues a proposal on the leader. */
   apply(raw: RawNode, task: Task): void {
     const { groupId, host } = this.#group;
     const { term, leadTransferee } = raw.basicStatus();
@@ -76,7 +76,7 @@ export class ClientRequests {
     return this.#reads.read();
   }
 
-  /** Hands the core what came since the last turn; true if it was asked for a round of reads. */
+  /** Passes the queued requests to the core. Returns whether it started a ReadIndex round. */
   submit(raw: RawNode): boolean {
     const { groupId, host } = this.#group;
     if (this.proposals.hasWaiting) {
@@ -85,7 +85,7 @@ export class ClientRequests {
     return this.#reads.hasNext && this.#reads.submit(raw, () => noLeader(groupId, "read"));
   }
 
-  /** A round of reads got its index. */
+  /** Takes a `ReadState` from the core. */
   confirmRead(context: Uint8Array, index: number): void {
     this.#reads.confirm(context, index);
   }
@@ -95,7 +95,7 @@ export class ClientRequests {
     return this.proposals.take(entry, this.#group.host.nowMs);
   }
 
-  /** Tells a proposer that its entry is committed. What it throws is its own business. */
+  /** Calls a proposal's `onCommitted`. An exception is only logged. */
   notifyCommitted(task: Task, index: number, term: number): void {
     try {
       task.onCommitted?.(index, term);
@@ -111,7 +111,7 @@ export class ClientRequests {
     this.#reads.resolve(applied);
   }
 
-  /** A snapshot was installed over what is below its index. */
+  /** Fails the proposals up to an installed snapshot's index, whose outcome is unknown. */
   onInstalled(index: number): void {
     this.proposals.dropUpTo(index, () => this.#lost());
   }
@@ -129,7 +129,7 @@ export class ClientRequests {
     if (this.#dropProposalsAt !== 0 && host.tick >= this.#dropProposalsAt) this.#abandonProposals(raw);
   }
 
-  /** This peer has stopped leading: the outcome of what it proposed is awaited for two election timeouts, or until it is applied if it is committed. */
+  /** Called on losing leadership. Pending proposals get two election timeouts to commit; committed ones wait until they are applied. */
   onDeposed(): void {
     const { groupId, host } = this.#group;
     this.#dropProposalsAt = host.tick + 2 * host.limits.electionTicks;
@@ -141,7 +141,7 @@ export class ClientRequests {
     this.#repeatReads(raw, true);
   }
 
-  /** The peer stops. */
+  /** Fails all requests, because the peer is stopping. */
   end(why: (maybeApplied: boolean) => RheaError): void {
     this.proposals.clear(why);
     this.#reads.reject(why(false), true);

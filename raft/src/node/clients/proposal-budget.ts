@@ -1,4 +1,4 @@
-/** What all groups of a process together may have on proposals that are not applied yet. */
+/** Backpressure for a whole process: bounds the count and bytes of unapplied proposals over all groups. Each group's `ProposalQueue` draws on it. */
 export class ProposalBudget {
   readonly #maxCount: number;
   readonly #maxBytes: number;
@@ -30,7 +30,7 @@ export class ProposalBudget {
     this.#bytes += bytes;
   }
 
-  /** Gives back what one proposal had; those who wait look again. */
+  /** Releases one proposal's share and wakes all waiters. */
   release(bytes: number): void {
     this.#count--;
     this.#bytes -= bytes;
@@ -40,12 +40,12 @@ export class ProposalBudget {
     for (const wake of waiting) wake();
   }
 
-  /** Calls `wake` once, when something was given back. */
+  /** Calls `wake` once, at the next release. */
   wait(wake: () => void): void {
     this.#waiting.add(wake);
   }
 
-  /** Calls it no more. */
+  /** Cancels a `wait`. */
   leave(wake: () => void): void {
     this.#waiting.delete(wake);
   }

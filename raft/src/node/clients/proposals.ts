@@ -1,4 +1,4 @@
-/** Proposals of one group on their way: waiting for room, waiting for the turn, then in the log until their fate is known. */
+/** Tracks one group's proposals on the leader: parked under backpressure, queued for the next Ready cycle, then in the log until applied or dropped. */
 import { RheaError } from "@rhea/common";
 import { ProposalDroppedError, type RawNode } from "../../core/index.js";
 import type { Entry } from "../../core/types.js";
@@ -6,7 +6,7 @@ import type { HostLimits, NodeMetrics, Task } from "../api.js";
 import { busy, tooLarge } from "../node-errors.js";
 import type { ProposalBudget } from "./proposal-budget.js";
 
-/** Bytes of one entry's data at most: it has to fit a message of 16 MiB, else it would never reach a follower, nor anything after it. */
+/** The largest entry. It must fit a 16 MiB message, or it would block replication permanently. */
 const MAX_ENTRY_BYTES = 15 * 1024 * 1024;
 
 /** A proposal in the log whose outcome is open. */
@@ -18,7 +18,7 @@ interface Tracked {
   readonly sinceMs: number;
 }
 
-/** Stands in the slots before the head, which would keep their data. */
+/** Fills consumed slots, so that their data can be garbage-collected. */
 const SETTLED: Tracked = { index: 0, term: 0, task: { data: new Uint8Array() }, sinceMs: 0 };
 
 /** A proposal that waits for room. */
@@ -31,7 +31,7 @@ interface Parked {
 export interface ProposalQueueOptions {
   readonly groupId: number;
   readonly limits: Pick<HostLimits, "maxPendingProposals" | "maxProposalBytes">;
-  /** The process's share. */
+  /** The limit shared by all groups of the process. */
   readonly budget: ProposalBudget;
   /** Asks for a turn, as there may be room now. */
   readonly onCapacity: () => void;
@@ -53,7 +53,7 @@ export class ProposalQueue {
   #waiting: Task[] = [];
   #tracked: Tracked[] = [];
   #head = 0;
-  /** Of what waits for the turn and what is in the log. */
+  /** Bytes of the proposals that are queued or in the log. */
   #bytes = 0;
   #proposed = 0;
   #proposedBytes = 0;
@@ -96,12 +96,12 @@ export class ProposalQueue {
   }
 
   /**
-   * Takes a proposal in. Without room it waits until `deadlineMs` (monotonic), behind those that wait already; undefined: it does not.
-   * @throws RheaError SERVER_BUSY when there is no room, for waiting neither; BATCH_TOO_LARGE above 15 MiB.
+   * Queues a proposal. At the limits it is parked until `deadlineMs` (monotonic), or rejected if that is undefined.
+   * @throws RheaError SERVER_BUSY if it can be neither queued nor parked; BATCH_TOO_LARGE above 15 MiB.
    */
   add(task: Task, deadlineMs: number | undefined): void {
     if (task.data.length > MAX_ENTRY_BYTES) throw tooLarge(this.#options.groupId, task.data.length, MAX_ENTRY_BYTES);
-    // Whoever waits comes first, even if a smaller one would still fit.
+    // Parked proposals go first, even if a smaller new one would fit.
     if (this.#parked.length === 0 && this.#hasCapacity(task.data.length)) {
       this.#admit(task);
       return;
@@ -118,7 +118,7 @@ export class ProposalQueue {
     this.#options.budget.wait(this.#options.onCapacity);
   }
 
-  /** Gives up what has waited for room until now. */
+  /** Drops the parked proposals whose deadline has passed. */
   expire(nowMs: number): void {
     if (this.#parked.length === 0 || !this.#parked.some(({ deadlineMs }) => deadlineMs <= nowMs)) return;
     const expired = this.#parked.filter(({ deadlineMs }) => deadlineMs <= nowMs);
@@ -131,7 +131,7 @@ export class ProposalQueue {
     if (this.#parked.length === 0) this.#options.budget.leave(this.#options.onCapacity);
   }
 
-  /** Proposes all that waits and has room; what the leader does not take, or should not, is dropped. */
+  /** Passes all queued proposals to the core. Drops those that it rejects or whose expected term has passed. */
   submit(raw: RawNode, nowMs: number, notLeader: () => RheaError): void {
     const { term, state } = raw.basicStatus();
     if (state !== "leader") {
@@ -182,7 +182,7 @@ export class ProposalQueue {
     }
   }
 
-  /** Drops what an installed snapshot has passed: whether it is part of it cannot be told. */
+  /** Drops the proposals up to an installed snapshot's index, which may or may not contain them. */
   dropUpTo(index: number, why: () => RheaError): void {
     while (this.#head < this.#tracked.length) {
       const tracked = this.#tracked[this.#head] as Tracked;
@@ -198,8 +198,6 @@ export class ProposalQueue {
     this.#refuseWaiting(() => why(false));
     this.drop(() => why(true), 0);
   }
-
-  // --- inside ---
 
   #hasCapacity(bytes: number): boolean {
     const { limits, budget } = this.#options;
@@ -222,7 +220,7 @@ export class ProposalQueue {
     this.#options.budget.release(data.length);
   }
 
-  /** Lets in, in order, what waits for room and has it now. */
+  /** Queues parked proposals in order, while there is capacity. */
   #unpark(): void {
     if (this.#parked.length === 0) return;
     let admitted = 0;
@@ -257,7 +255,7 @@ export class ProposalQueue {
     return true;
   }
 
-  /** Puts what is tracked in order: what an earlier term of this leader left open may have the same indexes, or higher ones. */
+  /** Restores index order: proposals left from this peer's earlier term as leader may have the same or higher indexes. */
   #sort(): void {
     this.#tracked = this.#tracked.slice(this.#head).sort((a, b) => a.index - b.index || a.term - b.term);
     this.#head = 0;

@@ -1,6 +1,6 @@
 /**
- * Linearizable reads of one group: all calls of a turn share one round; a round is asked of the core (which asks the leader and
- * proves leadership by a heartbeat round), gets an index, and is done when that index is applied here.
+ * Batched ReadIndex for one group. All reads of a Ready cycle share one round: the core obtains a read index from the leader, and the reads complete
+ * once that index is applied locally. `ClientRequests` drives it.
  */
 import { deferred, type Deferred, type RheaError } from "@rhea/common";
 import { encodeReadSequence, type RawNode } from "../../core/index.js";
@@ -8,16 +8,16 @@ import { encodeReadSequence, type RawNode } from "../../core/index.js";
 interface Round {
   readonly number: number;
   readonly done: Deferred;
-  /** Ticks since it was called for. */
+  /** Ticks since the round was created. */
   age: number;
-  /** What must be applied; 0 until the answer came. */
+  /** The read index; 0 until the response arrives. */
   index: number;
 }
 
 const PREFIX_BYTES = 8;
 
 export class ReadRounds {
-  /** Random per start, so that a late answer to an earlier life of this peer is not taken for one of this life. */
+  /** Random per start, so that a late response to an earlier incarnation of this peer is ignored. */
   readonly #prefix: Buffer;
   #lastNumber = 0;
   #next: Round | undefined;
@@ -36,13 +36,13 @@ export class ReadRounds {
     return this.#next !== undefined;
   }
 
-  /** Joins the round that will be asked for this turn. */
+  /** Joins the next round. */
   read(): Promise<void> {
     this.#next ??= newRound(++this.#lastNumber);
     return this.#next.done.promise;
   }
 
-  /** Asks the core for this turn's round; without a leader to ask it fails at once. Returns whether it was asked. */
+  /** Passes the next round to the core, or fails it at once if there is no leader. Returns whether a round was started. */
   submit(raw: RawNode, noLeader: () => RheaError): boolean {
     const round = this.#next;
     if (round === undefined) return false;
@@ -57,8 +57,8 @@ export class ReadRounds {
   }
 
   /**
-   * Asks another leader again, as question or answer may be lost; this peer itself only when it has just begun to lead. The newest round's
-   * answer vouches for all before it.
+   * Resends the newest round to the leader, since request or response may be lost; its response also serves all earlier rounds. A leader resends to
+   * itself only when newly elected.
    */
   repeat(raw: RawNode, isNewLeader: boolean): boolean {
     const newest = this.#inflight.at(-1);
@@ -68,7 +68,7 @@ export class ReadRounds {
     return true;
   }
 
-  /** Takes an answer in: it serves the round named and all asked before it. */
+  /** Takes a response, which serves its round and all earlier ones. */
   confirm(context: Uint8Array, index: number): void {
     if (context.length !== PREFIX_BYTES + 8 || this.#prefix.some((byte, at) => byte !== context[at])) return;
     let number = 0;
@@ -83,7 +83,7 @@ export class ReadRounds {
     if (count > 0) this.#inflight.splice(0, count);
   }
 
-  /** Ends the rounds that `applied` serves. */
+  /** Completes the rounds whose index is applied. */
   resolve(applied: number): void {
     if (this.#confirmed.length === 0) return;
     const ready = this.#confirmed.filter((round) => round.index <= applied);

@@ -1,7 +1,6 @@
 /**
- * Limits how many groups of a process campaign at once. When thousands have no leader, all would ask at the same time, and the answers would
- * come when they are of no use any more: nobody would ever win. Who was refused waits in a line: thousands that cannot win, as most of their
- * voters are gone, must not keep others from it.
+ * Limits how many groups of a process campaign at once. If thousands campaigned together, the votes would arrive after their election timeouts and none
+ * would win. Refused groups wait in a FIFO queue, so that groups that have lost their quorum cannot starve the others.
  */
 import type { RawNode } from "../../core/index.js";
 
@@ -11,19 +10,17 @@ const LATE_CAMPAIGNS = 32;
 /** A campaign that has not been decided after this many ticks does not count any more. */
 const UNDECIDED_TICKS = 3;
 
-/** A group, as far as its campaigns go. */
 interface Candidate {
   readonly core: Pick<RawNode, "basicStatus" | "isElectionDue"> | undefined;
 }
 
-/** The campaigns that are going on. */
 export class CampaignLimiter {
   readonly #since = new Map<Candidate, number>();
-  /** Who was refused, the first one first; it may have found a leader meanwhile. */
+  /** The refused groups, oldest first. They may have found a leader since. */
   readonly #waiting = new Set<Candidate>();
   #limit = USUAL_CAMPAIGNS;
 
-  /** At each tick, before groups ask: forgets what is decided, and keeps the room for those that wait. `isLate`: the process does not keep up. */
+  /** Called before the groups are ticked. Frees the slots of finished campaigns and gives them to queued groups. `isLate`: the process is overloaded. */
   onTick(tick: number, isLate: boolean): void {
     this.#limit = isLate ? LATE_CAMPAIGNS : Math.min(USUAL_CAMPAIGNS, 2 * this.#limit);
     for (const [group, since] of this.#since) {
@@ -38,7 +35,7 @@ export class CampaignLimiter {
     }
   }
 
-  /** Asks whether a group may campaign now; if so, it counts. If not, its turn comes at a later tick, if its election is due then. */
+  /** Takes a slot for the group. If none is free, queues the group and returns false. */
   tryStart(group: Candidate, tick: number): boolean {
     if (this.#since.size >= this.#limit && !this.#since.has(group)) {
       this.#waiting.add(group);

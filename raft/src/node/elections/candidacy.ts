@@ -1,12 +1,11 @@
 /**
- * Decides when a group's peer asks to be elected. The core does so at its election timeout, a random one of up to two. PreVote makes asking
- * harmless, so a host need not be that patient:
- * - A leader that has been silent for an election timeout is replaced a tick to a few later.
- * - The question whether this peer would be elected is repeated soon: whoever was asked may not have missed the leader for long enough yet.
- * - So is an election in which a vote went to another: while the old leader is silent, two candidates who share the other votes would both wait
- *   for its vote. An election without a refusal goes on: answers wait for connections and disks, and a repetition would void them.
- * - Who refuses a candidate because it has more of the log stands for election itself.
- * Peers with priorities keep to the core's timeouts, by which priorities are judged.
+ * Decides when a peer campaigns. The core waits a random one to two election timeouts, but PreVote makes an early campaign harmless, so:
+ * - A follower campaigns a few ticks after its leader has been silent for one election timeout.
+ * - A PreVote is retried soon, because the other voters' leader leases may not have expired the first time.
+ * - A split vote is retried soon. An election without a rejection is not, because its votes may just be waiting for connections or disks.
+ * - A peer that rejects a candidate for its shorter log campaigns itself.
+ *
+ * Peers with election priorities keep the core's timeouts, on which priorities depend.
  */
 import type { RawNode } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";
@@ -30,18 +29,18 @@ export class Candidacy {
   readonly #group: Membership;
   readonly #host: CandidacyHost;
   readonly #priority: number;
-  /** What the core was told. */
+  /** The priorities last passed to the core. */
   #priorities: ReadonlyMap<PeerId, number> | undefined;
   #candidateHeardMs = -Infinity;
   /** Ticks that a silent leader is given beyond the election timeout; 0: not drawn yet. */
   #jitterTicks = 0;
   #campaign: Campaign | undefined;
-  /** A candidate asked that cannot win against this peer. */
+  /** Whether a candidate with a shorter log has requested a vote since the last tick. */
   #sawLaggingCandidate = false;
   /** The last term in which a vote that this peer asked for went to another. */
   #refusedTerm = 0;
 
-  /** `priority`: of this peer; -1: not judged. */
+  /** `priority`: this peer's election priority, or -1 for none. */
   constructor(group: Membership, host: CandidacyHost, priority: number) {
     this.#group = group;
     this.#host = host;
@@ -49,9 +48,8 @@ export class Candidacy {
   }
 
   /**
-   * Takes note of other candidates and of refusals. False for a question that is better left without an answer: it comes from an equal at the
-   * same moment, and of two that ask each other one has to go first. Only the first time: this one may be unable to win, as it may not reach all
-   * that the other reaches.
+   * Observes an incoming message, and returns whether to step it. Breaks the tie between two simultaneous pre-candidates with equal logs: the one with
+   * the higher id ignores the other's request. It does so only in its first attempt, because it may be unable to reach a quorum itself.
    */
   accepts(raw: RawNode, { type, term, from, index, logTerm, reject }: Message): boolean {
     if (type === "voteResp" && reject) this.#refusedTerm = term;
@@ -75,7 +73,7 @@ export class Candidacy {
     const { state, lead } = raw.basicStatus();
     if (state !== "follower" || lead !== 0) return "no";
     if (this.#hasPriorities) {
-      // Who has the right to go first is asked at an election timeout only: this one has come.
+      // The core checks priorities only at an election timeout, so trigger one.
       raw.expireElectionTimeout();
       return "no";
     }
@@ -91,12 +89,12 @@ export class Candidacy {
     return this.#host.nowMs - this.#candidateHeardMs <= 2 * this.#host.limits.tickMs;
   }
 
-  /** Whether another member had better be elected; the core's own timeout comes all the same, in case it is not. */
+  /** Whether another member is better placed to lead. The core's own timeout still applies, in case that member is not elected. */
   get #yields(): boolean {
     return this.#host.conditions.yields(this.#group);
   }
 
-  /** Lets the core know the members' priorities before it judges by them. */
+  /** Passes the members' current priorities to the core. */
   #syncPriorities(raw: RawNode): void {
     if (this.#priorities === this.#group.members.priorities) return;
     this.#priorities = this.#group.members.priorities;
@@ -111,7 +109,7 @@ export class Candidacy {
     this.#campaign = undefined;
     if (state === "leader") return false;
     const { electionTicks } = this.#host.limits;
-    // With lease reads a restarted peer may owe its former leader an election timeout without another.
+    // With lease reads, the former leader may hold a lease from before this peer's restart for one election timeout.
     const isFree = this.#host.options.readOnly !== "leaseBased" || raw.ticksSinceLeader >= electionTicks;
     if (lead === 0) return sawLaggingCandidate && isFree;
     const overdue = raw.ticksSinceLeader + 1 - electionTicks;

@@ -1,4 +1,4 @@
-/** Elections that wait for no timeout: after a leader's process is gone, and after a start of all processes. PreVote keeps the impatient harmless. */
+/** Starts elections without waiting for a timeout: when a leader's process is known to be dead, and after a cluster restart. PreVote makes that safe. */
 import type { Rng, Scheduler, TimerHandle } from "@rhea/common";
 import type { HostLimits } from "../api.js";
 import { FirstElection } from "./first-election.js";
@@ -7,10 +7,9 @@ import type { Links } from "../messages/links.js";
 
 /** The campaigns are spread over this many steps, a fraction of a tick apart. */
 const STEPS = 8;
-/** How often a group looks again, while others try. */
+/** How often a group checks again while another candidate is campaigning. */
 const ATTEMPTS = 6;
 
-/** What this needs of its host. */
 export interface FastFailoverOptions {
   readonly rng: Rng;
   readonly scheduler: Scheduler;
@@ -21,7 +20,7 @@ export interface FastFailoverOptions {
   readonly takesLeadership: () => boolean;
   /** Whether a group may campaign now: not while too many do. */
   readonly mayCampaign: (group: Group) => boolean;
-  /** Runs a step in the host's care: its time is read before, its failures are fatal. */
+  /** Runs a step on the host's loop, which refreshes the time and treats exceptions as fatal. */
   readonly run: (step: () => void) => void;
 }
 
@@ -38,22 +37,20 @@ export class FastFailover {
     this.#first = new FirstElection({ links, heartbeatTicks: limits.heartbeatTicks, elect });
   }
 
-  /** A group that was stored here begins, and does not know whether somebody leads it. */
+  /** Adds a group that was restarted from the log and does not know its leader. */
   add(group: Group): void {
     this.#first.add(group);
   }
 
-  /** A group ends here. */
   remove(group: Group): void {
     this.#first.remove(group);
   }
 
-  /** Once per heartbeat interval. */
   onHeartbeatTick(tick: number): void {
     this.#first.onHeartbeatTick(tick);
   }
 
-  /** A process is gone for certain: whoever follows a leader there looks for another. */
+  /** Called when a store's process is known to be dead. The groups that it led elect new leaders. */
   onGone(storeId: number): void {
     const orphans: Group[] = [];
     for (const group of this.#options.groups()) if (group.forgetLeader(storeId)) orphans.push(group);
@@ -88,7 +85,7 @@ export class FastFailover {
           if (decision === "later") waiting.push(orphan);
           else if (decision === "no") continue;
           else if (this.#options.mayCampaign(orphan)) orphan.campaign();
-          else orphan.core?.expireElectionTimeout(); // its turn comes at a tick
+          else orphan.core?.expireElectionTimeout(); // retried at a later tick
         }
         this.#try(waiting, attempts - 1);
       });

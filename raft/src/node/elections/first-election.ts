@@ -1,12 +1,10 @@
 /**
- * Elections after a start of the process. Groups that were stored here do not know whether somebody leads them. A leader shows itself within a
- * heartbeat interval once there is a connection; where none does, as when all processes were restarted, a majority need not wait for an
- * election timeout.
+ * Speeds up the first election after a restart. An existing leader makes contact within a heartbeat interval of connecting. If a majority is connected
+ * and no leader does, as after a restart of the whole cluster, the group campaigns without waiting for an election timeout.
  */
 import type { Group } from "../group.js";
 import type { Links } from "../messages/links.js";
 
-/** What this needs of its host. */
 export interface FirstElectionOptions {
   readonly links: Links;
   readonly heartbeatTicks: number;
@@ -18,19 +16,18 @@ export interface FirstElectionOptions {
 export class FirstElection {
   readonly #options: FirstElectionOptions;
   readonly #waiting = new Set<Group>();
-  /** Ticks at which connections stood first. */
+  /** The tick at which each store was first seen connected. */
   readonly #reachedTicks = new Map<number, number>();
 
   constructor(options: FirstElectionOptions) {
     this.#options = options;
   }
 
-  /** A group that was stored here begins. */
+  /** Adds a group that was restarted from the log. */
   add(group: Group): void {
     this.#waiting.add(group);
   }
 
-  /** A group ends here, perhaps without having known a leader. */
   remove(group: Group): void {
     this.#waiting.delete(group);
   }

@@ -1,12 +1,12 @@
-/** Hands leaderships of a process to others, before it stops or while it is drained. */
+/** Chooses targets for leader transfers, and moves leaders off a process that is stopping or unfit to lead. */
 import type { Clock, Scheduler } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { PeerId } from "../../core/types.js";
 import type { NodeStatus, PeerStatus, RaftNode } from "../api.js";
 
 /**
- * Picks the voter that should take over: of those heard of lately that may be elected, and of these of those with enough disk space, the one that
- * follows closest; of equals the one of the highest priority. Undefined if there is none.
+ * Picks a transfer target among the recently active, electable voters. Prefers enough disk space, then the highest match index, then the highest
+ * priority. Undefined if there is none.
  */
 export function pickSuccessor(
   status: NodeStatus,
@@ -28,16 +28,16 @@ function mayTakeOver({ peerId: self }: NodeStatus, peer: PeerStatus, activeWithi
   return peerId !== self && role === "voter" && priority !== 0 && takesLeadership && lastActiveMs <= activeWithinMs;
 }
 
-/** What is asked of a group that is to be given away. */
+/** The view of a group that a transfer needs. */
 interface Leading {
   readonly core: RawNode | undefined;
   readonly knownIsLeader: boolean;
   status(): NodeStatus;
-  /** Asks for a turn, and ends the group's rest. */
+  /** Unquiesces the group and schedules a Ready cycle. */
   wake(): void;
 }
 
-/** Offers a leadership to the best of the voters that `among` takes; does nothing where there is none, or one has it offered already. */
+/** Starts a transfer to the best voter that satisfies `among`. Does nothing if there is none, or a transfer is in progress. */
 export function tryTransferLeadership(
   group: Leading,
   activeWithinMs: number,
@@ -59,7 +59,7 @@ export interface DrainOptions {
   readonly timeoutMs: number;
   /** Between attempts. */
   readonly stepMs: number;
-  /** A voter not heard of for longer takes nothing over. */
+  /** A voter that is silent for longer is no target. */
   readonly activeWithinMs: number;
   readonly nodes: () => Iterable<RaftNode>;
 }

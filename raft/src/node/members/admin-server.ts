@@ -1,4 +1,4 @@
-/** CliService: administration of one group, asked of the host that leads it (or, where a call is about one peer, of that peer's host). */
+/** The server side of JRaft's CliService: RPCs for membership changes, leader transfers and snapshots. Most must be sent to the group's leader. */
 import { RheaError, type RpcServer } from "@rhea/common";
 import { CliMethods, type CliPeer, type CliRequest, type CliResponseInit } from "@rhea/proto";
 import type { ChangeOptions, GroupDescription, PeerInfo, RaftNode } from "../api.js";
@@ -12,7 +12,7 @@ export interface CliServiceOptions {
   describeGroup(groupId: number): GroupDescription | undefined;
   /** `host:port` of a store's raft server, so that callers find a leader without a directory of their own. */
   resolve(storeId: number): string | undefined;
-  /** Who alone changes the members, and how to ask; undefined: whoever calls. */
+  /** If set, membership changes are rejected with this text, which names the only component that may make them. */
   readonly membersBy?: string | undefined;
 }
 
@@ -31,7 +31,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
       }
     });
   };
-  /** Registers a method that does something and answers with the group as it is then; `list` says which of its peers. */
+  /** Registers a method that runs an action and responds with the group's state. `list` selects the peers in the response. */
   const serve = (
     method: Method,
     run: Handler,
@@ -70,7 +70,7 @@ export function addCliService(server: RpcServer, options: CliServiceOptions): vo
     const message = `group ${node.groupId} has no leader at the moment: retry later`;
     throw new RheaError("LEADER_NOT_AVAILABLE", message, { details: { regionId: node.groupId } });
   });
-  // A confirmed leader's list is the present one; a follower asks it.
+  // ReadIndex ensures that the member list is current.
   const confirm: Handler = (node) => node.readIndex();
   serve(CliMethods.GetPeers, confirm);
   serve(CliMethods.GetLearners, confirm, learnersOf);
@@ -93,7 +93,7 @@ function addMemberChanges(change: (method: Method, run: Handler) => void): void 
     const members = requireNamed(request).map((peer) => memberOf(node, peer));
     return node.removeLearners(members.flatMap((member) => (member === undefined ? [] : [member.peerId])));
   });
-  // No learners at all is a list of learners too.
+  // An empty list is valid here.
   change(CliMethods.ResetLearners, (node, { peers }) => node.resetLearners(peers.map(peerFromWire).map(requirePlace)));
   change(CliMethods.LearnerToFollower, (node, request) =>
     node.learnerToFollower(requireMember(node, requirePeer(request)).peerId, changeOptions(request)),

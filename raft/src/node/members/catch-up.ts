@@ -1,4 +1,4 @@
-/** Whether learners have enough of the log to become voters, and whether they get anywhere. */
+/** Decides whether learners have caught up enough to be promoted, or have stalled. Used by `ConfChanges` on the leader. */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 import type { ChangeOptions, HostLimits } from "../api.js";
 import type { Deliveries } from "../snapshots/deliveries.js";
@@ -7,7 +7,7 @@ import type { Deliveries } from "../snapshots/deliveries.js";
 const DEFAULT_MARGIN = 1_000;
 /** Election timeouts without progress after which a learner is given up. */
 const DEFAULT_ELECTION_TIMEOUTS = 10;
-/** A snapshot shows no progress while it is saved or waits for its turn: that may take this many times as long. */
+/** A snapshot shows no progress while it is being saved or queued, so it gets this multiple of the timeout. */
 const SNAPSHOT_TIMEOUT_FACTOR = 10;
 
 interface Leader {
@@ -16,7 +16,7 @@ interface Leader {
 }
 
 interface Watched {
-  /** The most that it had, of the log and of a snapshot: one that begins again and again is no progress. */
+  /** The highest match index and snapshot bytes so far. A transfer that keeps restarting is not progress. */
   match: number;
   bytes: number;
   /** Tick of the last progress. */
@@ -48,7 +48,7 @@ export class CatchUp {
     return of.match + this.#margin >= lastIndex;
   }
 
-  /** Says why there is no hope for one of these peers, if so. Called once per tick while they are waited for. */
+  /** Returns the reason if one of these peers has stalled beyond its timeout. Called once per tick. */
   whyStalled(peers: readonly PeerId[], status: RaftStatus, leader: Leader, tick: number): string | undefined {
     const { progress, lastIndex, term } = status;
     for (const peerId of peers) {

@@ -1,4 +1,4 @@
-/** The bytes that travel with a membership change: who its members are, as the core knows ids only. */
+/** The codec of `ConfChangeV2.context`, which carries the store, role, priority and address of each peer. The core knows only peer ids. */
 import { RheaError } from "@rhea/common";
 import { viewOf } from "../../log/byte-io.js";
 import type { PeerInfo } from "../api.js";

@@ -39,22 +39,22 @@ interface PendingEntry {
 
 interface Operation {
   goal: Goal;
-  /** The configuration before it, to go back to. */
+  /** The configuration to roll back to. */
   readonly before: Goal;
   readonly done: Deferred;
   readonly catchUp: CatchUp;
-  /** Learners that it brought in. */
+  /** The learners that this operation added. */
   readonly added: Set<PeerId>;
   /** Its entry in the log that is not applied yet. */
   pending: PendingEntry | undefined;
   /** Why it is being undone. */
   failure: RheaError | undefined;
-  /** Tick at which undoing is given up, or the next attempt to hand over is due. */
+  /** The tick at which a rollback is abandoned, or the next leader transfer is due. */
   deadlineTick: number;
   transferAttempts: number;
 }
 
-/** Attempts to hand leadership to a voter that stays; then the leader leaves the joint configuration, and steps down with it. */
+/** Attempts to transfer leadership to a remaining voter. After them the leader leaves the joint configuration and steps down. */
 const MAX_TRANSFERS = 3;
 
 /** The membership changes of one group. */
@@ -63,7 +63,7 @@ export class ConfChanges {
   readonly #transferLeader: (to: readonly PeerId[]) => void;
   #operation: Operation | undefined;
 
-  /** `handOver` starts to hand leadership to the best of some peers; errors are no matter. */
+  /** `transferLeader` starts a best-effort transfer to the best of the given peers. */
   constructor(target: ChangeTarget, transferLeader: (to: readonly PeerId[]) => void) {
     this.#target = target;
     this.#transferLeader = transferLeader;
@@ -119,7 +119,7 @@ export class ConfChanges {
     }
     const { pending } = operation;
     if (pending !== undefined && pending.index <= applied) {
-      // It was not met: a snapshot that may hold it, or another leader's entry, took its place.
+      // The entry was never applied here: a snapshot that may contain it, or another leader's entry, replaced it.
       operation.pending = undefined;
       if (!this.#isReached(operation)) this.#fail(operation, this.#overwritten(operation.goal, pending.index));
     }
@@ -142,7 +142,7 @@ export class ConfChanges {
     this.#continue();
   }
 
-  /** Nothing more will be heard of the request's outcome. */
+  /** Fails the current request, whose outcome this peer will not learn. */
   drop(error: RheaError): void {
     if (this.#operation !== undefined) this.#end(this.#operation, this.#operation.failure ?? error);
   }
@@ -181,7 +181,7 @@ export class ConfChanges {
       this.#advance(operation, raw);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      // The core takes it a little later: an earlier change is not applied yet, or leadership is being handed over.
+      // These are retried: an earlier change is not applied yet, or a leader transfer is in progress.
       if (error.code !== "CONF_CHANGE_BUSY" && error.code !== "PROPOSAL_DROPPED") this.#fail(operation, error);
     }
   }
@@ -230,7 +230,7 @@ export class ConfChanges {
     this.#target.wake();
   }
 
-  /** Ends a request with an error; first takes out again what it brought in. */
+  /** Fails a request, after removing the learners that it added. */
   #fail(operation: Operation, error: RheaError): void {
     if (operation.failure !== undefined || operation.added.size === 0 || this.#leadingCore() === undefined) {
       this.#end(operation, operation.failure ?? error);
@@ -248,7 +248,7 @@ export class ConfChanges {
     else operation.done.reject(error);
   }
 
-  /** A leader in a joint configuration that does not end by itself, and that no request of its own accounts for, ends it. */
+  /** Leaves an explicit joint configuration that an earlier leader entered. */
   #finishJoint(): void {
     const { confState } = this.#target;
     if (this.#operation !== undefined || !isJoint(confState) || confState.autoLeave) return;

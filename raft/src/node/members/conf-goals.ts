@@ -1,4 +1,4 @@
-/** What a request about a group's members asks for, as a whole configuration; requests that make no sense are refused here. Pure. */
+/** Translates each membership request into the complete desired configuration, and rejects invalid requests. Pure; `conf-plan.ts` plans the steps. */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { PeerInfo } from "../api.js";
@@ -11,7 +11,7 @@ export interface CurrentConfig {
   readonly members: readonly PeerInfo[];
 }
 
-/** A goal, but for how new voters get there: the options of a request say that. */
+/** A goal without `withoutCatchUp`, which comes from the request's options. */
 export type DesiredConfig = Omit<Goal, "withoutCatchUp">;
 
 /** Adds a voter or learner, or promotes a learner. */
@@ -24,7 +24,7 @@ export function addPeerGoal(present: CurrentConfig, peer: PeerInfo): DesiredConf
   return merge(present, "addPeer", [peer]);
 }
 
-/** Removes a peer; one that is not there is no matter. */
+/** Removes a peer. Removing a non-member succeeds. */
 export function removePeerGoal(present: CurrentConfig, peerId: PeerId): DesiredConfig {
   const { self, members } = present;
   const existing = members.find((member) => member.peerId === peerId);
@@ -55,7 +55,7 @@ export function addLearnersGoal(present: CurrentConfig, peers: readonly PeerInfo
   return merge(present, "addLearners", requireLearners(present, peers));
 }
 
-/** Removes learners; those that are not there are no matter. */
+/** Removes learners, ignoring non-members. */
 export function removeLearnersGoal(present: CurrentConfig, peerIds: readonly PeerId[]): DesiredConfig {
   const { members } = present;
   const voter = members.find(({ peerId, role }) => role === "voter" && peerIds.includes(peerId));
@@ -110,7 +110,7 @@ function requireLearners(present: CurrentConfig, peers: readonly PeerInfo[]): Pe
   });
 }
 
-/** Finds the member a peer is; refuses one that is elsewhere, or a second one on a store. */
+/** Returns the existing member that matches `peer`. Throws if that member is on another store. */
 function requirePlace(present: CurrentConfig, peer: PeerInfo): PeerInfo | undefined {
   requireList(present, [peer]);
   const existing = findMember(present.members, peer);

@@ -1,6 +1,6 @@
 /**
- * How a group gets from the configuration it has to the one that was asked for: one change at a time, new voters first as learners. Pure:
- * it is asked again after every step, also by another leader, and needs no memory of the steps before.
+ * Plans the next step from a group's current configuration to the desired one: one change at a time, with new voters added as learners first. It is
+ * stateless, so `ConfChanges` calls it after every step and a new leader can continue the change.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { isJoint } from "../../core/index.js";
@@ -17,9 +17,9 @@ export interface Goal {
   readonly what: string;
   readonly voters: readonly PeerInfo[];
   readonly learners: readonly PeerInfo[];
-  /** Makes voters of peers whatever they have of the log. */
+  /** Promotes peers without waiting for them to catch up. */
   readonly withoutCatchUp: boolean;
-  /** A leader that does not stay a voter first hands over to one that does. */
+  /** Whether a leader that loses its vote first transfers leadership to a remaining voter. */
   readonly transfersLeadership: boolean;
 }
 
@@ -38,7 +38,7 @@ export type PlanStep =
   /** `adds`: the peer that this brings in as a learner on the way, if it does. */
   | { readonly kind: "propose"; readonly change: ConfChangeV2; readonly adds: PeerId | undefined }
   | { readonly kind: "catchUp"; readonly peers: readonly PeerId[] }
-  /** Leadership should go to one of these, who finishes. */
+  /** Transfer leadership to one of these peers, which completes the change. */
   | { readonly kind: "transferLeader"; readonly to: readonly PeerId[] }
   /** The joint configuration is left by itself. */
   | { readonly kind: "wait" };
@@ -82,7 +82,7 @@ function addLearner(peer: PeerInfo, { nextIndex, members }: Position): PlanStep 
   return { kind: "propose", change, adds: peerId };
 }
 
-/** The one change that is left when everybody is there who has to be. */
+/** The final change, once all new voters have caught up. */
 function changeRoles(
   goal: Goal,
   voters: readonly PeerInfo[],
@@ -105,7 +105,7 @@ function changeRoles(
   return { kind: "propose", change: changeOf(changes, named, transition), adds: undefined };
 }
 
-/** Addresses and priorities that the goal says and the members do not have. */
+/** Proposes the next address or priority in which the goal differs from the members. */
 function updateMetadata({ voters, learners }: Goal, members: readonly PeerInfo[]): PlanStep {
   for (const peer of [...voters, ...learners]) {
     const member = findMember(members, peer);

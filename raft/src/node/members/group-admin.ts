@@ -26,7 +26,7 @@ export interface AdminGroup extends ChangeTarget, ResetTarget {
   status(): NodeStatus;
 }
 
-/** What is asked of one group's peer by administrators, and what waits for an outcome. */
+/** Runs administrative requests and tracks their outcomes. `NodeHandle` calls it, and the group feeds it events. */
 export class GroupAdmin {
   readonly #group: AdminGroup;
   readonly #changes: ConfChanges;
@@ -62,7 +62,7 @@ export class GroupAdmin {
     return this.#reset.run(peers);
   }
 
-  /** Hands leadership over; resolves when the other one leads. */
+  /** Transfers leadership, and resolves when the target leads. */
   async transferLeadershipTo(to: PeerId | "any"): Promise<void> {
     const raw = this.#requireLeader();
     const target = to === "any" ? this.#successor() : to;
@@ -100,9 +100,7 @@ export class GroupAdmin {
     );
   }
 
-  // --- what the group tells ---
-
-  /** Whether a message may be taken in; "cutOff" comes with the error with which the peer has to stop. */
+  /** Checks an incoming message. "diverged" means that the leader's log contradicts entries committed here, and the peer must stop with the error. */
   check(
     message: Message,
     core: RawNode | undefined,
@@ -144,19 +142,19 @@ export class GroupAdmin {
     this.#changes.onElected();
   }
 
-  /** The leader, as far as known, changed. Who asked this peer for a change is sent to the next leader once that is known. */
+  /** Called when the known leader changes. A pending change is redirected to the new leader. */
   onLeader(leader: PeerId): void {
     this.#transfers.onLeader(leader);
     if (leader === 0 || leader === this.#group.peerId) return;
     this.#changes.onDeposed(notLeader(this.#group.groupId, this.#group.leaderHint()));
   }
 
-  /** Leadership is gone and the change's outcome with it. */
+  /** Fails the pending change after leadership was lost. */
   dropChange(why: RheaError): void {
     this.#changes.drop(why);
   }
 
-  /** The peer stops. */
+  /** Fails all pending requests, because the peer is stopping. */
   reject(error: RheaError): void {
     this.#changes.drop(error);
     this.#transfers.reject(error);

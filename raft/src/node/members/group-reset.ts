@@ -1,4 +1,7 @@
-/** Carries out a reset by force at one peer: waits until the group is surely without a leader and still, writes, and starts the core anew. */
+/**
+ * Forces a new membership on one peer after quorum loss (unsafe recovery): waits until it is leaderless and idle, writes the change, and restarts the
+ * core.
+ */
 import { deferred, RheaError, sleep, type Deferred } from "@rhea/common";
 import type { RawNode } from "../../core/index.js";
 import type { ConfState, PeerId } from "../../core/types.js";
@@ -9,7 +12,7 @@ import { changeBusy, hasLeader } from "../node-errors.js";
 import type { MemberList } from "./membership.js";
 import { checkReset, isConfiguration, resetRecords, withId } from "./reset-peers.js";
 
-/** Election timeouts after which a peer that is never still is given up. */
+/** How long to wait for writes and applies to drain. */
 const MAX_ELECTION_TIMEOUTS = 10;
 
 /** What a reset needs of its group. */

@@ -1,9 +1,9 @@
-/** What a process knows of the members of groups, for those that ask: of a group that runs here, or that it was removed. */
+/** The local view of each group's membership, from the running group or its tombstone. Stores exchange it in the stale-disk check after a restart. */
 import type { KnownMembers } from "../../stale-disk/start-decision.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "./membership.js";
 
-/** Makes the lookup of a host: a group's members as known here, and whether a store has one. */
+/** Returns a lookup of a group's voters, and of whether the given store has a replica. */
 export function knownMembers(
   options: RaftHostOptions,
   groups: ReadonlyMap<number, { readonly members: MemberList }>,

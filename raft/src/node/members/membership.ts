@@ -1,4 +1,4 @@
-/** Who is in a group and where: the list of members, kept in step with the configuration that the core knows by ids only. */
+/** A group's members with their stores, roles and addresses. The core's `ConfState` has only their ids. */
 import { EMPTY_BYTES } from "@rhea/common";
 import { PeerRole, type CliPeer, type CliPeerInit } from "@rhea/proto";
 import { confChangeOfEntry } from "../../core/index.js";
@@ -44,7 +44,7 @@ export class MemberList {
     return this.#peers.find((peer) => peer.storeId === storeId);
   }
 
-  /** Brings the list in line with a configuration; where and what its members are is taken from `named`, else as it was. */
+  /** Updates the list to match a configuration. Details in `named` override the known ones. */
   update(confState: ConfState, named: readonly PeerInfo[]): void {
     const known = new Map(this.#peers.map((peer) => [peer.peerId, peer]));
     for (const peer of named) known.set(peer.peerId, { ...known.get(peer.peerId), ...peer });
@@ -62,7 +62,7 @@ export class MemberList {
     this.#priorities = priorities.size === 0 ? NO_PRIORITIES : priorities;
   }
 
-  /** Puts a committed change into the words of the state machine. */
+  /** Converts a committed change to the form that `StateMachine.onConfChange` takes. */
   describe(entry: Entry, change: ConfChangeV2): CommittedConfChange {
     const { peers, isReset } = decodeChangeContext(change.context);
     const named = new Map(peers.map((peer) => [peer.peerId, peer]));

@@ -1,6 +1,6 @@
 /**
- * A configuration set by force on a group that lost its quorum (JRaft's resetPeers). What is recorded, and how far it is safe against the old
- * members coming back: docs/internals/raft.md. This file decides and builds; the group does.
+ * Unsafe recovery (JRaft's resetPeers): validation and log records for forcing a configuration on a group that lost its quorum. `GroupReset` executes
+ * it. The reset jumps to a new range of terms (a generation), which fences the old members. See docs/internals/raft.md.
  */
 import { RheaError } from "@rhea/common";
 import { encodeConfChangeV2, FIRST_RESET_TERM, generationOf, nextGenerationTerm } from "../../core/index.js";
@@ -74,7 +74,7 @@ export interface ResetRecords {
   readonly index: number;
 }
 
-/** Builds the records of a reset behind everything that `log` has; `lot` in [0, 256) is drawn by chance. */
+/** Builds the records that append a reset to `log`. `lot` is a random number in [0, 256) that goes into the new term. */
 export function resetRecords(
   log: GroupLog,
   present: { readonly term: number; readonly members: readonly PeerInfo[] },
@@ -101,7 +101,7 @@ export function resetRecords(
   };
 }
 
-/** The reset in words of single changes, for state machines that look at them; what counts is the whole list in the context. */
+/** The reset as single changes, for state machines. The authoritative list is in the change's context. */
 function describeReset(members: readonly PeerInfo[], peers: readonly PeerInfo[]): ConfChangeSingle[] {
   const stays = new Set(peers.map(({ peerId }) => peerId));
   const gone = members.filter(({ peerId }) => !stays.has(peerId));
@@ -115,9 +115,8 @@ function describeReset(members: readonly PeerInfo[], peers: readonly PeerInfo[])
 }
 
 /**
- * Judges a message of a group that was reset, at a peer whose log has nothing of that yet. Raft lets a follower answer for all it has
- * committed; a peer of the old history may have committed what the reset left out, and must not.
- * "drop": it cannot be told from this message; the leader will say more.
+ * Checks a message from a group that was reset, on a peer whose log predates the reset. A follower normally acknowledges everything that it has
+ * committed, but this one may have committed entries that the reset discarded ("diverged"). "drop" means that this message is inconclusive.
  */
 export function checkAfterReset(message: Message, log: GroupLog, committed: number): "accept" | "diverged" | "drop" {
   if (message.term < FIRST_RESET_TERM || (message.type !== "app" && message.type !== "snap")) return "accept";

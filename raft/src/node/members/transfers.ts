@@ -1,4 +1,4 @@
-/** Who waits for a group's leadership to reach another peer. */
+/** Tracks a requested leader transfer until the target leads or the request times out. Used by `GroupAdmin`. */
 import { deferred, RheaError, type Deferred } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 

@@ -1,9 +1,9 @@
-/** Where other processes are: what the embedder's directory says, else what the members of a group are known by, else what they said themselves. */
+/** Resolves a store id to an address: by the application's resolver, else from a group's membership, else from the store's own handshake. */
 import type { Handshaker } from "../../transport/handshake.js";
 import type { RaftHostOptions } from "../api.js";
 import type { MemberList } from "../members/membership.js";
 
-/** Makes the lookup of a host: `host:port` of a store's raft server, undefined if nobody knows. Asked at every (re)connect, not per message. */
+/** The resolver returns `host:port`, or undefined if unknown. It is called for every connection attempt, not per message. */
 export function addressResolver(
   options: RaftHostOptions,
   identities: Handshaker,

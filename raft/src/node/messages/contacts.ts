@@ -10,9 +10,9 @@ export interface HostTime {
   readonly limits: HostLimits;
 }
 
-/** What is heard of peers while the group rests. */
+/** Liveness of peers while the group is quiesced, when store-level digests replace its heartbeats. */
 interface Digests {
-  /** Tick at which a digest last spoke for a peer; -Infinity if that is not how it is heard of. */
+  /** The tick at which a digest last confirmed the peer; -Infinity if no digest covers it. */
   heardTick(peerId: PeerId): number;
 }
 
@@ -50,19 +50,19 @@ export class Contacts {
     return this.#byPeer.has(peerId);
   }
 
-  /** Monotonic ms of the last message, or of the last digest that spoke for the peer; -Infinity if there was none. */
+  /** Monotonic ms of the peer's last message or confirming digest; -Infinity if there was none. */
   heardMs(peerId: PeerId): number {
     const { tick, nowMs, limits } = this.#time;
     const digestMs = nowMs - (tick - this.#digests.heardTick(peerId)) * limits.tickMs;
     return Math.max(this.#byPeer.get(peerId)?.heardMs ?? -Infinity, digestMs);
   }
 
-  /** Whether a peer was silent for `ms`. One that nobody here has heard of yet may still come: its silence began with this process. */
+  /** Whether a peer has been silent for `ms`. For a peer that never made contact, silence counts from this peer's start. */
   isSilentFor(peerId: PeerId, ms: number): boolean {
     return this.#time.nowMs - Math.max(this.heardMs(peerId), this.#sinceMs) >= ms;
   }
 
-  /** Keeps what digests have said, as the group's rest ends. */
+  /** Preserves the contact times that digests provided. */
   onUnquiesce(): void {
     for (const [peerId, contact] of this.#byPeer) contact.heardMs = this.heardMs(peerId);
   }

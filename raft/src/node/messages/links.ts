@@ -1,4 +1,4 @@
-/** The ways to other stores: one link each, made at the first message; what a turn puts into them leaves at its end. */
+/** The host's outgoing connections: one link per store, opened at the first message and flushed once per Ready cycle. */
 import type { RheaError, TimerHandle } from "@rhea/common";
 import type { ProcessConditionInit } from "@rhea/proto";
 import type { PeerId } from "../../core/types.js";
@@ -9,14 +9,13 @@ import type { LinkStats, RaftHostOptions } from "../api.js";
 
 const NO_GROUPS = new Uint8Array(0);
 /**
- * What may wait for one store, in full windows. All groups together have 4 on their way; twice that only where writes of many groups go beyond
- * it, one message each: so a group that loses a message to a full outbox has nothing in it that would be sent again.
+ * The queue limit per store, in inflight windows. All groups together normally have at most 4 windows in flight, and exceed that only by one message per
+ * group. So a group that loses a message to a full outbox has nothing else queued that it would resend.
  */
 const QUEUED_WINDOWS = 8;
 /** The longest that a delayed message waits to share a batch. It adds to the latency of watches on followers of an otherwise idle store. */
 const BATCH_DELAY_MS = 4;
 
-/** What the links need, and whom they tell. */
 export interface LinksOptions {
   readonly host: RaftHostOptions;
   /** Of one group to one follower. */
@@ -34,7 +33,7 @@ export interface LinksOptions {
   readonly onGone: (storeId: number) => void;
   /** The process at the other end answered. */
   readonly onUp: (storeId: number) => void;
-  /** The process at the other end has met a newer life of this one. */
+  /** The other process has seen a newer incarnation of this one, so the local disk is stale. */
   readonly onStale: (error: RheaError) => void;
 }
 
@@ -66,7 +65,7 @@ export class Links {
     return link.outbox;
   }
 
-  /** The same for what may wait: it leaves with whatever goes to that store next, at the latest after {@link onBeat}. */
+  /** Like {@link outboxOf}, for items that can wait for the next batch to that store, or at most until {@link onHeartbeatTick}. */
   laterOutboxOf(storeId: number): Outbox {
     const link = this.#links.get(storeId) ?? this.#open(storeId);
     this.#awaitingHeartbeat.add(link);
@@ -105,7 +104,7 @@ export class Links {
     this.#touched.clear();
   }
 
-  /** Tells all stores what this process can take on, also those that are met later. */
+  /** Sends this store's condition (stopping, low on space, loading) to all stores, including those connected later. */
   broadcastCondition(condition: ProcessConditionInit): void {
     this.#condition = condition;
     for (const link of this.#links.values()) {
@@ -114,7 +113,7 @@ export class Links {
     }
   }
 
-  /** Whether messages to a store have no way at present. */
+  /** Whether the last attempt to connect to a store failed. */
   isDown(storeId: number): boolean {
     return this.#links.get(storeId)?.isDown ?? false;
   }
@@ -124,12 +123,12 @@ export class Links {
     return this.#links.get(storeId)?.isUp ?? false;
   }
 
-  /** Says no more to a store than that this process is there, so that a connection comes about. */
+  /** Sends an empty heartbeat, which opens the connection if necessary. */
   ping(storeId: number): void {
     this.outboxOf(storeId).setDigest(NO_GROUPS, []);
   }
 
-  /** A store showed signs of life: do not wait to dial it again. */
+  /** Ends the backoff for a store that is known to be alive. */
   wake(storeId: number): void {
     this.#links.get(storeId)?.wake();
   }

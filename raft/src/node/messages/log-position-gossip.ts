@@ -1,7 +1,7 @@
 /**
- * An image of a disk that was taken while its store ran is known by its shorter log, by those who heard of a longer one. Heartbeats say it to the
- * stores that a process leads groups with or follows; two followers have nothing else to say to each other, and may be the only ones left.
- * docs/internals/store-identity.md.
+ * Gossips each store's durable log position, for the stale-disk check: a restored volume snapshot of a running store is recognised by its shorter log.
+ * Heartbeats carry the position between leaders and followers. This adds pings between followers, which otherwise exchange nothing and may be the only
+ * survivors. See docs/internals/store-identity.md.
  */
 import type { AdmissionSettings } from "../host-api.js";
 import type { Links } from "./links.js";
@@ -9,9 +9,8 @@ import type { Links } from "./links.js";
 const INTERVAL_MS = 3_000;
 const POLL_MS = 1_000;
 
-/** What this needs of its host. */
 export interface LogPositionGossipOptions {
-  /** Undefined: nobody remembers anything for good. */
+  /** Undefined if the stale-disk check is disabled. */
   readonly admission: AdmissionSettings | undefined;
   readonly storeId: number;
   readonly tickMs: number;
@@ -20,11 +19,11 @@ export interface LogPositionGossipOptions {
   readonly durableFrame: () => number | undefined;
 }
 
-/** Tells all members' stores how far this log is durable, and writes down what they said of theirs. */
+/** Sends the local log position to all stores that share a group with this one, and persists theirs. */
 export class LogPositionGossip {
   readonly #options: LogPositionGossipOptions;
   #sentFrame: number | undefined;
-  /** The stores that were connected at the last look; undefined: PD was. */
+  /** The stores that were connected at the last poll. Undefined if PD (the placement driver) was reachable. */
   #reached: readonly number[] | undefined = [];
 
   constructor(options: LogPositionGossipOptions) {
@@ -45,7 +44,7 @@ export class LogPositionGossip {
     this.#broadcast();
   }
 
-  /** While PD is away, the disk says who hears of its log: so an image of it knows whose word counts. */
+  /** While PD is unreachable, persists which stores receive the log position (the witnesses). A restart from this disk must then probe one of them. */
   #noteWitnesses({ lives, isPdAway }: AdmissionSettings): void {
     const { links } = this.#options;
     if (isPdAway?.() !== true) {
@@ -57,7 +56,7 @@ export class LogPositionGossip {
     const before = this.#reached ?? others;
     this.#reached = others.filter((id) => links.isUp(id));
     for (const id of others) if (!links.isUp(id)) links.ping(id);
-    // One look is not enough to drop a store: a site that loses power does not go down in one moment.
+    // Drop a store only after two polls, because the machines of a site that loses power do not fail at the same instant.
     const witnesses = others.filter((id) => links.isUp(id) || before.includes(id));
     if (witnesses.length > 0) lives.noteWitnesses(witnesses);
   }
@@ -67,7 +66,7 @@ export class LogPositionGossip {
     const frame = durableFrame();
     if (frame === this.#sentFrame) return;
     this.#sentFrame = frame;
-    // Whatever is said to a store says it.
+    // Every heartbeat carries the log position.
     for (const storeId of this.#otherStores()) links.ping(storeId);
   }
 

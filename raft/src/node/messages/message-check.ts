@@ -1,14 +1,14 @@
-/** Refuses messages that no honest peer sends, before they can change anything: their numbers would be written down, and could never be taken back. */
+/** Validates incoming raft messages before they are stepped. An impossible group id or term would be persisted and could never be undone. */
 import type { HeartbeatAckItem, HeartbeatItem, RaftMessage } from "@rhea/proto";
 import type { Group } from "../group.js";
 
 /** The log stores group ids and terms in 48 bits. */
 const MAX_U48 = 2 ** 48 - 1;
-/** Elections that a group can have between two resets by force: half of the room for them, so that no message can use it up. */
+/** The most terms between two forced membership resets: half of a generation's range, so that no message can exhaust it. */
 const MAX_ELECTIONS = 2 ** 31;
 const GENERATION = 2 ** 32;
 
-/** Types of the wire whose sender may be named by another peer, which passes them on: `prop`, `transferLeader` and `readIndex`. */
+/** The wire types that a follower forwards under the original sender's id: `prop`, `transferLeader` and `readIndex`. */
 const FORWARDED_TYPES = new Set([2, 13, 15]);
 
 /** Throws RangeError for a group or term that cannot be. */

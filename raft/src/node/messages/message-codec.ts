@@ -1,4 +1,7 @@
-/** The core's messages and what they are on the wire. */
+/**
+ * Converts between the core's messages and protobuf. An "initial" message also carries the group's epoch and range, so that the receiver can create the
+ * peer.
+ */
 import type {
   HeartbeatAckItem,
   HeartbeatItem,

@@ -1,4 +1,4 @@
-/** What comes from other stores, handed to the groups it is for: batches of messages, and snapshots once they are staged. */
+/** Routes incoming message batches and staged snapshots to their groups, and lets the application create peers that do not exist yet. */
 import { RheaError, seldomLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
 import type { VoteFloors } from "../../stale-disk/vote-floors.js";
@@ -17,14 +17,13 @@ import {
   snapshotMetaFromWire,
 } from "./message-codec.js";
 
-/** What receiving needs of its host. */
 export interface MessageRouterOptions {
   readonly host: RaftHostOptions;
   readonly groups: ReadonlyMap<number, Group>;
   readonly quiescer: Quiescer;
   readonly floors: VoteFloors;
   readonly isRunning: () => boolean;
-  /** Hears what a store can take on. */
+  /** Receives a store's report of whether it is stopping, low on space or loading. */
   readonly onCondition: (fromStore: number, incarnation: number, condition: ProcessCondition) => void;
   readonly discardStaged: (snapshot: InstalledSnapshot) => void;
 }
@@ -49,7 +48,7 @@ export class MessageRouter {
     try {
       this.#takeItems(fromStore, incarnation, batch);
     } catch (error) {
-      // The core refuses numbers that are none before it changes anything: a malformed message is its sender's bug.
+      // The core rejects invalid numbers before it changes any state, so a malformed message is not fatal.
       if (!(error instanceof RangeError)) throw error;
       this.#logger.log("error", "dropped a malformed message", { fromStore, why: error.message });
     }
@@ -66,7 +65,7 @@ export class MessageRouter {
     return group.isInstalling ? new RheaError("SERVER_BUSY", `group ${groupId} is installing a snapshot`) : undefined;
   }
 
-  /** Hands a staged snapshot to its group; `done` hears when it is durable, or why not. */
+  /** Passes a staged snapshot to its group. `done` is called once it is durable or has failed. */
   deliverSnapshot(
     fromStore: number,
     header: RaftMessage,
@@ -122,7 +121,7 @@ export class MessageRouter {
     const group = this.#known(fromStore, wire);
     if (!wire.initial) return group;
     if (group !== undefined) {
-      // A message for another peer than the one here finds nobody.
+      // The group itself drops a message that is addressed to another peer id.
       if (toPeer > group.peerId) this.#describe(fromStore, wire, (message) => host.onNewerPeer?.(message));
       return group;
     }
@@ -132,7 +131,7 @@ export class MessageRouter {
     return groups.get(groupId);
   }
 
-  /** The group that is here, unless the message cannot be from whom it names. */
+  /** Returns the local group, unless the claimed sender is on another store. */
   #known(fromStore: number, wire: RaftMessage | HeartbeatItem | HeartbeatAckItem): Group | undefined {
     requirePossible(wire);
     const group = this.#options.groups.get(wire.groupId);

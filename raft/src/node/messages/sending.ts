@@ -6,7 +6,7 @@ import type { Outbox } from "../../transport/outbox.js";
 import type { GroupDescription } from "../api.js";
 import { messageToWire, payloadBytes } from "./message-codec.js";
 
-/** Of a group of which its embedder says nothing. */
+/** Used if the application provides no `describeGroup`. */
 export const NO_DESCRIPTION: GroupDescription = {
   epoch: { confVer: 0, version: 0 },
   startKey: Buffer.alloc(0),
@@ -18,9 +18,9 @@ export interface Sender {
   readonly groupId: number;
   /** Where its log begins; travels with heartbeats. */
   readonly truncatedIndex: number;
-  /** On a leader's heartbeat: the group may rest. */
+  /** On a heartbeat: whether the leader offers to quiesce. */
   readonly offersQuiesce: boolean;
-  /** On the answer to a heartbeat: the commit index at which the group rests here from now on, or 0. */
+  /** On a heartbeat response: the commit index at which the follower has quiesced, or 0. */
   readonly quiescedAt: number;
 }
 
@@ -56,7 +56,7 @@ export function post(
   return outbox.addMessage(wire, payloadBytes(message));
 }
 
-/** Says whether a message may find nobody there, so that it must say what the group is. */
+/** Whether the target peer may not exist yet, so that the message must describe the group. Like TiKV's `is_initial_msg`. */
 export function isInitialMessage(
   { type, commit, to }: Message,
   contacts: { hasHeard(peerId: PeerId): boolean },

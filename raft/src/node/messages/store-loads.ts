@@ -1,4 +1,7 @@
-/** What the groups led here have on their way to each other store together: the core narrows each one's window by what the others have. */
+/**
+ * Flow control across groups: the inflight append bytes to each store. The core shrinks a follower's window by what other groups have in flight to its
+ * store.
+ */
 import type { SharedLoad } from "../../core/types.js";
 
 /** One load per store. */

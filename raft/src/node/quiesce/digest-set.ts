@@ -1,7 +1,7 @@
-/** A set of resting groups that two processes hold alike, with digests by which they can see that they do. */
+/** A set of quiesced raft groups with an incremental hash per bucket. Two stores compare these digests instead of exchanging per-group heartbeats. */
 import type { PeerId } from "../../core/types.js";
 
-/** Parts of a set that are compared, renewed and mended by themselves. */
+/** Buckets are compared and renewed independently, so a mismatch wakes only one bucket's groups. */
 export const BUCKETS = 64;
 const ENTRY_BYTES = 9;
 
@@ -19,7 +19,7 @@ export class DigestSet<E extends QuiescePoint> {
   readonly #buckets: readonly Map<number, E>[] = Array.from({ length: BUCKETS }, () => new Map<number, E>());
   /** Two hashes per bucket: the exclusive-or over its entries. */
   readonly #hashes = new Uint32Array(2 * BUCKETS);
-  /** Of the buckets. Each tick reads all of them, and an idle process has none of the maps in its processor's cache. */
+  /** The buckets' sizes. Every tick reads all of them, and reading the maps would miss the CPU cache. */
   readonly #sizes = new Uint32Array(BUCKETS);
   #size = 0;
 
@@ -107,7 +107,7 @@ export class DigestSet<E extends QuiescePoint> {
   }
 }
 
-/** An entry that knows its group, and since when that rests. `G`: the host's group, which is only kept and handed back. */
+/** An entry with its group and the tick at which that quiesced. `G` is opaque here. */
 export interface QuiescedEntry<G> extends QuiescePoint {
   readonly group: G;
   readonly sinceTick: number;
@@ -162,7 +162,7 @@ function hashOf({ groupId, leader, follower, term, commit }: QuiescePoint, hashI
   return mixed(hash, commit, hashIndex) >>> 0;
 }
 
-/** Mixes a whole number of up to 53 bits in, as MurmurHash3's finalizer does; the lanes differ in their multipliers. */
+/** Mixes in an integer of up to 53 bits, with MurmurHash3's finalizer. The two hashes use different multipliers. */
 function mixed(seed: number, value: number, hashIndex: 0 | 1): number {
   return avalanche(avalanche(seed ^ (value >>> 0), hashIndex) ^ Math.floor(value / 2 ** 32), hashIndex);
 }

@@ -1,7 +1,7 @@
-/** The follower's side of resting: of the groups followed here, those that rest under a leader on one store. */
+/** The follower's side of quiescence: the local quiesced groups whose leaders are on one store. `Quiescer` checks them against that store's digests. */
 import { RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
-/** One group that rests here, or that its leader still believes to rest here. */
+/** A group that is quiesced here, or that its leader still believes to be. */
 export interface FollowerEntry<G> extends QuiescedEntry<G> {
   isQuiesced: boolean;
 }
@@ -13,13 +13,12 @@ export interface Comparison<G> {
   readonly groups: readonly G[];
 }
 
-/** Groups that rest under leaders on one store. */
 export class FollowerSet<G> {
   readonly storeId: number;
-  /** The life of the store that leads them. */
+  /** The incarnation of the leaders' store. */
   readonly incarnation: number;
   readonly entries = new RenewableSet<G, FollowerEntry<G>>();
-  /** Entries that do not rest any more and whose leader does not know it yet. */
+  /** Groups that have woken here without their leader's knowledge. */
   readonly #left = new Set<number>();
 
   constructor(storeId: number, incarnation: number) {

@@ -1,4 +1,4 @@
-/** The leader's side of resting: of the groups led here, those that rest with a follower on one store. */
+/** The leader's side of quiescence: the quiesced groups led here that have a follower on one store. `Quiescer` sends that store their digest. */
 import { BUCKETS, RenewableSet, type QuiescedEntry } from "./digest-set.js";
 
 /** One resting group and follower. */
@@ -6,13 +6,12 @@ export interface LeaderEntry<G> extends QuiescedEntry<G> {
   readonly set: LeaderSet<G>;
 }
 
-/** Groups that rest with followers on one store. */
 export class LeaderSet<G> {
   readonly storeId: number;
-  /** The life of the store that agreed to all of it. */
+  /** The incarnation of the store that agreed to all entries. */
   incarnation = 0;
   readonly entries = new RenewableSet<G, LeaderEntry<G>>();
-  /** Groups that rest without their follower there, as the store cannot be reached. */
+  /** Groups that quiesced without their follower's agreement, because the store is unreachable. */
   readonly unreachable = new Set<G>();
   #woken: number[] = [];
 
@@ -20,7 +19,6 @@ export class LeaderSet<G> {
     this.storeId = storeId;
   }
 
-  /** Whether the store has to hear anything of it. */
   get needsDigest(): boolean {
     return this.entries.size > 0 || this.#woken.length > 0 || this.unreachable.size > 0;
   }
@@ -35,12 +33,12 @@ export class LeaderSet<G> {
     return woken;
   }
 
-  /** The store found all buckets the same but these. */
+  /** Renews the buckets that the store found to match. */
   confirmAllBut(differing: ReadonlySet<number>, tick: number): void {
     for (let bucket = 0; bucket < BUCKETS; bucket++) if (!differing.has(bucket)) this.entries.renew(bucket, tick);
   }
 
-  /** Returns all groups here, those that rest without this store among them. */
+  /** Returns all groups, including those in `unreachable`. */
   all(): readonly G[] {
     return [...this.unreachable, ...this.entries.groups()];
   }

@@ -1,9 +1,9 @@
-/** What is kept per group about resting. */
+/** The per-group state of quiescence, in which an idle group gets no ticks and store-level digests replace its heartbeats. */
 import type { PeerId } from "../../core/types.js";
 import type { LeaderEntry, LeaderSet } from "./leader-set.js";
 import type { FollowerEntry, FollowerSet } from "./follower-set.js";
 
-/** A follower's word that it rests, at this term and commit index. */
+/** A follower's confirmation that it has quiesced at this term and commit index. */
 export interface Agreement {
   readonly storeId: number;
   readonly incarnation: number;
@@ -13,39 +13,39 @@ export interface Agreement {
   readonly tick: number;
 }
 
-/** A leader's word that its group may rest. */
+/** A leader's offer to quiesce. */
 export interface Offer extends Omit<Agreement, "tick"> {
   readonly leader: PeerId;
 }
 
-/** How a group rests. */
+/** The digest entries of a quiesced leader or follower. */
 export type Quiesced<G> =
   | {
       readonly kind: "leads";
-      /** One for each follower that rests. */
+      /** One for each quiesced follower. */
       readonly entries: readonly LeaderEntry<G>[];
       /** The stores of followers that cannot be reached. */
       readonly unreachable: readonly LeaderSet<G>[];
     }
   | { readonly kind: "follows"; readonly entry: FollowerEntry<G>; readonly set: FollowerSet<G> };
 
-/** One group's part. Owned by the host's QuietGroups. `G`: the host's group. */
+/** Owned by the host's `Quiescer`. `G` is the host's group type. */
 export class QuiesceState<G> {
   /** Absent while the group is awake. */
   quiesced: Quiesced<G> | undefined;
-  /** On a leader: since which tick these have been what they are, with nothing pending. */
+  /** On a leader: the term, commit index and truncated index that have been unchanged, with nothing pending, since the tick `idleSince`. */
   idleTerm = 0;
   idleCommit = 0;
-  /** Where the log begins; followers hear of it by items only. */
+  /** Followers learn the truncated index only from per-group heartbeats. */
   idleTruncated = 0;
   idleSince = 0;
-  /** On a leader: this round of heartbeats offers rest. */
+  /** On a leader: whether this heartbeat round offers to quiesce. */
   isOffering = false;
   agreements: Map<PeerId, Agreement> | undefined;
   /** On a follower: the offer of the heartbeat that is being answered. */
   offer: Offer | undefined;
 
-  /** Tick at which a peer was last heard of through digests; -Infinity if that is not how it is heard of. */
+  /** The tick at which a digest last confirmed the peer; -Infinity if no digest covers it. */
   heardTick(peerId: PeerId): number {
     const { quiesced } = this;
     if (quiesced?.kind === "leads") {

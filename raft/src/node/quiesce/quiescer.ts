@@ -1,6 +1,7 @@
 /**
- * Groups in which nothing happens rest: no ticks, no items in heartbeats. Digests of them, one exchange per pair of processes and heartbeat
- * interval, keep their leaderships alive. docs/internals/raft.md says why that is safe. Called by the host only.
+ * Quiesces idle groups, like CockroachDB's quiescence and TiKV's hibernate regions: they get no ticks and send no heartbeats. A leader offers to quiesce
+ * in a heartbeat, and followers agree in their responses. After that, each pair of stores exchanges one digest (bucketed hashes) of its quiesced groups
+ * per heartbeat interval. A mismatch or silence wakes the groups. Called by the host; see docs/internals/raft.md.
  */
 import type { HeartbeatAckItem, HeartbeatItem, ProcessHeartbeat, ProcessHeartbeatAck } from "@rhea/proto";
 import type { Message, PeerId } from "../../core/types.js";
@@ -11,12 +12,11 @@ import { FollowerSet, type FollowerEntry } from "./follower-set.js";
 import { LeaderSet, type LeaderEntry } from "./leader-set.js";
 
 /**
- * Groups that silence wakes with one tick, in a process that keeps up with its ticks and in one that does not. Thousands at once would make this process
- * silent in its turn: one long garbage collection then keeps all stores electing for minutes.
+ * The most groups that a silent store wakes per tick, normally and when ticks are late. Waking thousands would stall this process too, so that one long
+ * GC pause would keep all stores electing for minutes.
  */
 const WAKES_PER_TICK = { usual: 128, late: 32 } as const;
 
-/** What resting needs of the host. */
 export interface QuiescerOptions {
   readonly limits: HostLimits;
   readonly links: Links;
@@ -24,15 +24,15 @@ export interface QuiescerOptions {
   readonly tick: () => number;
 }
 
-/** All groups of a host: who is awake, who rests with whom. */
+/** Tracks which of a host's groups are awake, and with which stores the others are quiesced. */
 export class Quiescer {
   readonly #options: QuiescerOptions;
   readonly #awake = new Set<Group>();
-  /** Groups that have come to rest, and may have a log to cut. */
+  /** Quiesced groups whose log is not fully truncated yet. */
   readonly #awaitingTruncation = new Set<Group>();
-  /** Stores whose offers of rest wait for this turn's answers. */
+  /** Stores whose offers to quiesce will be answered in this Ready cycle. */
   readonly #offering = new Set<number>();
-  /** By store: the turn in which its last digest was passed over for that. What still differs in a later turn does differ. */
+  /** By store: the cycle in which its digest was skipped because of pending offers. A mismatch in a later cycle is real. */
   readonly #skippedInCycle = new Map<number, number>();
   #cycle = 0;
   #quiescedLeaders = 0;
@@ -48,7 +48,7 @@ export class Quiescer {
     return this.#awake;
   }
 
-  /** Groups that lead, and groups that apply a snapshot. It visits none that rests. */
+  /** Counts leaders and groups that are applying a snapshot, without iterating over quiesced groups. */
   counts(): Pick<HostStats, "leaders" | "applyingSnapshots"> {
     const counts = { leaders: this.#quiescedLeaders, applyingSnapshots: 0 };
     for (const { knownIsLeader, isInstalling } of this.#awake) {
@@ -68,7 +68,7 @@ export class Quiescer {
     this.#awake.delete(group);
   }
 
-  /** About once a second. A group that rests is left alone once its log is cut. */
+  /** Called about once a second. Skips quiesced groups once their log is truncated. */
   maintain(): void {
     for (const group of this.#awake) group.maintain();
     for (const group of this.#awaitingTruncation) {
@@ -77,13 +77,13 @@ export class Quiescer {
     }
   }
 
-  /** A turn has answered all offers. */
+  /** Called when a Ready cycle has responded to all offers. */
   onCycleEnd(): void {
     this.#cycle++;
     if (this.#offering.size > 0) this.#offering.clear();
   }
 
-  /** Ends a group's rest, and gives its core the time that has passed. `byStore`: a message from there is the reason. */
+  /** Unquiesces a group and accounts for the skipped ticks in its core. `byStore` is the sender, if a message caused it. */
   wake(group: Group, byStore?: number): void {
     const { quiescence, groupId } = group;
     const { quiesced } = quiescence;
@@ -103,15 +103,13 @@ export class Quiescer {
       return;
     }
     const { entry, set } = quiesced;
-    // What its leader's store sends for it shows that it is awake there.
+    // A message from the leader's store shows that the group is already awake there.
     if (byStore === set.storeId) set.remove(groupId);
     else set.leave(entry);
     group.core?.resume(tick - set.entries.heardTick(entry));
   }
 
-  // --- the leader's side ---
-
-  /** Before a leader's round of heartbeats: lets its group rest if all others agreed, else decides whether this round offers it. */
+  /** On a leader, before a heartbeat round: quiesces the group if all reachable followers have agreed, else decides whether to offer it. */
   prepare(group: Group): void {
     const { quiescence, core } = group;
     quiescence.isOffering = false;
@@ -132,12 +130,12 @@ export class Quiescer {
     quiescence.isOffering = quiescence.quiesced === undefined;
   }
 
-  /** Whether a leader's heartbeat may be marked quiet. */
+  /** Whether this heartbeat offers to quiesce. */
   offers(group: Group, message: Message): boolean {
     return group.quiescence.isOffering && (group.core?.isFollowerSettled(message.to) ?? false);
   }
 
-  /** Takes note of a follower's answer to a heartbeat; true if it says nothing new to a group that rests. */
+  /** On a leader: records a heartbeat response. Returns true if the group is quiesced and the response changes nothing. */
   onHeartbeatAck(fromStore: number, incarnation: number, group: Group, item: HeartbeatAckItem): boolean {
     const { fromPeer, term, quietCommit: commit } = item;
     const { quiescence } = group;
@@ -151,14 +149,14 @@ export class Quiescer {
     return false;
   }
 
-  /** Adds the digests to what leaves with this turn. */
+  /** Queues a digest for each store with quiesced followers. */
   sendDigests(): void {
     for (const set of this.#led.values()) {
       if (set.needsDigest) this.#options.links.outboxOf(set.storeId).setDigest(set.entries.digest(), set.takeWoken());
     }
   }
 
-  /** Takes a store's answer to digests in. */
+  /** On the leaders' store: wakes the groups that a digest response reports as woken or mismatched, and renews the others. */
   onDigestAck(fromStore: number, incarnation: number, ack: ProcessHeartbeatAck): void {
     const set = this.#led.get(fromStore);
     if (set?.incarnation !== incarnation) return;
@@ -172,9 +170,7 @@ export class Quiescer {
     set.confirmAllBut(differing, this.#options.tick());
   }
 
-  // --- the follower's side ---
-
-  /** Before a heartbeat's items: false if it comes from an earlier life of its store. */
+  /** On the followers' store, before a heartbeat's per-group items. Returns false if it is from an earlier incarnation of the sender. */
   beginHeartbeat(fromStore: number, incarnation: number, { items, woken }: ProcessHeartbeat): boolean {
     this.onStore(fromStore, incarnation);
     const set = this.#followed.get(fromStore);
@@ -185,7 +181,7 @@ export class Quiescer {
     return true;
   }
 
-  /** Takes note that an item offers rest. */
+  /** Records whether a heartbeat item offers to quiesce. */
   onItem(fromStore: number, incarnation: number, group: Group, item: HeartbeatItem): void {
     const { fromPeer: leader, term, commit, quiet: isOffered } = item;
     group.quiescence.offer = isOffered ? { storeId: fromStore, incarnation, leader, term, commit } : undefined;
@@ -200,8 +196,8 @@ export class Quiescer {
       digest.length > 0
         ? (set ?? new FollowerSet<Group>(fromStore, 0)).compare(digest, this.#options.tick())
         : undefined;
-    // A busy process reads an offer and the next digest in one turn, which lists groups that will rest here when the turn ends. To wake their buckets
-    // would keep it busy for good.
+    // A busy process may read an offer and the next digest in one cycle, so the digest covers groups that quiesce here only when the cycle ends. Waking
+    // their buckets would keep the process busy indefinitely.
     const isEarly = comparison !== undefined && comparison.differing.length > 0 && this.#offering.has(fromStore);
     if (isEarly && (this.#skippedInCycle.get(fromStore) ?? this.#cycle) === this.#cycle) {
       this.#skippedInCycle.set(fromStore, this.#cycle);
@@ -210,7 +206,7 @@ export class Quiescer {
     if (set !== undefined) for (const { groupId } of comparison?.groups ?? []) this.#evict(set, groupId);
     const [compared, differing] = [comparison !== undefined, comparison?.differing ?? []];
     const left = set?.left ?? [];
-    // "All the same" rides on the next digest in the other direction. That is half of the messages of an idle cluster.
+    // An ack without differences is piggybacked on the next digest in the other direction, which halves an idle cluster's messages.
     const mayWait =
       items.length + differing.length + left.length === 0 && this.#led.get(fromStore)?.needsDigest === true;
     const { links } = this.#options;
@@ -222,12 +218,12 @@ export class Quiescer {
     });
   }
 
-  /** When a follower answers a heartbeat: lets its group rest if the heartbeat offered it. Returns the commit index at which it rests, or 0. */
+  /** On a follower that responds to a heartbeat: quiesces the group if that was offered. Returns the commit index at which it is quiesced, or 0. */
   agree(group: Group, message: Message): number {
     const { quiescence, core, groupId, peerId: follower } = group;
     const { offer } = quiescence;
     quiescence.offer = undefined;
-    // The answer to a second heartbeat of one turn must not take the first back.
+    // The response to a second heartbeat in the same cycle must not revoke the first.
     if (quiescence.quiesced?.kind === "follows") {
       const { entry } = quiescence.quiesced;
       return message.to === entry.leader && message.term === entry.term ? entry.commit : 0;
@@ -255,14 +251,12 @@ export class Quiescer {
     return commit;
   }
 
-  // --- both ---
-
-  /** There is a connection to or from a store: who rests without it wakes. */
+  /** Wakes the groups that quiesced while this store was unreachable. */
   onReachable(storeId: number): void {
     for (const group of [...(this.#led.get(storeId)?.unreachable ?? [])]) this.wake(group);
   }
 
-  /** A store was heard of in this life of it: what it agreed to in an earlier one is void. */
+  /** Wakes the groups that quiesced with an earlier incarnation of this store. */
   onStore(storeId: number, incarnation: number): void {
     const led = this.#led.get(storeId);
     if (led !== undefined && led.incarnation < incarnation) for (const group of led.all()) this.wake(group);
@@ -272,7 +266,7 @@ export class Quiescer {
     this.#followed.delete(storeId);
   }
 
-  /** After a tick: whoever was not renewed or confirmed for an election timeout wakes. Followers go first, as they have a leader to elect. */
+  /** Wakes the groups that no digest has confirmed for an election timeout. Followers go first, because they must elect a leader. */
   onTick(isLate: boolean): void {
     const { limits, tick } = this.#options;
     const now = tick();
@@ -285,7 +279,7 @@ export class Quiescer {
       for (const group of set.entries.silent(now, limits.electionTicks, most - this.#awake.size)) this.wake(group);
   }
 
-  /** Takes an entry out of a followed set, and wakes its group if it rests by it. */
+  /** Removes a group from the set, and wakes it if it is still quiesced. */
   #evict(set: FollowerSet<Group>, groupId: number): void {
     const entry = set.entries.get(groupId);
     if (entry === undefined) return;
@@ -298,7 +292,7 @@ export class Quiescer {
     const { idleTerm: term, idleCommit: commit } = quiescence;
     if (core === undefined) return;
     const { voters, learners } = group.confState;
-    // Not only those of the last round: busy followers answer every second one, and need not pick the same.
+    // Accept agreements from earlier rounds too: busy followers may respond only to every second round, and not to the same one.
     const { electionTicks, heartbeatTicks } = this.#options.limits;
     const oldestTick = this.#options.tick() - Math.max(heartbeatTicks, electionTicks - heartbeatTicks);
     const agreeing = new Set<PeerId>([peerId]);

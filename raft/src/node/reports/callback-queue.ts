@@ -1,8 +1,8 @@
-/** What one group's embedder is to hear, kept until the turn has no record on its way any more: never from within the core. */
+/** Defers one group's application callbacks until the Ready cycle has submitted its log writes, so that they never run inside the core. */
 import { RheaError } from "@rhea/common";
 import type { StateMachine } from "../api.js";
 
-/** Notices of one group, told in the order in which they came. */
+/** Callbacks run in the order in which they were added. */
 export class CallbackQueue {
   readonly #stateMachine: StateMachine;
   #waiting: (() => void)[] = [];
@@ -21,12 +21,12 @@ export class CallbackQueue {
     this.#dropped.push({ context, error });
   }
 
-  /** Forgets what was not told, except lost proposals. */
+  /** Discards the queued callbacks, except those for dropped proposals. */
   clear(): void {
     this.#waiting = [];
   }
 
-  /** Tells all notices but those of lost proposals; returns what a notice threw, if one did: the rest is not told then. */
+  /** Runs the queued callbacks, except those for dropped proposals. Stops at the first exception and returns it. */
   flush(groupId: number): RheaError | undefined {
     if (this.#waiting.length === 0) return undefined;
     const callbacks = this.#waiting;
@@ -41,7 +41,7 @@ export class CallbackQueue {
     }
   }
 
-  /** Tells of lost proposals. */
+  /** Calls `onDropped` for each dropped proposal. */
   flushDropped(): void {
     if (this.#dropped.length === 0) return;
     const dropped = this.#dropped;

@@ -1,8 +1,8 @@
-/** What a host tells of itself: figures for metrics, and a dump that a person can read. */
+/** Formats the debug dump that `RaftHost.describe` returns. */
 import type { HostStats, LinkStats } from "../api.js";
 import type { NodeStatus } from "../node-api.js";
 
-/** Groups that are written out one by one in a dump; of more, those that need a look come first. */
+/** The most groups in a dump. Unhealthy ones come first. */
 const MAX_GROUP_LINES = 500;
 
 export interface HostReport {

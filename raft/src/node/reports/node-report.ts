@@ -1,4 +1,4 @@
-/** Figures of one node for metrics, and the same for a person to read. */
+/** Builds the results of `RaftNode.metrics` and `RaftNode.describe`. */
 import type { RaftStatus } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
 import type { NodeMetrics, NodeStatus } from "../api.js";

@@ -1,4 +1,4 @@
-/** The status of a group, put together from the parts that know. */
+/** Builds the result of `RaftNode.status` from the core, the log and the membership. */
 import type { RheaError } from "@rhea/common";
 import type { ConfState, PeerId, RaftStatus } from "../../core/types.js";
 import type { GroupLog } from "../../log/api.js";
@@ -25,7 +25,7 @@ export interface StatusParts {
   readonly contacts: Contacts;
   readonly deliveries: Deliveries;
   readonly nowMs: number;
-  /** What the members' processes can take on. */
+  /** Whether the members' stores are stopping, low on space or loading. */
   readonly conditions: GroupHost<unknown>["conditions"];
 }
 

@@ -31,7 +31,7 @@ export class ReplicatorWatch {
     this.#emit = emit;
   }
 
-  /** Compares with the last look. */
+  /** Compares with the previous state and emits the changes. */
   update(view: ReplicatorView): void {
     const { isLeader, others, nowMs } = view;
     const wanted = new Set(isLeader ? others.map(({ peerId }) => peerId) : []);

@@ -1,4 +1,4 @@
-/** Tells the embedder of one group who leads, whom this peer follows, and how its replication goes when it leads. */
+/** Turns a peer's role changes into application callbacks: `onLeaderStart`, `onStopFollowing`, `onReplicatorStateChange` and the like. */
 import type { BasicStatus, PeerId } from "../../core/types.js";
 import type { PeerInfo, RaftHostOptions, ReplicatorChange } from "../api.js";
 import type { Contacts } from "../messages/contacts.js";
@@ -17,7 +17,7 @@ export interface ReportedGroup {
     readonly limits: { readonly electionTicks: number; readonly tickMs: number };
     readonly nowMs: number;
   };
-  /** Asks for a turn that leaves the core alone. */
+  /** Schedules a Ready cycle without unquiescing the group. */
   scheduleMaintenance(): void;
 }
 
@@ -40,12 +40,12 @@ export class RoleReports {
     this.#replicators = options.onReplicatorStateChange && new ReplicatorWatch(group.groupId, emit);
   }
 
-  /** Whether this peer led at the last look. */
+  /** Whether this peer was the leader at the last update. */
   get isLeader(): boolean {
     return this.#role.isLeader;
   }
 
-  /** Takes note of term, leader and role, and queues what the embedder is to hear about it. Undefined if nothing changed. */
+  /** Queues the callbacks for a change of term, leader or role. Undefined if nothing changed. */
   update(status: BasicStatus): RoleChange | undefined {
     const change = this.#role.update(status);
     if (change === undefined) return undefined;
@@ -62,7 +62,7 @@ export class RoleReports {
     return change;
   }
 
-  /** Looks whom this peer replicates to, and how that goes. */
+  /** Queues the callbacks for changes in the followers' replication states. */
   updateReplicators(): void {
     const { peerId: self, isLeader, members, host } = this.#group;
     const { electionTicks, tickMs } = host.limits;
@@ -80,7 +80,7 @@ export class RoleReports {
     this.#replicators?.onError(peerId, this.#group.host.nowMs);
   }
 
-  /** The peer leads and follows no more: queues that as the last thing to tell. */
+  /** Queues the final callback of a peer that is stopping. */
   end(why: string): void {
     const { isLeader, followed } = this.#role;
     if (isLeader) this.#callbacks.add((machine) => machine.onLeaderStop?.(why));

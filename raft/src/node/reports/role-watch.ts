@@ -6,7 +6,7 @@ export interface Followed {
   readonly term: number;
 }
 
-/** What changed between two looks at a peer's role. */
+/** What changed between two updates. */
 export interface RoleChange {
   /** Why this peer stopped leading (its old term), if it did. */
   readonly stopped: string | undefined;
@@ -20,7 +20,7 @@ export interface RoleChange {
   readonly hasNewLeader: boolean;
 }
 
-/** Notices changes of term, leader and role, also those that came and went within one turn. */
+/** Detects changes of term, leader and role, including a re-election between two updates. `RoleReports` turns them into callbacks. */
 export class RoleWatch {
   #term = 0;
   #leader: PeerId = 0;
@@ -36,7 +36,7 @@ export class RoleWatch {
     return this.#followed;
   }
 
-  /** Compares with the last look; undefined if nothing changed. */
+  /** Compares with the previous status; undefined if nothing changed. */
   update({ term, lead, state }: BasicStatus): RoleChange | undefined {
     const isLeader = state === "leader";
     const isNewTerm = term !== this.#term;

@@ -1,6 +1,6 @@
 /**
- * The snapshots of one group with the `snapshots` option: saves them, finds the one to start with, takes in those that the leader sends,
- * and lends the newest to whoever sends it on. Everything that is stored is kept here; when to save by itself is `snapshot-schedule.ts`.
+ * Manages the stored snapshots of a group with an in-memory state machine (the `snapshots` option): saves and prunes them, selects one at startup,
+ * adopts those from the leader, and pins the newest while it is sent. `snapshot-schedule.ts` decides when to save.
  */
 import { RheaError, writeError, type Disk, type Logger } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
@@ -46,21 +46,21 @@ export interface OpenedSnapshots {
 
 export type SnapshotStats = Omit<NodeMetrics["snapshots"], "loaded" | "sent" | "notSent">;
 
-/** A snapshot lent for sending: it stays until it is given back. */
+/** A snapshot that is being sent, and is not pruned until it is released. */
 export interface PinnedSnapshot {
   readonly stored: StoredSnapshot;
   readonly release: () => void;
 }
 
 interface Save {
-  /** Whether the state was captured: who wants later entries too needs another save. */
+  /** Whether the state was captured. A caller that needs later entries then needs another save. */
   isCaptured: boolean;
   readonly done: Promise<number>;
 }
 
 export class NodeSnapshots implements ScheduledGroup {
   readonly #options: NodeSnapshotsOptions;
-  /** Newest first. Invariant: the first is whole, all have the log's beginning or more. */
+  /** Newest first. Invariant: the first is verified, and all reach at least the log's truncated index. */
   #stored: StoredSnapshot[] = [];
   #useless: string[] = [];
   readonly #pins = new Map<string, number>();
@@ -137,7 +137,7 @@ export class NodeSnapshots implements ScheduledGroup {
     for (const stored of snapshots) {
       const lost = whatLogLost(stored, log);
       if (lost !== undefined) return { newest: undefined, unusable, lost };
-      // What the log does not go on from helps nobody; older ones are checked once they are needed.
+      // A snapshot below the truncated index is useless. Only the newest usable one is verified.
       if (stored.saved.index < log.truncatedIndex) this.#useless.push(stored.directory);
       else {
         const why = this.#stored.length > 0 ? undefined : await this.#damage(stored);
@@ -168,7 +168,7 @@ export class NodeSnapshots implements ScheduledGroup {
     return this.#next;
   }
 
-  /** Takes a snapshot of the leader in: it is the newest from now on. Returns its files here. */
+  /** Copies a snapshot from the leader into the storage, as the newest. Returns the copied files. */
   async adopt({ files, saved }: InstalledSnapshot, fromDisk: Disk): Promise<SnapshotFiles> {
     const { storage } = this.#options;
     const directory = await storage.begin();
@@ -183,7 +183,7 @@ export class NodeSnapshots implements ScheduledGroup {
     }
   }
 
-  /** Lends the newest snapshot; undefined if there is none. */
+  /** Pins the newest snapshot; undefined if there is none. */
   pin(): PinnedSnapshot | undefined {
     const stored = this.#stored[0];
     if (stored === undefined) return undefined;
@@ -222,8 +222,6 @@ export class NodeSnapshots implements ScheduledGroup {
     for (const directory of all) await this.#discard(directory);
   }
 
-  // --- inside ---
-
   #startNext(): Promise<number> {
     this.#next = undefined;
     return this.save();
@@ -259,7 +257,7 @@ export class NodeSnapshots implements ScheduledGroup {
     }
   }
 
-  /** Calls `write` once the state machine is at rest and a slot is free; resolves with false if there is nothing new to save. */
+  /** Calls `write` between two apply batches, once a save slot is free. Resolves with false if there is nothing new to save. */
   #betweenBatches(write: (position: SnapshotPosition) => Promise<void>): Promise<boolean> {
     const { groupId, slots } = this.#options;
     return new Promise((resolve, reject) => {
@@ -301,7 +299,7 @@ export class NodeSnapshots implements ScheduledGroup {
     this.#saveMs += nowMs() - startMs;
   }
 
-  /** Puts a stored snapshot among the others; what is superseded goes. */
+  /** Adds a stored snapshot and prunes those that it supersedes. */
   async #add(stored: StoredSnapshot, appliedBytes: number): Promise<void> {
     if (stored.saved.index <= this.newestIndex) {
       // A snapshot of the leader came while this one was written.

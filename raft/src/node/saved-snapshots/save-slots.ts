@@ -1,4 +1,4 @@
-/** Limits how many snapshots a process saves at once; who comes first is served first. */
+/** A FIFO semaphore that limits how many snapshots a process saves at once. */
 export class SaveSlots {
   readonly #limit: number;
   /** Below 0: more are taken than there are. */
@@ -12,8 +12,8 @@ export class SaveSlots {
   }
 
   /**
-   * Takes a slot and returns what gives it back, to be called once; undefined if none is free: `retry` is called when one may be. `wasCalled`: it was, and
-   * the caller needed a moment. Others may have been quicker, so it gets one all the same, up to twice the limit: who is busy must not wait for ever.
+   * Takes a slot and returns its release function, to be called once. If none is free, returns undefined and calls `retry` later. A caller that returns
+   * after `retry` passes `wasCalled` and may exceed the limit up to twofold, so that quicker groups cannot starve a busy one.
    */
   take(retry: () => void, wasCalled = false): (() => void) | undefined {
     if (this.#free <= (wasCalled ? -this.#limit : 0)) {
@@ -23,7 +23,7 @@ export class SaveSlots {
     this.#free--;
     return () => {
       this.#free++;
-      // Whoever cannot begin at once comes back when it can: the slot goes to the next.
+      // A waiter that cannot start at once retries later, and the slot goes to the next.
       while (this.#free > 0) {
         const next = this.#waiting.shift();
         if (next === undefined) return;

@@ -1,7 +1,6 @@
 /** Decides when groups save snapshots by themselves: after a time, or after so much log; spread, so that not all save at once. */
 import type { Environment, TimerHandle } from "@rhea/common";
 
-/** How often groups are looked at. Ms. */
 const POLL_MS = 1_000;
 /** A save that failed is not tried again for so long. Ms. */
 const RETRY_MS = 60_000;
@@ -50,7 +49,7 @@ export class SnapshotSchedule {
     this.#options = options;
   }
 
-  /** Looks after a group from now on; its first snapshot by time comes after half to all of the interval. */
+  /** Adds a group. Its first timed snapshot is due after 50 to 100 % of the interval. */
   add(group: ScheduledGroup): void {
     if (this.#isClosed) return;
     const half = group.policy.intervalMs / 2;

@@ -1,7 +1,7 @@
-/** What a leader knows of the snapshots that it sends: how far each is, and what its receiver will need of the log. */
+/** A leader's record of its outgoing snapshots: the progress of each, and the index from which its receiver will need the log. */
 import type { PeerId, RaftStatus } from "../../core/types.js";
 
-/** One snapshot for one peer, from the order to send it until the peer has caught up with the log after it. */
+/** One snapshot for one peer, from the core's `snap` message until the peer has caught up with the log after it. */
 export interface Delivery {
   readonly to: PeerId;
   /** The leader's term. */
@@ -18,7 +18,7 @@ export interface Delivery {
 
 /** The deliveries of one group. */
 export class Deliveries {
-  /** Transfers that ended, well and not. */
+  /** Counts of successful and failed transfers. */
   sent = 0;
   notSent = 0;
   /** Most groups never need it. */
@@ -42,7 +42,7 @@ export class Deliveries {
     return status.progress.get(delivery.to)?.state === "snapshot";
   }
 
-  /** Returns whether the core is to hear of the end. A peer may acknowledge a snapshot whose last answer was lost: it needs the log all the same. */
+  /** Returns whether to report the outcome to the core. If only the final reply was lost, the peer has the snapshot and still needs the log after it. */
   end(delivery: Delivery, hasFailed: boolean, status: RaftStatus | undefined): boolean {
     if (hasFailed) this.notSent++;
     else this.sent++;

@@ -1,4 +1,4 @@
-/** One snapshot that comes in, over as many connections as it takes. */
+/** The receiving side of one resumable snapshot transfer, which may span several connections. `SnapshotReceiver` creates it and attaches the streams. */
 import {
   errorToWire,
   RheaError,
@@ -16,13 +16,13 @@ import type { StagedDone } from "./staged-slot.js";
 
 export type ChunkStream = RpcStream<SnapshotChunk, SnapshotReplyInit>;
 
-/** Twice the sender's window: of one that does not keep to it no more is read. */
+/** Twice the sender's window. Beyond it, the stream is paused. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
 
 export interface IncomingSnapshotOptions {
   readonly groupId: number;
   readonly writer: ChunkWriter;
-  /** Whether its sender comes back after a broken connection: older ones do not. */
+  /** Whether the sender resumes after a broken connection. Older versions do not. */
   readonly mayResume: boolean;
   /** Nothing is written before this has resolved. */
   readonly ready: Promise<void> | undefined;
@@ -32,7 +32,7 @@ export interface IncomingSnapshotOptions {
   onEnd: StagedDone;
 }
 
-/** Gives a stream its last answer. */
+/** Sends the final reply and closes the stream. */
 export function replyAndClose(stream: ChunkStream, error: RheaError | undefined): void {
   stream.send(error === undefined ? { accepted: true, done: true } : { error: errorToWire(error) });
   stream.close();
@@ -42,7 +42,7 @@ export function replyAndClose(stream: ChunkStream, error: RheaError | undefined)
 export class IncomingSnapshot {
   readonly groupId: number;
   readonly #options: IncomingSnapshotOptions;
-  /** `handedOver`: the files are the group's, which finishes the install even if nobody hears of it. */
+  /** `delivered`: the group owns the files, and finishes the install even if the sender is gone. */
   #state: "receiving" | "delivered" | "ended" = "receiving";
   #stream: ChunkStream | undefined;
   #tail: Promise<void> = Promise.resolve();
@@ -97,7 +97,7 @@ export class IncomingSnapshot {
     });
   }
 
-  /** Removes what has come, unless the group has it. */
+  /** Fails the transfer and removes its files, unless they were delivered to the group. */
   abort(error: RheaError): void {
     if (this.#state !== "receiving") return;
     const { writer, logger, groupId } = this.#options;

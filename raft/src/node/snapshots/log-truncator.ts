@@ -1,12 +1,11 @@
-/** Decides when and how far one group's log is cut; the record goes with the next turn. */
+/** Decides when to truncate (compact) one group's log, and holds the `truncate` record until the next Ready cycle writes it. */
 import type { GroupLog, LogRecord } from "../../log/api.js";
 import type { HostLimits } from "../api.js";
 import { truncationTarget, type Follower } from "./truncation.js";
 
-/** Entries that make a cut of the log worth a record at once; fewer are cut when the group has come to rest. */
+/** Applying this many entries triggers a check at once. Otherwise periodic maintenance does. */
 const CHECK_EVERY_ENTRIES = 1024;
 
-/** The cuts of one group's log. */
 export class LogTruncator {
   readonly #log: GroupLog;
   readonly #limits: HostLimits;
@@ -24,14 +23,13 @@ export class LogTruncator {
     this.#leaderTruncatedIndex = index;
   }
 
-  /** Whether so much was applied since the last look that a cut is worth a record. */
   isCheckDue(applied: number): boolean {
     return applied - this.#lastCheckedApplied >= CHECK_EVERY_ENTRIES;
   }
 
   /**
-   * Looks whether the log can be cut below `durableIndex`; true if it wants to be. `followers` gives a leader's live followers, undefined
-   * for a follower; it is asked only where there is something to cut.
+   * Plans a truncation up to `durableIndex` at most, and returns whether there is one. `followers` returns a leader's live followers, or undefined on a
+   * follower; it is called only if there is something to truncate.
    */
   check(applied: number, durableIndex: number, followers: () => readonly Follower[] | undefined): boolean {
     this.#lastCheckedApplied = applied;
@@ -53,7 +51,7 @@ export class LogTruncator {
     return true;
   }
 
-  /** Returns the cut's record, once, if one is wanted. */
+  /** Returns the planned truncation's record, once. */
   takeRecord(): LogRecord | undefined {
     const index = this.#wanted;
     if (index <= this.#log.truncatedIndex) return undefined;

@@ -1,6 +1,6 @@
 import { sleep, type Clock, type Scheduler } from "@rhea/common";
 
-/** What may be sent at once after a rest. Ms of the rate. */
+/** The burst allowed after an idle period, in ms at the full rate. */
 const BURST_MS = 100;
 
 export interface RateLimiterOptions {
@@ -9,17 +9,17 @@ export interface RateLimiterOptions {
   readonly scheduler: Scheduler;
 }
 
-/** Spreads what several transfers send over time. */
+/** Limits the total bandwidth of a process's outgoing snapshots. */
 export class RateLimiter {
   readonly #options: RateLimiterOptions;
-  /** Monotonic ms at which what was sent until now is paid for. */
+  /** The monotonic time at which all bytes so far would have been sent at the limit. */
   #paidUntilMs = 0;
 
   constructor(options: RateLimiterOptions) {
     this.#options = options;
   }
 
-  /** Resolves when so many bytes may be sent. Who asks first goes first. */
+  /** Resolves when `bytes` may be sent. Callers are served in order. */
   async wait(bytes: number): Promise<void> {
     const { maxBytesPerSecond, clock, scheduler } = this.#options;
     const nowMs = clock.monotonicMs();

@@ -4,7 +4,10 @@ import type { Group } from "../group.js";
 import type { SnapshotJob } from "./snapshot-sender.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
-/** Turns a leader's order to send a snapshot into a job, whose `onDone` has to be called. */
+/**
+ * Turns the core's `snap` message into a job for `SnapshotSender`. The caller must ensure that `onDone` is called, or replication to the peer stays
+ * paused.
+ */
 export function snapshotJob(
   group: Group,
   message: Message,

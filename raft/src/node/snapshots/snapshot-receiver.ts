@@ -1,4 +1,4 @@
-/** Takes in the connections that bring snapshots: judges each, and finds the snapshot that it begins or goes on with. */
+/** The server side of the snapshot RPC: validates each stream, and attaches it to a new or resumed transfer. */
 import { createHash } from "node:crypto";
 import { RheaError, type Caller, type Logger, type RpcServer, type Scheduler } from "@rhea/common";
 import { RaftMethods, type Handshake, type RaftMessage, type SnapshotChunk } from "@rhea/proto";
@@ -11,7 +11,7 @@ import { replyAndClose, IncomingSnapshot, type ChunkStream } from "./incoming-sn
 import { ChunkWriter } from "./chunk-writer.js";
 import type { SnapshotStaging } from "./snapshot-staging.js";
 
-/** Transfers that are remembered as done, for senders that did not hear it. */
+/** How many completed transfers are remembered, for senders that missed the final reply. */
 const DONE_KEPT = 256;
 
 export interface SnapshotReceiveOptions {
@@ -22,7 +22,7 @@ export interface SnapshotReceiveOptions {
   readonly logger: Logger;
   /** Why this snapshot is not wanted, or undefined. */
   check(fromStore: number, header: RaftMessage): RheaError | undefined;
-  /** Hands the sealed snapshot over; `done` is called once it is durable or has failed. */
+  /** Passes the staged snapshot to its group. `done` is called once it is durable or has failed. */
   deliver(
     fromStore: number,
     header: RaftMessage,
@@ -89,7 +89,7 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Undefined: the stream has had its last answer. */
+  /** Handles a stream's first message. Returns undefined if the stream was closed instead. */
   #handshake(stream: ChunkStream, chunk: SnapshotChunk): IncomingSnapshot | undefined {
     try {
       const offer = this.#read(chunk, stream.caller);

@@ -10,9 +10,9 @@ import { RateLimiter } from "./rate-limiter.js";
 import type { SnapshotSource } from "./snapshot-source.js";
 import { Transfer, type SentFile } from "./transfer.js";
 
-/** A transfer that is stuck for so long gives its place up to one for another store. */
+/** A transfer that is stalled for this long can be preempted by one to another store. */
 const PREEMPT_AFTER_MS = 30_000;
-/** After a transfer for which there was no room nothing is saved for that store for so long: each save writes the whole state. */
+/** The backoff for a store after DISK_FULL. Retries are expensive, because each saves the whole state. */
 const FULL_PAUSE_MS = 5_000;
 
 export interface SnapshotJob {
@@ -42,7 +42,7 @@ export class SnapshotSender {
   readonly #options: SnapshotSendOptions;
   readonly #transfers = new Map<Transfer, SnapshotJob>();
   readonly #limiter: RateLimiter;
-  /** Monotonic ms until which a store is left alone. */
+  /** By store: the monotonic time at which that backoff ends. */
   readonly #fullUntilMs = new Map<number, number>();
   #count = 0;
   #lastNumber = 0;
@@ -58,7 +58,7 @@ export class SnapshotSender {
     return this.#count;
   }
 
-  /** Starts a job; `onDone` tells how it ended, at once with a failure when too many run or there was no room just now: the leader asks again later. */
+  /** Starts a job and reports its outcome to `onDone`. It fails at once at the concurrency limit or during a backoff, and the leader retries. */
   send(job: SnapshotJob): void {
     const isFull = (this.#fullUntilMs.get(job.toStore) ?? 0) > this.#options.clock.monotonicMs();
     if (this.#count >= this.#options.maxSnapshots || this.#isClosed || isFull) {
@@ -91,7 +91,7 @@ export class SnapshotSender {
     if (!this.#isClosed) job.onDone(status);
   }
 
-  /** A store that is gone must not keep snapshots from all others for minutes. The transfer that loses least ends. */
+  /** Aborts the stalled transfer with the least progress, so that a dead store cannot block snapshots to all others for minutes. */
   #preemptFor({ toStore }: SnapshotJob): void {
     const stuck = [...this.#transfers].filter(
       ([{ stuckMs }, job]) => stuckMs >= PREEMPT_AFTER_MS && job.toStore !== toStore,

@@ -1,4 +1,4 @@
-/** Where the snapshot that a leader sends comes from: saved for this one transfer, or lent by the group's storage. */
+/** Provides the snapshot that a leader sends: either saved for this one transfer, or pinned in the group's snapshot storage. */
 import { RheaError, type Disk } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
 import type { SavedSnapshot, SnapshotPosition } from "../../snapshot/api.js";
@@ -33,7 +33,7 @@ export async function saveForSending(
   }
 }
 
-/** Lends the newest stored snapshot, after saving one if its receiver is not in it: a peer takes none from before its time. */
+/** Pins the newest stored snapshot. Saves a new one first if the receiver is not in its membership, because the receiver would reject it. */
 export async function pinForSending(snapshots: NodeSnapshots, to: PeerId): Promise<SnapshotSource> {
   const isIn = ({ stored }: PinnedSnapshot): boolean => stored.saved.peers.some(({ peerId }) => peerId === to);
   let pinned = snapshots.pin();

@@ -24,7 +24,7 @@ export class SnapshotStaging {
   readonly disk: Disk;
   readonly #directory: string;
   readonly #incarnation: number;
-  /** Bytes that snapshots which are here, or on their way, may still take. */
+  /** Disk space reserved for each incoming snapshot, in bytes. */
   readonly #reservations = new Map<string, number>();
   #lastNumber = 0;
 
@@ -106,7 +106,7 @@ export class SnapshotStaging {
   }
 
   async #requireSpace(name: string, bytes: number): Promise<void> {
-    // Now, not after the wait: of two that come at once and do not fit together the first one does.
+    // Sum before awaiting, so that the first of two concurrent snapshots succeeds if only one fits.
     let reserved = 0;
     for (const reservation of this.#reservations.values()) reserved += reservation;
     await this.disk.mkdir(this.#directory);

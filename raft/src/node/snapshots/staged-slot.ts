@@ -1,7 +1,7 @@
 import { InvariantError, type RheaError } from "@rhea/common";
 import type { InstalledSnapshot } from "../apply.js";
 
-/** Hears how a staged snapshot ended: durable (or not needed), or why not. */
+/** Called without an error once a staged snapshot is durable or turns out to be unnecessary. */
 export type StagedDone = (error: RheaError | undefined) => void;
 
 /** Holds the one staged snapshot that a group has stepped into its core, until the core takes or ignores it. */
@@ -19,7 +19,7 @@ export class StagedSlot {
     return this.#staged !== undefined;
   }
 
-  /** Whether a snapshot is on its way through the core, or its install record to the disk. */
+  /** Whether the core is processing a snapshot, or its install record is not durable yet. */
   get isBusy(): boolean {
     return this.#done !== undefined;
   }
@@ -38,7 +38,7 @@ export class StagedSlot {
     return staged;
   }
 
-  /** The core has ignored what is still here (it brought nothing, which is as good as installed), or the group ends. */
+  /** Reports the outcome and discards any snapshot that the core has not taken. A snapshot that the core ignores counts as a success. */
   end(error: RheaError | undefined): void {
     if (this.#staged !== undefined) this.#discard(this.#staged);
     this.#staged = undefined;

@@ -1,6 +1,6 @@
 /**
- * How the state of one group is kept: where a start finds it, how far the log may be cut behind it, and what is sent to peers that the log does
- * not serve. Two ways: the state machine has durable storage of its own, or the `snapshots` option keeps it.
+ * Hides how a group's applied state is persisted: by the state machine's own storage, or as snapshots (the `snapshots` option). `Group` asks it what to
+ * load at startup, how far the log may be truncated, and what to send to a peer that is behind the log.
  */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../../core/types.js";
@@ -20,7 +20,7 @@ export interface PersistedGroup {
   readonly stateMachine: StateMachine;
   readonly log: GroupLog;
   readonly host: Pick<GroupHost<never>, "options" | "saveSlots" | "snapshotSchedule" | "registry">;
-  /** Asks for a turn that leaves the core alone. */
+  /** Schedules a Ready cycle without unquiescing the group. */
   scheduleMaintenance(): void;
   /** Cuts the log as far as it may be. */
   considerTruncation(): void;
@@ -30,7 +30,7 @@ export interface PersistedGroup {
 type StartPlan =
   | { readonly kind: "ready" }
   | { readonly kind: "load"; readonly snapshot: SnapshotToLoad }
-  /** The state at the log's beginning is nowhere yet, and the first members neither: they have to be, before anything is built on them. */
+  /** The initial state and membership are not persisted yet, and must be before the group starts. */
   | { readonly kind: "saveFirst" };
 
 export class StatePersistence {
@@ -71,9 +71,8 @@ export class StatePersistence {
   }
 
   /**
-   * Brings the state machine to where it may take part, and calls `begin` then, unless applying has ended before. `isNew`: the peer was made
-   * just now.
-   * @throws RheaError CORRUPTION when there is no way there, or what the state machine failed with.
+   * Restores the state machine and then calls `begin`, unless the peer has stopped meanwhile. `isNew`: the peer was just created.
+   * @throws RheaError CORRUPTION if the state cannot be restored, or the state machine's own error.
    */
   async start(isNew: boolean, begin: () => void): Promise<void> {
     const plan = await this.#planStart(isNew);
@@ -84,7 +83,7 @@ export class StatePersistence {
         begin();
       };
       const { saved } = snapshot;
-      // A kill came before the log heard of the end: the state machine has the snapshot, and perhaps more.
+      // The process crashed before it logged the end of the install. The state machine already has the snapshot, and perhaps more.
       if (this.#snapshots === undefined && this.#applier.applied >= saved.index) {
         beginAfter();
         return;
@@ -102,7 +101,7 @@ export class StatePersistence {
     if (this.#snapshots !== undefined) this.#group.host.snapshotSchedule.add(this.#snapshots);
   }
 
-  /** What there is to do when the leader's snapshot is durable here. */
+  /** Returns the apply task for a snapshot from the leader whose install record is durable. */
   installation(snapshot: InstalledSnapshot): SnapshotToLoad {
     const { groupId, host } = this.#group;
     const { saved, files } = snapshot;
@@ -113,7 +112,7 @@ export class StatePersistence {
     };
   }
 
-  /** Saves by hand; resolves with the index up to which the log is not needed. */
+  /** Saves a snapshot on request. Resolves with the index up to which the log is not needed. */
   async save(): Promise<number> {
     if (this.#snapshots !== undefined) return this.#snapshots.save();
     const index = this.durableIndex;
@@ -152,14 +151,14 @@ export class StatePersistence {
   async #planStart(isNew: boolean): Promise<StartPlan> {
     const { groupId, log, host } = this.#group;
     const snapshots = this.#snapshots;
-    // Who does not know the members learns them with a snapshot.
+    // A peer that does not know the members learns them from the leader's snapshot.
     const hasMembers = this.#applier.confState.voters.length > 0;
     const opened = await snapshots?.open(log);
     if (opened?.lost !== undefined) throw host.registry.markCorrupt(groupId, opened.lost);
     const { pendingInstall } = log;
     const newest = opened?.newest;
     if (snapshots !== undefined && newest !== undefined) {
-      // The log goes on from it, so it is the leader's or a later one: a crash came before the log heard that the install was over.
+      // The log continues from this snapshot, so any pending install had completed before the crash.
       const onLoaded = (): void => {
         if (pendingInstall !== undefined) host.registry.finishInstall(groupId, { staging: pendingInstall.file });
       };
@@ -169,7 +168,7 @@ export class StatePersistence {
     if (pendingInstall !== undefined) return { kind: "load", snapshot: await this.#readInstall(pendingInstall.file) };
     if (snapshots === undefined || opened === undefined) return { kind: "ready" };
     const { unusable } = opened;
-    // A log that begins where groups begin leads to the state by itself, if the damage is not all there is.
+    // A log that was never truncated can rebuild the state, but a damaged snapshot is still an error.
     const isAtBeginning = isNew || log.truncatedIndex <= 1;
     if (isAtBeginning && unusable.length === 0) {
       return { kind: hasMembers && log.truncatedIndex > 0 ? "saveFirst" : "ready" };

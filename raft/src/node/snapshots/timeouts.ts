@@ -1,10 +1,10 @@
-/** For how long both ends hold on to a snapshot of which nothing moves. */
+/** How long the sender and the receiver of a snapshot keep a transfer that makes no progress. */
 
 const TIMEOUT = { leastMs: 5_000, mostMs: 300_000, bytesPerMs: 4 * 1024 } as const;
 /** The receiver outlasts the sender's last attempt. */
 const RECEIVER_EXTRA_MS = 30_000;
 
-/** Ms without progress after which the sender gives up: the more, the more it would cost to begin anew. */
+/** The sender's timeout. It grows with the size, because a larger snapshot costs more to start over. */
 export function senderTimeoutMs(totalBytes: number): number {
   return Math.min(TIMEOUT.leastMs + Math.ceil(totalBytes / TIMEOUT.bytesPerMs), TIMEOUT.mostMs);
 }

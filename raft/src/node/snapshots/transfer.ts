@@ -1,4 +1,4 @@
-/** One saved snapshot on its way to one store, over as many connections as it takes: each goes on from what the receiver has. */
+/** The sending side of one resumable snapshot transfer. After a broken connection it continues from the receiver's offset. `SnapshotSender` runs it. */
 import { createHash } from "node:crypto";
 import { crc32, errorFromWire, RheaError, type DiskFile, type Environment, type RpcStream } from "@rhea/common";
 import { RaftMethods, type SnapshotChunkInit, type SnapshotReply } from "@rhea/proto";
@@ -8,11 +8,11 @@ import type { RateLimiter } from "./rate-limiter.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /**
- * What may be on its way, unacknowledged. A break loses it, so it is a share of what the connection has carried: however short connections are, little is
- * sent twice.
+ * The window of unacknowledged bytes. A broken connection loses them, so the window grows with what the connection has carried. Even short-lived
+ * connections then resend little.
  */
 const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 / 10, mostBytes: 4 * 1024 * 1024 };
-/** A connection that owes an answer for so long counts as broken. */
+/** A connection counts as broken if a reply takes this long. */
 const SILENCE_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
 const PAUSE_MS = { least: 20, most: 1_000 } as const;
@@ -119,7 +119,7 @@ export class Transfer {
       while (connection.outcome === undefined) await this.#awaitReply(connection);
       return connection.outcome;
     } finally {
-      connection.outcome ??= { kind: "done" }; // its close is no news
+      connection.outcome ??= { kind: "done" }; // makes onClose a no-op
       stream.close();
       channel.close();
     }

@@ -1,18 +1,18 @@
-/** How far a group's log may be cut. */
+/** The log compaction policy: how far a group's log may be truncated without forcing snapshots on live followers. `LogTruncator` applies it. */
 import type { PeerId, ProgressStatus, RaftStatus } from "../../core/types.js";
 import type { Contacts } from "../messages/contacts.js";
 import type { Deliveries } from "./deliveries.js";
 
-/** A follower not heard of for this long does not hold the log back. */
+/** A follower that is silent for this long no longer delays truncation. */
 const PINS_LOG_FOR_MS = 30_000;
 
 /** A follower as its leader sees it. */
 export interface Follower extends ProgressStatus {
-  /** The snapshot that it is getting, or has got and not caught up after. `bytes`: how much more log that is worth; undefined: it is being saved. */
+  /** The snapshot that it is receiving or catching up after. `bytes` is the extra log to retain for it; undefined while the snapshot is being saved. */
   readonly delivery?: { readonly index: number; readonly bytes: number | undefined };
 }
 
-/** What the decision rests on. All indexes are of one group's log. */
+/** All indexes are of one group's log. */
 export interface TruncationInput {
   readonly truncatedIndex: number;
   /** The state machine's storage holds everything up to here, durably. */
@@ -26,7 +26,7 @@ export interface TruncationInput {
   readonly leaderTruncatedIndex: number;
 }
 
-/** A follower that has heard no cut from its leader may keep this many times the limits. */
+/** A follower whose leader has not truncated retains up to this multiple of the limits. */
 const FOLLOWER_SLACK = 2;
 /** A leader may keep this many times the limits for a follower that is getting a snapshot, and the snapshot's size more. */
 const SNAPSHOT_SLACK = 4;
@@ -42,8 +42,8 @@ export function truncationTarget(input: TruncationInput): number {
   const isOver = (slack: number) => durableIndex - truncatedIndex > maxEntries * slack || liveBytes > maxBytes * slack;
   if (followers === undefined)
     return isOver(FOLLOWER_SLACK) ? durableIndex : Math.min(durableIndex, leaderTruncatedIndex);
-  // Over the limit only those are given up that lack more than half of the log: the others are about to catch up. Whoever is getting a
-  // snapshot is given up only when another one is cheaper than the log, else it would need the next as soon as it has this one.
+  // Over the limit, abandon only followers that lack more than half of the log; the others are about to catch up. Abandon a snapshot's receiver only
+  // when another snapshot is cheaper than the log, or it would need the next one as soon as it has this one.
   const middle = (durableIndex + truncatedIndex) / 2;
   let target = durableIndex;
   for (const { match, pendingSnapshot, state, delivery } of followers) {
@@ -60,11 +60,11 @@ interface Leading {
   readonly self: PeerId;
   readonly contacts: Contacts;
   readonly deliveries: Deliveries;
-  /** Whether its disk has room for more log than usual. */
+  /** Whether its disk has space for more log than usual. */
   readonly hasSpace: boolean;
 }
 
-/** Of a leader's followers, those that were heard of lately, may still come after a start of all, or are waited for by a transfer. */
+/** Returns the followers to retain log for: those that were recently active, may still be starting, or are receiving a snapshot. */
 export function liveFollowers(status: RaftStatus, { self, contacts, deliveries, hasSpace }: Leading): Follower[] {
   const live: Follower[] = [];
   deliveries.forgetCaughtUp(status.commit, status);

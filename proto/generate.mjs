@@ -88,8 +88,29 @@ ${declarations(schema.lookup(packageName))}
     path.join(out, `${folder}.d.ts`),
     await prettier.format(types, { parser: "typescript", printWidth: 120 }),
   );
+  return { header, namespace: schema.lookup(packageName) };
+}
+
+/** Writes the fields and enum values as data, from which etcd's JSON gateway converts messages. */
+function generateSchema(folder, { header, namespace }) {
+  const messages = namespace.nestedArray.filter((item) => item instanceof protobuf.Type);
+  const enums = namespace.nestedArray.filter((item) => item instanceof protobuf.Enum);
+  const table = (items, row) =>
+    `{\n${items.map((item) => `  ${item.name}: ${JSON.stringify(row(item))},\n`).join("")}}`;
+  const code = `${header}
+export const MESSAGES = ${table(messages, (type) => type.fieldsArray.map((f) => [f.id, f.name, f.type, f.repeated]))};
+export const ENUMS = ${table(enums, ({ valuesById }) => Object.assign([], valuesById))};
+`;
+  const types = `${header}
+type Fields = readonly (readonly [number: number, name: string, type: string, isRepeated: boolean])[];
+export declare const MESSAGES: {\n${messages.map(({ name }) => `  readonly ${name}: Fields;\n`).join("")}};
+/** The names of each enum, indexed by value. */
+export declare const ENUMS: Readonly<Record<string, readonly string[]>>;
+`;
+  writeFileSync(path.join(out, `${folder}-schema.js`), code);
+  writeFileSync(path.join(out, `${folder}-schema.d.ts`), types);
 }
 
 mkdirSync(out, { recursive: true });
 await generate("rhea", "rhea");
-await generate("etcd", "etcdserverpb");
+generateSchema("etcd", await generate("etcd", "etcdserverpb"));

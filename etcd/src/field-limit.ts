@@ -18,6 +18,8 @@ const NESTINGS = new Map<string, Nesting>([
   ["/etcdserverpb.Watch/Watch", { 1: { 5: "packed", 1000: FLAT }, 2: FLAT, 3: FLAT }],
   ["/etcdserverpb.Auth/UserAdd", { 3: FLAT }],
   ["/etcdserverpb.Auth/RoleGrantPermission", { 2: FLAT }],
+  ["/v3electionpb.Election/Proclaim", { 1: FLAT }],
+  ["/v3electionpb.Election/Resign", { 1: FLAT }],
 ]);
 
 /** Throws an EtcdError. */

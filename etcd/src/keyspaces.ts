@@ -35,6 +35,8 @@ import { HeapGuard } from "./serve/heap-guard.js";
 import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
+import { SERVICE_METHODS } from "./services/methods.js";
+import { ServiceCall, type ServiceMethod } from "./services/service-call.js";
 import { digestOf } from "./state/keyspace-state.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
@@ -54,7 +56,7 @@ export class Keyspaces implements Authenticator, Front {
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #calls = new Set<RoutedCall>();
-  readonly #streams = new Map<Renewals | WatchCall, Tenant>();
+  readonly #streams = new Map<Renewals | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
   /** Runs only while there is a replica or a call. */
   #timer: TimerHandle | undefined;
@@ -238,7 +240,7 @@ export class Keyspaces implements Authenticator, Front {
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
-      const method = METHODS.get(path);
+      const method = METHODS.get(path) ?? SERVICE_METHODS.get(path);
       const isStream = path === WATCH_PATH || path === KEEP_ALIVE_PATH;
       const refusal = this.#refusal(tenant, path === WATCH_PATH);
       if (method === undefined || refusal !== undefined) {
@@ -247,6 +249,7 @@ export class Keyspaces implements Authenticator, Front {
         call.end(status);
         return NOOP_LISTENER;
       }
+      if ("handle" in method) return this.#openServiceCall(call, method, tenant, serve);
       const origin = token === "" ? withoutToken : { keyspace, tenant, caller: { user, authority, token } };
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
@@ -275,7 +278,17 @@ export class Keyspaces implements Authenticator, Front {
     return stream;
   }
 
-  #endSoon(stream: Renewals | WatchCall): void {
+  #openServiceCall(call: Call, method: ServiceMethod, tenant: Tenant, serve: Session["serve"]): CallListener {
+    const onOver = (): void => void this.#streams.delete(opened);
+    const isClosed = () => this.#isClosed;
+    const opened = new ServiceCall(call, method, { serve, tenant, scheduler: this.host.scheduler, isClosed, onOver });
+    this.#streams.set(opened, tenant);
+    if (this.#left !== undefined) this.#endSoon(opened);
+    return opened;
+  }
+
+  #endSoon(stream: Renewals | WatchCall | ServiceCall): void {
+    if (stream instanceof ServiceCall && !stream.isLongLived) return;
     const limitMs = stream instanceof Renewals ? DRAIN_MS.firstRenewal : DRAIN_MS.finalProgress;
     this.host.scheduler.setTimer(limitMs, () => stream.end(ERRORS.stopped));
     if (stream instanceof Renewals) stream.leave();

@@ -681,3 +681,114 @@ export interface AuthRoleGetResponseInit {
   readonly perm?: readonly PermissionInit[] | undefined;
 }
 export declare const AuthRoleGetResponse: MessageCodec<AuthRoleGetResponse, AuthRoleGetResponseInit>;
+export interface LockRequest {
+  name: Uint8Array;
+  lease: bigint;
+}
+export interface LockRequestInit {
+  readonly name?: Uint8Array | undefined;
+  readonly lease?: bigint | undefined;
+}
+export declare const LockRequest: MessageCodec<LockRequest, LockRequestInit>;
+export interface LockResponse {
+  header: ResponseHeader | null;
+  key: Uint8Array;
+}
+export interface LockResponseInit {
+  readonly header?: ResponseHeaderInit | null | undefined;
+  readonly key?: Uint8Array | undefined;
+}
+export declare const LockResponse: MessageCodec<LockResponse, LockResponseInit>;
+export interface UnlockRequest {
+  key: Uint8Array;
+}
+export interface UnlockRequestInit {
+  readonly key?: Uint8Array | undefined;
+}
+export declare const UnlockRequest: MessageCodec<UnlockRequest, UnlockRequestInit>;
+export interface LeaderKey {
+  name: Uint8Array;
+  key: Uint8Array;
+  rev: number;
+  lease: bigint;
+}
+export interface LeaderKeyInit {
+  readonly name?: Uint8Array | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly rev?: number | undefined;
+  readonly lease?: bigint | undefined;
+}
+export declare const LeaderKey: MessageCodec<LeaderKey, LeaderKeyInit>;
+export interface CampaignRequest {
+  name: Uint8Array;
+  lease: bigint;
+  value: Uint8Array;
+}
+export interface CampaignRequestInit {
+  readonly name?: Uint8Array | undefined;
+  readonly lease?: bigint | undefined;
+  readonly value?: Uint8Array | undefined;
+}
+export declare const CampaignRequest: MessageCodec<CampaignRequest, CampaignRequestInit>;
+export interface CampaignResponse {
+  header: ResponseHeader | null;
+  leader: LeaderKey | null;
+}
+export interface CampaignResponseInit {
+  readonly header?: ResponseHeaderInit | null | undefined;
+  readonly leader?: LeaderKeyInit | null | undefined;
+}
+export declare const CampaignResponse: MessageCodec<CampaignResponse, CampaignResponseInit>;
+export interface ProclaimRequest {
+  leader: LeaderKey | null;
+  value: Uint8Array;
+}
+export interface ProclaimRequestInit {
+  readonly leader?: LeaderKeyInit | null | undefined;
+  readonly value?: Uint8Array | undefined;
+}
+export declare const ProclaimRequest: MessageCodec<ProclaimRequest, ProclaimRequestInit>;
+export interface ResignRequest {
+  leader: LeaderKey | null;
+}
+export interface ResignRequestInit {
+  readonly leader?: LeaderKeyInit | null | undefined;
+}
+export declare const ResignRequest: MessageCodec<ResignRequest, ResignRequestInit>;
+export interface LeaderRequest {
+  name: Uint8Array;
+}
+export interface LeaderRequestInit {
+  readonly name?: Uint8Array | undefined;
+}
+export declare const LeaderRequest: MessageCodec<LeaderRequest, LeaderRequestInit>;
+export interface LeaderResponse {
+  header: ResponseHeader | null;
+  kv: KeyValue | null;
+}
+export interface LeaderResponseInit {
+  readonly header?: ResponseHeaderInit | null | undefined;
+  readonly kv?: KeyValueInit | null | undefined;
+}
+export declare const LeaderResponse: MessageCodec<LeaderResponse, LeaderResponseInit>;
+export declare const ServingStatus: {
+  readonly UNKNOWN: 0;
+  readonly SERVING: 1;
+  readonly NOT_SERVING: 2;
+  readonly SERVICE_UNKNOWN: 3;
+};
+export type ServingStatus = (typeof ServingStatus)[keyof typeof ServingStatus];
+export interface HealthCheckRequest {
+  service: string;
+}
+export interface HealthCheckRequestInit {
+  readonly service?: string | undefined;
+}
+export declare const HealthCheckRequest: MessageCodec<HealthCheckRequest, HealthCheckRequestInit>;
+export interface HealthCheckResponse {
+  status: ServingStatus;
+}
+export interface HealthCheckResponseInit {
+  readonly status?: ServingStatus | undefined;
+}
+export declare const HealthCheckResponse: MessageCodec<HealthCheckResponse, HealthCheckResponseInit>;

@@ -1322,3 +1322,239 @@ function writeAuthRoleGetResponse({ header: $header, perm: $perm }, w = new Writ
   return w;
 }
 export const AuthRoleGetResponse = { encode: writeAuthRoleGetResponse, decode: (bytes) => readAuthRoleGetResponse(readerOf(bytes)) };
+
+function readLockRequest(r) {
+  let $name = NO_BYTES;
+  let $lease = 0n;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.bytes(); break;
+      case 16: $lease = r.bigInt64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, lease: $lease };
+}
+function writeLockRequest({ name: $name, lease: $lease }, w = new Writer()) {
+  if ($name != null && $name.length > 0) w.uint32(10).bytes($name);
+  if ($lease != null && $lease !== 0n) w.uint32(16).bigInt64($lease);
+  return w;
+}
+export const LockRequest = { encode: writeLockRequest, decode: (bytes) => readLockRequest(readerOf(bytes)) };
+
+function readLockResponse(r) {
+  let $header = null;
+  let $key = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readResponseHeader(r); r.leave(end); break; }
+      case 18: $key = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, key: $key };
+}
+function writeLockResponse({ header: $header, key: $key }, w = new Writer()) {
+  if ($header != null) writeResponseHeader($header, w.uint32(10).fork()).ldelim();
+  if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  return w;
+}
+export const LockResponse = { encode: writeLockResponse, decode: (bytes) => readLockResponse(readerOf(bytes)) };
+
+function readUnlockRequest(r) {
+  let $key = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $key = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { key: $key };
+}
+function writeUnlockRequest({ key: $key }, w = new Writer()) {
+  if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
+  return w;
+}
+export const UnlockRequest = { encode: writeUnlockRequest, decode: (bytes) => readUnlockRequest(readerOf(bytes)) };
+
+function readLeaderKey(r) {
+  let $name = NO_BYTES;
+  let $key = NO_BYTES;
+  let $rev = 0;
+  let $lease = 0n;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.bytes(); break;
+      case 18: $key = r.bytes(); break;
+      case 24: $rev = r.int64(); break;
+      case 32: $lease = r.bigInt64(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, key: $key, rev: $rev, lease: $lease };
+}
+function writeLeaderKey({ name: $name, key: $key, rev: $rev, lease: $lease }, w = new Writer()) {
+  if ($name != null && $name.length > 0) w.uint32(10).bytes($name);
+  if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  if ($rev != null && $rev !== 0) w.uint32(24).int64($rev);
+  if ($lease != null && $lease !== 0n) w.uint32(32).bigInt64($lease);
+  return w;
+}
+export const LeaderKey = { encode: writeLeaderKey, decode: (bytes) => readLeaderKey(readerOf(bytes)) };
+
+function readCampaignRequest(r) {
+  let $name = NO_BYTES;
+  let $lease = 0n;
+  let $value = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.bytes(); break;
+      case 16: $lease = r.bigInt64(); break;
+      case 26: $value = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name, lease: $lease, value: $value };
+}
+function writeCampaignRequest({ name: $name, lease: $lease, value: $value }, w = new Writer()) {
+  if ($name != null && $name.length > 0) w.uint32(10).bytes($name);
+  if ($lease != null && $lease !== 0n) w.uint32(16).bigInt64($lease);
+  if ($value != null && $value.length > 0) w.uint32(26).bytes($value);
+  return w;
+}
+export const CampaignRequest = { encode: writeCampaignRequest, decode: (bytes) => readCampaignRequest(readerOf(bytes)) };
+
+function readCampaignResponse(r) {
+  let $header = null;
+  let $leader = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readResponseHeader(r); r.leave(end); break; }
+      case 18: { const end = r.enter(); $leader = readLeaderKey(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, leader: $leader };
+}
+function writeCampaignResponse({ header: $header, leader: $leader }, w = new Writer()) {
+  if ($header != null) writeResponseHeader($header, w.uint32(10).fork()).ldelim();
+  if ($leader != null) writeLeaderKey($leader, w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const CampaignResponse = { encode: writeCampaignResponse, decode: (bytes) => readCampaignResponse(readerOf(bytes)) };
+
+function readProclaimRequest(r) {
+  let $leader = null;
+  let $value = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $leader = readLeaderKey(r); r.leave(end); break; }
+      case 18: $value = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { leader: $leader, value: $value };
+}
+function writeProclaimRequest({ leader: $leader, value: $value }, w = new Writer()) {
+  if ($leader != null) writeLeaderKey($leader, w.uint32(10).fork()).ldelim();
+  if ($value != null && $value.length > 0) w.uint32(18).bytes($value);
+  return w;
+}
+export const ProclaimRequest = { encode: writeProclaimRequest, decode: (bytes) => readProclaimRequest(readerOf(bytes)) };
+
+function readResignRequest(r) {
+  let $leader = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $leader = readLeaderKey(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { leader: $leader };
+}
+function writeResignRequest({ leader: $leader }, w = new Writer()) {
+  if ($leader != null) writeLeaderKey($leader, w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const ResignRequest = { encode: writeResignRequest, decode: (bytes) => readResignRequest(readerOf(bytes)) };
+
+function readLeaderRequest(r) {
+  let $name = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $name = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { name: $name };
+}
+function writeLeaderRequest({ name: $name }, w = new Writer()) {
+  if ($name != null && $name.length > 0) w.uint32(10).bytes($name);
+  return w;
+}
+export const LeaderRequest = { encode: writeLeaderRequest, decode: (bytes) => readLeaderRequest(readerOf(bytes)) };
+
+function readLeaderResponse(r) {
+  let $header = null;
+  let $kv = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $header = readResponseHeader(r); r.leave(end); break; }
+      case 18: { const end = r.enter(); $kv = readKeyValue(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { header: $header, kv: $kv };
+}
+function writeLeaderResponse({ header: $header, kv: $kv }, w = new Writer()) {
+  if ($header != null) writeResponseHeader($header, w.uint32(10).fork()).ldelim();
+  if ($kv != null) writeKeyValue($kv, w.uint32(18).fork()).ldelim();
+  return w;
+}
+export const LeaderResponse = { encode: writeLeaderResponse, decode: (bytes) => readLeaderResponse(readerOf(bytes)) };
+
+export const ServingStatus = {"UNKNOWN":0,"SERVING":1,"NOT_SERVING":2,"SERVICE_UNKNOWN":3};
+
+function readHealthCheckRequest(r) {
+  let $service = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $service = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { service: $service };
+}
+function writeHealthCheckRequest({ service: $service }, w = new Writer()) {
+  if ($service != null && $service !== "") w.uint32(10).string($service);
+  return w;
+}
+export const HealthCheckRequest = { encode: writeHealthCheckRequest, decode: (bytes) => readHealthCheckRequest(readerOf(bytes)) };
+
+function readHealthCheckResponse(r) {
+  let $status = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $status = r.int32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { status: $status };
+}
+function writeHealthCheckResponse({ status: $status }, w = new Writer()) {
+  if ($status != null && $status !== 0) w.uint32(8).int32($status);
+  return w;
+}
+export const HealthCheckResponse = { encode: writeHealthCheckResponse, decode: (bytes) => readHealthCheckResponse(readerOf(bytes)) };

@@ -129,13 +129,16 @@ describe("the etcd port", () => {
     assert.equal(await answer, "14 etcdserver: server stopped");
   });
 
-  it("answers one GET of HTTP/1.1, also after a keyspace's name", async () => {
+  it("answers pipelined GETs of HTTP/1.1, also after a keyspace's name", async () => {
     const socket = connect(Number((await open()).split(":")[1]), "127.0.0.1");
-    socket.write("KEYSPACE b\nGET /metrics HTTP/1.1\r\nHost: a\r\n\r\nGET /version HTTP/1.1\r\n\r\n");
-    assert.match(await textOf(socket), /^HTTP\/1.1 200 .*\nprocess_resident_memory_bytes \d{7,}\n$/s);
+    socket.write(
+      "KEYSPACE b\nGET /metrics HTTP/1.1\r\nHost: a\r\n\r\nGET /version HTTP/1.1\r\nConnection: close\r\n\r\n",
+    );
+    assert.match(
+      await textOf(socket),
+      /^HTTP\/1.1 200 .*\nprocess_resident_memory_bytes \d{7,}\n.*HTTP\/1.1 200 .*"etcdserver"/s,
+    );
     assert.equal(entered, "b");
-    const refused = await fetch(`http://${port!.address}/v3/kv/range`, { method: "POST" });
-    assert.match(`${refused.status} ${await refused.text()}`, /^405 this port speaks gRPC/);
   });
 
   it("answers a GET of HTTP/2 within the caller's window", async () => {
@@ -146,7 +149,7 @@ describe("the etcd port", () => {
     session.destroy();
   });
 
-  it("tells the server of token, leader and timeout, and refuses what is compressed", async () => {
+  it("tells the server of token, leader and timeout, and inflates gzip up to the request limit", async () => {
     await open();
     const metadata = grpc.Metadata.fromHttp2Headers({ authorization: "b", token: "a", hasleader: "true" });
     await new Promise((done) =>
@@ -157,7 +160,8 @@ describe("the etcd port", () => {
     client = new grpc.Client(port!.address, grpc.credentials.createInsecure(), {
       "grpc.default_compression_algorithm": grpc.compressionAlgorithms.gzip,
     });
-    assert.equal(await ask("Echo", Buffer.alloc(999)), "12 requests must not be compressed");
+    assert.deepEqual(await ask("Echo", Buffer.alloc(10_000, "x")), Buffer.alloc(10_000, "x"));
+    assert.match(String(await ask("Echo", Buffer.alloc(3e7))), /^8 grpc: .* after decompression larger than max/);
   });
 
   it("ends a connection whose certificate has expired or is locked out, and one that stays a stranger (needs openssl)", async function () {
@@ -244,7 +248,7 @@ describe("the etcd port", () => {
       return Duplex.prototype.push.call(this, record);
     };
     try {
-      for (const letter of `GET /livez HTTP/1.1\r\nA: ${"a".repeat(500)}\r\n\r\n`)
+      for (const letter of `GET /livez HTTP/1.0\r\nA: ${"a".repeat(500)}\r\n\r\n`)
         await new Promise((written) => socket.write(letter, () => setImmediate(written)));
       assert.ok(records > 0 && records <= 16, `${records} records`);
     } finally {
@@ -292,7 +296,7 @@ describe("the etcd port", () => {
       }
       const asAda = { ...owners[0], ca: server.cert, servername: "server", ALPNProtocols: ["http/1.1"] };
       const socket = connectTls(Number(address.split(":")[1]), "127.0.0.1", asAda);
-      socket.write("GET /livez HTTP/1.1\r\n\r\n");
+      socket.write("GET /livez HTTP/1.0\r\n\r\n");
       assert.match(await textOf(socket), /^HTTP\/1.1 200 .*\nok\n$/s);
       assert.deepEqual([...new Set(seen)], ["ada of ca", "ca of ca"]);
     },

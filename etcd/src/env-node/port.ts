@@ -7,7 +7,7 @@ import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
 import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
-import type { Authenticator, Session, Page, Status } from "../call.js";
+import type { Authenticator, Session, Status } from "../call.js";
 import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
 import { http1Answer, readGreeting } from "../http2/greeting.js";
@@ -16,6 +16,7 @@ import { LOOK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-answers.js";
 import { GRPC } from "../http2/protocol.js";
 import { Signatures, readClientCertificate } from "./client-certificate.js";
+import { Http1Connection } from "./http1-connection.js";
 import { SocketLink } from "./socket-link.js";
 import { createTlsListener, type TlsListener } from "./tls-listener.js";
 
@@ -36,8 +37,9 @@ export interface EtcdPort {
 }
 
 const CONNECTIONS = 32_768;
-/** Connections that have not reached a keyspace yet, and all of HTTP/1.1: how many, and for how long. */
+/** Connections that have not reached a keyspace yet: how many, and for how long. */
 const STRANGERS = { connections: 512, timeoutMs: 10_000 } as const;
+const TCP_KEEPALIVE_MS = 60_000;
 const LINGER_MS = 500;
 const STOPPED: Status = { code: GRPC.unavailable, message: "etcdserver: server stopped" };
 const EXPIRED: Status = {
@@ -68,7 +70,7 @@ class Port {
   readonly #limit = new ConnectionLimit(mostConnections(), STRANGERS.connections);
   /** By their TCP socket, with the timer that ends them. */
   readonly #strangers = new Map<Socket, TimerHandle>();
-  readonly #connections = new Map<Connection, Pass | undefined>();
+  readonly #connections = new Map<Connection | Http1Connection, Pass | undefined>();
   readonly #keyspaces = new Map<string, KeyspaceLoad>();
   readonly #load = new Load("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
   readonly #signatures = new Signatures();
@@ -158,16 +160,9 @@ class Port {
       bytes = EMPTY_BYTES;
       socket.off("data", onData);
       // It is closed when the peer has read its answer. One that goes on talking is not read, and runs out of time.
-      if (greeting.kind !== "http2") socket.once("data", () => socket.pause());
-      const answer = (page: Page): void => {
-        if (socket.writable) socket.end(http1Answer(page));
-      };
       try {
-        if (greeting.kind === "refused") answer(greeting.page);
-        else if (greeting.kind === "get") {
-          const cancel = pagesOf(enter(greeting.keyspace), residentBytes)(greeting.target, answer);
-          tcp.once("close", cancel);
-        } else this.#open(socket, tcp, enter(greeting.keyspace), pass).receive(greeting.rest);
+        if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Answer(greeting.page));
+        else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace), pass).receive(greeting.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
       }
@@ -175,13 +170,25 @@ class Port {
     socket.on("data", onData);
   }
 
-  #open(socket: Socket, tcp: Socket, session: Session, pass?: Pass): Connection {
+  #open(
+    socket: Socket,
+    tcp: Socket,
+    protocol: "http1" | "http2",
+    session: Session,
+    pass?: Pass,
+  ): Connection | Http1Connection {
     const name = session.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
     const means = { pages: pagesOf(session, residentBytes), load: keyspace, logger: this.#logger, time: this.#time };
-    const connection = new Connection(new SocketLink(socket, tcp), session, means);
+    // HTTP/1.1 has no ping with which to detect that a watcher or a lock waiter is gone.
+    if (protocol === "http1") tcp.setKeepAlive(true, TCP_KEEPALIVE_MS);
+    const connection = new (protocol === "http1" ? Http1Connection : Connection)(
+      new SocketLink(socket, tcp),
+      session,
+      means,
+    );
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, pass);
@@ -221,7 +228,7 @@ class Port {
 }
 
 /** The client may have a new certificate by now. Its calls get a moment to finish. */
-async function checkPass(connection: Connection, pass: Pass, nowMs: number): Promise<void> {
+async function checkPass(connection: Connection | Http1Connection, pass: Pass, nowMs: number): Promise<void> {
   if (nowMs < pass.endsMs && (await pass.isLockedOut())) pass.endsMs = nowMs;
   if (nowMs >= pass.endsMs + 2 * LOOK_MS) connection.destroy();
   else if (nowMs >= pass.endsMs + LOOK_MS) connection.stop(EXPIRED);

@@ -49,7 +49,7 @@ const STALLED_SECONDS = (PER_CONNECTION.stalledLooks * LOOK_MS) / 1_000;
 
 const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.length + token.length;
 
-interface Means {
+export interface ConnectionDependencies {
   readonly pages: Pages;
   /** Of the session's keyspace. */
   readonly load: KeyspaceLoad;
@@ -89,7 +89,7 @@ export class Connection implements StreamHost {
   #cancels = 0;
   readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
 
-  constructor(link: Link, session: Session, { pages, load, logger, time }: Means) {
+  constructor(link: Link, session: Session, { pages, load, logger, time }: ConnectionDependencies) {
     this.#link = link;
     this.#session = session;
     this.#pages = pages;
@@ -169,9 +169,9 @@ export class Connection implements StreamHost {
     }
     this.#lastTakenId = streamId;
     let head = readHead(fields);
-    if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isPage" in head) {
+    if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isGrpc" in head) {
       this.#session.onRefused?.(head.path, TOO_MANY);
-      head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isPage ? 503 : 200 };
+      head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isGrpc ? 200 : 503 };
     }
     if (head === undefined) {
       this.#frames.reset(streamId, FAULT.protocol);
@@ -184,8 +184,7 @@ export class Connection implements StreamHost {
       this.#load.calls++;
       this.heldBytes += weightOf(stream);
       stream.hasAllRequests = isLast;
-      if (head.isPage) stream.servePage(this.#pages);
-      else stream.serveAt(this.#session);
+      stream.serve(this.#session, this.#pages);
       if (isLast) stream.afterFrame();
     }
   }

@@ -1,6 +1,6 @@
 /** Puts frames one after the other into the bytes of a connection's next write. Headers use no table, so they are the same bytes everywhere. */
 import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
-import type { Page, Status } from "../call.js";
+import type { Status } from "../call.js";
 import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
 
 /** Even if each takes nine bytes, the trailers stay below the 8 KiB that some clients take. */
@@ -83,7 +83,7 @@ export class FrameWriter {
     this.frame(FRAME.headers, FLAG.endHeaders, streamId, HEAD);
   }
 
-  pageHead(streamId: number, { httpStatus, type }: Page): void {
+  httpHead(streamId: number, httpStatus: number, type: string): void {
     this.frame(FRAME.headers, FLAG.endHeaders, streamId, fromLatin1(NO_TABLE + headFields(httpStatus, type)));
   }
 

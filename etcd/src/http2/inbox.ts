@@ -5,6 +5,7 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { MAX_MESSAGE_BYTES, PREFIX_BYTES, type Status } from "../call.js";
 import type { Allowance } from "./allowance.js";
+import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
 import type { FrameWriter } from "./frame-writer.js";
 import { PER_CALL } from "./limits.js";
@@ -17,6 +18,8 @@ export interface InboxHost {
   readonly allowance: Allowance;
   /** Memory of its calls and their unfinished requests. */
   heldBytes: number;
+  /** Schedules a write, and a check of the memory limits. */
+  wake(): void;
 }
 
 export class Inbox {
@@ -37,6 +40,9 @@ export class Inbox {
   /** The last long request keeps its room until it is answered: the server still holds it. */
   #giveBackLast: (() => void) | undefined;
   #isHeld = false;
+  #isCompressed = false;
+  /** Of the last compressed request. Flow control saw only its compressed size, so it is counted until its response. */
+  #inflatedBytes = 0;
 
   constructor(streamId: number, frames: FrameWriter, host: InboxHost) {
     this.#streamId = streamId;
@@ -49,12 +55,13 @@ export class Inbox {
   }
 
   /** Reads a frame up to the end of one request. Returns it if it is whole, or the status with which the call must end. */
-  read(frame: FrameReader): Buffer | Status | undefined {
+  read(frame: FrameReader, encoding: string): Buffer | Status | undefined {
     while (this.#prefixBytes < PREFIX_BYTES) {
       if (frame.at === frame.end) return undefined;
       const byte = frame.bytes[frame.at++] ?? 0;
       if (this.#prefixBytes++ > 0) this.#length = this.#length * 256 + byte;
-      else if (byte !== 0) return { code: GRPC.unimplemented, message: "requests must not be compressed" };
+      else if (byte > 1) return { code: GRPC.internal, message: `grpc: received unexpected payload format ${byte}` };
+      else this.#isCompressed = byte === 1;
     }
     const length = this.#length;
     if (length > MAX_MESSAGE_BYTES) {
@@ -70,7 +77,11 @@ export class Inbox {
     const request = this.#gathered;
     if (this.#hasRoom) [this.#giveBackLast, this.#giveBack] = [this.#giveBack, undefined];
     this.#forgetRequest();
-    return request;
+    if (!this.#isCompressed) return request;
+    const inflated = decompress(request, encoding, MAX_MESSAGE_BYTES);
+    this.#host.wake();
+    if (inflated instanceof Uint8Array) this.#countInflated(inflated.length);
+    return inflated;
   }
 
   /** Lets the caller send more, if it should. */
@@ -93,6 +104,7 @@ export class Inbox {
   }
 
   onAnswer(): void {
+    this.#countInflated(0);
     this.#giveBackLast?.();
     this.#giveBackLast = undefined;
   }
@@ -118,6 +130,11 @@ export class Inbox {
     if (this.#gatheredBytes > 0) this.#gathered.copy(grown, 0, 0, this.#gatheredBytes);
     this.#host.heldBytes += size - this.#gathered.length;
     this.#gathered = grown;
+  }
+
+  #countInflated(bytes: number): void {
+    this.#host.heldBytes += bytes - this.#inflatedBytes;
+    this.#inflatedBytes = bytes;
   }
 
   #widen(): void {

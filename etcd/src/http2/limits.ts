@@ -10,8 +10,6 @@ export const PER_CALL = {
   windowBytes: 16 << 10,
   /** As HTTP/2 counts a list of headers, and also as they are sent. */
   headerBytes: 16 << 10,
-  /** Less, because it is read before the connection has a keyspace's share. */
-  http1HeadBytes: 8 << 10,
   /** Path and token, which are kept for as long as the call. */
   keptHeaderBytes: 4 << 10,
   /** From here on `write` returns false. */
@@ -34,6 +32,8 @@ export const PER_CONNECTION = {
   silentLooks: 12,
   /** For the peer to close its side after ours. */
   lingerLooks: 2,
+  /** An HTTP/1.1 connection without a request is closed after this many ticks. */
+  http1IdleTicks: 120,
 } as const;
 
 export const PER_KEYSPACE = {

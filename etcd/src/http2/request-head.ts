@@ -5,17 +5,18 @@ import { PER_CALL } from "./limits.js";
 import { GRPC } from "./protocol.js";
 
 export interface RequestHead extends Pick<Call, "path" | "token" | "requiresLeader" | "timeoutMs"> {
-  /** A plain GET. */
-  readonly isPage: boolean;
+  /** False for a request to the JSON gateway, or for a health or metrics page. */
+  readonly isGrpc: boolean;
+  readonly method: string;
+  readonly hasOrigin: boolean;
+  /** The `grpc-encoding` header. */
+  readonly encoding: string;
 }
 
 /** A request that is good HTTP/2, and no call that could be served. */
 export interface Refusal extends Status {
   readonly httpStatus: number;
 }
-
-export const NOT_SERVED =
-  "this port speaks gRPC, and GET for health and metrics: use etcdctl or another client of etcd's API v3";
 
 /** Each must come exactly once. */
 const REQUIRED = { method: 1, scheme: 2, path: 4, all: 7 } as const;
@@ -28,7 +29,7 @@ function meaningOf({ name, value }: Field): string {
     case "grpc-timeout":
       return "timeout";
     case ":method":
-      return value === "POST" ? "post" : value === "GET" ? "get" : "method";
+      return "method";
     case ":scheme":
       return "scheme";
     case ":path":
@@ -37,11 +38,17 @@ function meaningOf({ name, value }: Field): string {
       return "authority";
     case "content-type":
       return /^application\/grpc(?:$|[+;])/.test(value) ? "grpc" : "other";
+    case "grpc-encoding":
+      return "encoding";
+    case "origin":
+      return "origin";
     case "token":
+    case "grpc-metadata-token":
       return "token";
     case "authorization":
       return "authorization";
     case "hasleader":
+    case "grpc-metadata-hasleader":
       return value === "true" ? "leader" : "other";
     case "te":
       return value === "trailers" ? "other" : "malformed";
@@ -53,25 +60,32 @@ function meaningOf({ name, value }: Field): string {
 }
 
 function pseudoBitOf(meaning: string): number {
-  if (meaning === "post" || meaning === "get" || meaning === "method") return REQUIRED.method;
+  if (meaning === "method") return REQUIRED.method;
   if (meaning === "scheme") return REQUIRED.scheme;
   if (meaning === "path") return REQUIRED.path;
   return meaning === "authority" ? AUTHORITY : 0;
 }
 
 /** NaN if it is malformed. */
-function timeoutMsOf(text: string): number {
+export function timeoutMsOf(text: string): number {
   return /^\d{1,8}.$/.test(text) ? parseInt(text, 10) * (UNIT_MS[text.charAt(text.length - 1)] ?? NaN) : NaN;
 }
 
 /** Undefined: HTTP/2 calls the request malformed. */
 export function readHead(fields: readonly Field[]): RequestHead | Refusal | undefined {
-  const head = { path: "", token: "", requiresLeader: false, timeoutMs: Infinity, isPage: false };
+  const head = {
+    path: "",
+    token: "",
+    requiresLeader: false,
+    timeoutMs: Infinity,
+    isGrpc: false,
+    method: "",
+    hasOrigin: false,
+    encoding: "",
+  };
   let authorization = "";
   let pseudoBits = 0;
   let isPastPseudo = false;
-  let isPost = false;
-  let isGrpc = false;
   for (const field of fields) {
     const meaning = (field.note ??= meaningOf(field));
     const bit = pseudoBitOf(meaning);
@@ -79,22 +93,29 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
     else if (isPastPseudo || (pseudoBits & bit) !== 0) return undefined;
     pseudoBits |= bit;
     if (meaning === "path") head.path = field.value;
-    else if (meaning === "post") isPost = true;
-    else if (meaning === "grpc") isGrpc = true;
+    else if (meaning === "method") head.method = field.value;
+    else if (meaning === "grpc") head.isGrpc = true;
     else if (meaning === "timeout") head.timeoutMs = timeoutMsOf(field.value);
     else if (meaning === "leader") head.requiresLeader = true;
     else if (meaning === "token") head.token ||= field.value;
     else if (meaning === "authorization") authorization ||= field.value;
-    else if (meaning === "get") head.isPage = true;
+    else if (meaning === "encoding") head.encoding = field.value;
+    else if (meaning === "origin") head.hasOrigin = true;
     else if (meaning === "malformed") return undefined;
   }
   head.token ||= authorization;
   if ((pseudoBits & REQUIRED.all) !== REQUIRED.all) return undefined;
-  if (isGrpc ? !isPost : !head.isPage)
-    return { httpStatus: isGrpc ? 405 : 415, code: GRPC.internal, message: NOT_SERVED };
+  if (head.isGrpc && head.method !== "POST")
+    return { httpStatus: 405, code: GRPC.internal, message: "a gRPC call must use POST" };
+  const refusal = checkHead(head, head.encoding.length + head.method.length);
+  return head.isGrpc && refusal?.code === GRPC.resourceExhausted ? { ...refusal, httpStatus: 200 } : (refusal ?? head);
+}
+
+/** The checks that HTTP/1.1 and HTTP/2 share. `otherBytes` counts further headers that the call retains. */
+export function checkHead(head: Pick<Call, "path" | "token" | "timeoutMs">, otherBytes = 0): Refusal | undefined {
   if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: GRPC.internal, message: "malformed grpc-timeout" };
-  const keptBytes = head.path.length + head.token.length;
-  if (keptBytes <= PER_CALL.keptHeaderBytes) return head;
+  const keptBytes = head.path.length + head.token.length + otherBytes;
+  if (keptBytes <= PER_CALL.keptHeaderBytes) return undefined;
   const message = `path and token have ${keptBytes} bytes; at most ${PER_CALL.keptHeaderBytes} are allowed`;
-  return { httpStatus: head.isPage ? 431 : 200, code: GRPC.resourceExhausted, message };
+  return { httpStatus: 431, code: GRPC.resourceExhausted, message };
 }

@@ -1,6 +1,7 @@
 /** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
-import { DISTRUSTED, type Call, type CallListener, type Session, type Pages, type Status } from "../call.js";
-import { NOOP_LISTENER } from "../replica-call.js";
+import { DISTRUSTED, type CallListener, type Session, type Pages, type Status } from "../call.js";
+import type { HttpExchange } from "../gateway/http-exchange.js";
+import { serveHttp } from "../gateway/serve-http.js";
 import type { FrameReader } from "./frame-reader.js";
 import { Inbox, type InboxHost } from "./inbox.js";
 import { PER_CALL } from "./limits.js";
@@ -18,8 +19,6 @@ const REPEATABLE = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive
 export interface StreamHost extends InboxHost {
   readonly sender: Sender;
   isBackedUp(): boolean;
-  /** There is something to send. */
-  wake(): void;
   /** Asks for `tellDrain`, once the socket is not backed up. */
   onRoom(stream: Stream): void;
   /** Asks for `tellCancel`. */
@@ -32,18 +31,29 @@ export interface StreamHost extends InboxHost {
   breakOff(why: string): void;
 }
 
-export class Stream implements Call {
+/** A copy, because a view would retain the socket's whole chunk. */
+function takePayload(frame: FrameReader): Buffer | undefined {
+  const payload = frame.bytes.subarray(frame.at, frame.end);
+  frame.at = frame.end;
+  return payload.length === 0 ? undefined : Buffer.from(payload);
+}
+
+export class Stream implements HttpExchange {
   readonly id: number;
   readonly path: string;
   readonly token: string;
   readonly requiresLeader: boolean;
   readonly timeoutMs: number;
+  readonly method: string;
+  readonly hasOrigin: boolean;
   readonly inbox: Inbox;
   readonly outbox: Outbox;
   /** The caller has sent all. */
   hasAllRequests = false;
   readonly #host: StreamHost;
-  readonly #isPage: boolean;
+  readonly #isGrpc: boolean;
+  readonly #encoding: string;
+  #bufferedBytes = 0;
   /** `ending`: its status waits behind queued answers. */
   #state: "open" | "ending" | "closed" = "open";
   #status = SUCCESS;
@@ -58,7 +68,10 @@ export class Stream implements Call {
     this.token = head.token;
     this.requiresLeader = head.requiresLeader;
     this.timeoutMs = head.timeoutMs;
-    this.#isPage = head.isPage;
+    this.method = head.method;
+    this.hasOrigin = head.hasOrigin;
+    this.#isGrpc = head.isGrpc;
+    this.#encoding = head.encoding;
     this.#host = host;
     this.inbox = new Inbox(id, host.sender.frames, host);
     this.outbox = new Outbox(id, host.sender, this);
@@ -88,19 +101,21 @@ export class Stream implements Call {
     this.inbox.offerRoom();
   }
 
-  serveAt(session: Session): void {
-    this.#listener = session.serve(this);
+  respond(httpStatus: number, contentType: string): void {
+    if (this.#state !== "open") return;
+    this.#host.sender.frames.httpHead(this.id, httpStatus, contentType);
+    this.outbox.hasHead = true;
   }
 
-  servePage(pages: Pages): void {
-    const onCancel = pages(this.path, (page) => {
-      if (this.#state !== "open") return;
-      this.#host.sender.frames.pageHead(this.id, page);
-      this.outbox.hasHead = true;
-      this.outbox.push(Buffer.from(page.body));
-      this.end();
-    });
-    this.#listener = { ...NOOP_LISTENER, onCancel };
+  setBufferedBytes(bytes: number): void {
+    if (this.#state !== "open") return;
+    this.#host.heldBytes += bytes - this.#bufferedBytes;
+    this.#bufferedBytes = bytes;
+    this.#host.wake();
+  }
+
+  serve(session: Session, pages: Pages): void {
+    this.#listener = this.#isGrpc ? session.serve(this) : serveHttp(this, session, pages);
   }
 
   /** Hands on one request of a frame at most. */
@@ -109,7 +124,7 @@ export class Stream implements Call {
       frame.at = frame.end;
       return;
     }
-    const request = this.inbox.read(frame);
+    const request = this.#isGrpc ? this.inbox.read(frame, this.#encoding) : takePayload(frame);
     if (request instanceof Uint8Array) this.#listener?.onMessage(request);
     else if (request !== undefined) this.fail(request);
   }
@@ -159,7 +174,7 @@ export class Stream implements Call {
   #endWith(status: Status): void {
     if (this.#state !== "open") return;
     this.#state = "ending";
-    this.#status = status.code === GRPC.ok && this.outbox.isInMessage ? CUT_ANSWER : status;
+    this.#status = status.code === GRPC.ok && this.#isGrpc && this.outbox.isInMessage ? CUT_ANSWER : status;
     this.inbox.close();
     if (this.outbox.queuedBytes === 0) this.#sendStatus();
   }
@@ -170,6 +185,8 @@ export class Stream implements Call {
     if (isDistrusted) this.#host.takeNoMore();
     // gRPC sends a refused call again by itself, also a write.
     if (isDistrusted && !this.outbox.hasHead) frames.reset(this.id, FAULT.refusedStream);
+    else if (!this.#isGrpc && this.outbox.hasHead && this.#status.code !== GRPC.ok)
+      frames.reset(this.id, FAULT.internal);
     else if (this.outbox.isInMessage && this.#status.code === GRPC.unavailable) {
       // Go's client takes trailers in the middle of a message for INTERNAL, whatever they say. Only two things are UNAVAILABLE to it: a lost connection,
       // and a refused stream, which it believes to have had no effect and may send again by itself.
@@ -177,8 +194,8 @@ export class Stream implements Call {
       else this.#host.breakOff(`an answer was cut short: ${this.#status.message.slice(0, 200)}`);
     } else {
       // Who has asked for a page reads no status of gRPC, and would take 200 for health.
-      if (!this.outbox.hasHead) frames.trailersOnly(this.id, this.#status, this.#isPage ? 503 : 200);
-      else if (this.#isPage) frames.begin(FRAME.data, FLAG.endStream, this.id, 0);
+      if (!this.outbox.hasHead) frames.trailersOnly(this.id, this.#status, this.#isGrpc ? 200 : 503);
+      else if (!this.#isGrpc) frames.begin(FRAME.data, FLAG.endStream, this.id, 0);
       else frames.trailers(this.id, this.#status);
       if (!this.hasAllRequests) frames.reset(this.id, FAULT.none);
     }
@@ -190,6 +207,7 @@ export class Stream implements Call {
     this.#state = "closed";
     this.inbox.close();
     this.outbox.close();
+    this.#host.heldBytes -= this.#bufferedBytes;
     this.#host.onClose(this);
   }
 }

@@ -42,7 +42,7 @@ export const PROBE = {
   linearizable: "/rhea.Probe/Linearizable",
 } as const;
 
-const OF_ETCD: Readonly<Record<string, Method>> = {
+const OF_ETCD = {
   "KV/Range": sheddable(reads(kv.range)),
   "KV/Put": sheddable(writes(kv.put)),
   "KV/DeleteRange": sheddable(writes(kv.deleteRange)),
@@ -79,7 +79,9 @@ const OF_ETCD: Readonly<Record<string, Method>> = {
   "Auth/RoleDelete": changesAuth("deleteRole"),
   "Auth/RoleGrantPermission": writes(auth.grantPermission),
   "Auth/RoleRevokePermission": changesAuth("revokePermission"),
-};
+} satisfies Record<string, Method>;
+
+export type MethodName = keyof typeof OF_ETCD;
 
 /** By path: what a keyspace's own clients may call. */
 export const METHODS: ReadonlyMap<string, Method> = new Map([

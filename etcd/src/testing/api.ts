@@ -38,6 +38,15 @@ const API = {
   RoleDelete: ["Auth", pb.AuthNameRequest, pb.HeaderResponse],
   RoleGrantPermission: ["Auth", pb.AuthRoleGrantPermissionRequest, pb.HeaderResponse],
   RoleRevokePermission: ["Auth", pb.AuthRoleRevokePermissionRequest, pb.HeaderResponse],
+  Lock: ["v3lockpb.Lock", pb.LockRequest, pb.LockResponse],
+  Unlock: ["v3lockpb.Lock", pb.UnlockRequest, pb.HeaderResponse],
+  Campaign: ["v3electionpb.Election", pb.CampaignRequest, pb.CampaignResponse],
+  Proclaim: ["v3electionpb.Election", pb.ProclaimRequest, pb.HeaderResponse],
+  Leader: ["v3electionpb.Election", pb.LeaderRequest, pb.LeaderResponse],
+  Observe: ["v3electionpb.Election", pb.LeaderRequest, pb.LeaderResponse],
+  Resign: ["v3electionpb.Election", pb.ResignRequest, pb.HeaderResponse],
+  Check: ["grpc.health.v1.Health", pb.HealthCheckRequest, pb.HealthCheckResponse],
+  HealthWatch: ["grpc.health.v1.Health", pb.HealthCheckRequest, pb.HealthCheckResponse],
 } as const;
 
 type Nested = { requestTxn: pb.TxnRequest; responseTxn: pb.TxnResponse };
@@ -62,7 +71,10 @@ const BYTES = ["key", "rangeEnd", "value"];
 const OF_A_MEMBER = ["clusterId", "memberId", "raftTerm"];
 const DEFAULTS: readonly unknown[] = [undefined, null, false, 0, 0n, ""];
 
-export const pathOf = (name: Name): string => `/etcdserverpb.${API[name][0]}/${name}`;
+export function pathOf(name: Name): string {
+  const [service] = API[name];
+  return `/${service.includes(".") ? "" : "etcdserverpb."}${service}/${name === "HealthWatch" ? "Watch" : name}`;
+}
 
 function wired(value: unknown, field = ""): unknown {
   if (typeof value === "string") return BYTES.includes(field) ? fromLatin1(value) : value;
@@ -74,7 +86,10 @@ function wired(value: unknown, field = ""): unknown {
 
 export function encodeRequest<N extends Name>(name: N, request: Request<N>): Uint8Array {
   const codec: pb.MessageCodec<unknown, object> = API[name][1];
-  return codec.encode(wired(request) as object).finish();
+  const message = wired(request) as { name?: unknown };
+  // A lock's or an election's name is bytes, and a user's is a string.
+  if (API[name][0].startsWith("v3") && typeof message.name === "string") message.name = fromLatin1(message.name);
+  return codec.encode(message).finish();
 }
 
 export function plain(value: unknown, field = ""): unknown {

@@ -1,0 +1,35 @@
+import type { Call, Status } from "../call.js";
+
+/**
+ * A plain HTTP request and its response, over HTTP/1.1 or HTTP/2. It follows the rules of a Call, except that `path` includes the query, and that `write`
+ * and the listener's `onMessage` carry unframed pieces of the bodies. Ending it with an error aborts the response.
+ */
+export interface HttpExchange extends Call {
+  readonly method: string;
+  /** It has an `Origin` header, so a web page sent it. */
+  readonly hasOrigin: boolean;
+  /** Call it once, before `write`. `length` is that of the body, if known. */
+  respond(httpStatus: number, contentType: string, length?: number): void;
+  /** Reports the memory that the handler holds now, which counts against the keyspace until the exchange ends. */
+  setBufferedBytes(bytes: number): void;
+}
+
+export const JSON_TYPE = "application/json";
+
+/** Indexed by gRPC code, as in google/rpc/code.proto. */
+const HTTP_STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
+
+export const httpStatusOf = ({ code }: Status): number => HTTP_STATUSES[code] ?? 500;
+
+/** Sends a complete response. */
+export function sendBody(exchange: HttpExchange, httpStatus: number, contentType: string, text: string): void {
+  const body = Buffer.from(text);
+  exchange.respond(httpStatus, contentType, body.length);
+  exchange.write(body);
+  exchange.end();
+}
+
+/** Sends etcd's error body. */
+export function sendError(exchange: HttpExchange, status: Status, httpStatus = httpStatusOf(status)): void {
+  sendBody(exchange, httpStatus, JSON_TYPE, JSON.stringify({ code: status.code, message: status.message }));
+}

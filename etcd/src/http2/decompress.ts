@@ -1,0 +1,20 @@
+import { gunzipSync } from "node:zlib";
+import type { Status } from "../call.js";
+import { GRPC } from "./protocol.js";
+
+/** Inflates a gRPC request to at most `maxBytes`, or returns the status with which its call fails. `encoding` is the `grpc-encoding` header. */
+export function decompress(request: Buffer, encoding: string, maxBytes: number): Buffer | Status {
+  if (encoding !== "gzip")
+    return { code: GRPC.unimplemented, message: `a compressed request needs grpc-encoding "gzip", not "${encoding}"` };
+  try {
+    // Copied, because a short result is a view of a 16 KiB buffer.
+    return Buffer.from(gunzipSync(request, { maxOutputLength: maxBytes }));
+  } catch (error) {
+    return error instanceof RangeError
+      ? {
+          code: GRPC.resourceExhausted,
+          message: `grpc: received message after decompression larger than max ${maxBytes}`,
+        }
+      : { code: GRPC.internal, message: `grpc: failed to decompress the received message: ${String(error)}` };
+  }
+}

@@ -164,7 +164,7 @@ describe("rheactl", () => {
     );
   });
 
-  it("means by a name the store that began anew, while PD still lists the lost one of that name", async () => {
+  it("means by a name the store that was reinitialized, while PD still lists the lost one of that name", async () => {
     const drained: number[] = [];
     admin.stores = async () =>
       [
@@ -489,7 +489,7 @@ describe("rheactl", () => {
       };
     };
 
-    it("shows what the stores know, asks for the word, and names the loss that it showed", async () => {
+    it("shows what the stores know, asks for confirmation, and names the loss that it showed", async () => {
       answer(survey());
       const refused = await rheactl(["pd", "rebuild"], "yes\n");
       assert.deepEqual([refused.code, done], [130, []]);

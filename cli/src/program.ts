@@ -367,7 +367,7 @@ function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): vo
     .command("top")
     .description("watch the stores, the busiest regions and running operations; q quits")
     .option("--once", "print one frame, as without a terminal")
-    .option("--interval <time>", "time between two looks", "2s")
+    .option("--interval <time>", "time between refreshes", "2s")
     .option("--limit <n>", "maximum number of regions", "10")
     .action(run(lazy(async () => (await import("./top/top.js")).top)));
   program

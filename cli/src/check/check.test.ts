@@ -145,7 +145,7 @@ describe("rheactl check", () => {
     assert.match(err, /could not be read at the end/);
   });
 
-  it("is undecided when the search is given up before it has shown a lie", async () => {
+  it("is undecided when the search is given up before it has found a violation", async () => {
     store.serve = ({ name }, apply) => (name === "get" && store.calls % 500 > 450 ? undefined : apply());
     const { verdict, reason } = await rounds({ maxStepsPerKey: 1 });
     assert.equal(verdict, "undecided");
@@ -166,7 +166,7 @@ describe("rheactl check", () => {
     assert.ok(store.calls < 100);
   });
 
-  it("judges what it has and removes its keys on Ctrl-C", async () => {
+  it("checks what it has and removes its keys on Ctrl-C", async () => {
     const keyboard = new Keyboard();
     store.serve = (_, apply) => {
       if (store.calls === 500) keyboard.interrupt();

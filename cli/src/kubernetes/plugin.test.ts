@@ -217,7 +217,7 @@ describe("kubectl rhea", () => {
     assert.equal((await plugin(["ctl", "demo", "stores"])).code, 4);
   });
 
-  it("shows conditions with their age, members, stores and what is held back", async () => {
+  it("shows conditions with their age, members, stores and what is blocked", async () => {
     const { code, out } = await plugin(["status", "demo"]);
     assert.equal(code, 0);
     for (const part of [

@@ -68,7 +68,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
   const scope = options.watchNamespaces.length === 0 ? "all namespaces" : options.watchNamespaces.join(", ");
   process.stdout.write(`rhea-operator ready: health ${health.address}, watches ${scope} at ${endpoint.server}\n`);
   const reason = await shutdown;
-  logger.log("info", "stops", { reason });
+  logger.log("info", "stopping", { reason });
   await operator.close();
   await health.close();
   client.close();

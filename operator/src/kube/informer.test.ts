@@ -113,7 +113,7 @@ describe("informer", () => {
       (): [number, string] => [200, line("ERROR", { kind: "Status", code: 410, reason: "Expired" })],
     ],
   ] as const) {
-    it(`lists anew at once after ${name}, and tells what vanished or was made again`, async () => {
+    it(`relists at once after ${name}, and tells what vanished or was made again`, async () => {
       lists("10", configMap("a", "1"), configMap("b", "2"), configMap("c", "3"));
       watches("10").reply(reply);
       lists("50", configMap("b", "2"), configMap("c", "40", "another"));
@@ -190,7 +190,7 @@ describe("informer", () => {
     assert.equal(informer.store.size, 2);
   });
 
-  describe("against a server with its own mind", () => {
+  describe("against a misbehaving server", () => {
     let watchers: { readonly from: string; readonly response: ServerResponse }[] = [];
     let listed = 0;
     let onWatch: (response: ServerResponse) => void = () => undefined;
@@ -215,7 +215,7 @@ describe("informer", () => {
       onWatch = () => undefined;
     });
 
-    it("cuts a silent watch and lists anew, so that what it missed is not replayed; a bookmark is a sign of life", async () => {
+    it("restarts an idle watch and relists, so that what it missed is not replayed; a bookmark counts as activity", async () => {
       start(address());
       await until(() => watchers.length === 1 && time.delays.includes(180_000), "the watch");
       await time.advance(179_999);
@@ -243,7 +243,7 @@ describe("informer", () => {
       assert.equal(watchers[1]!.from, "101");
     });
 
-    it("does not hurry when watches are closed at once, and lists anew after three", async () => {
+    it("does not hurry when watches are closed at once, and relists after three", async () => {
       onWatch = (response) => response.end();
       start(address());
       await until(() => informer.counters.failures === 1, "the first failure");
@@ -273,7 +273,7 @@ describe("informer", () => {
       assert.equal(informer.counters.failures, 0);
     });
 
-    it("lists anew on demand, whatever the watch does", async () => {
+    it("relists on demand, whatever the watch does", async () => {
       start(address());
       await until(() => watchers.length === 1, "the watch");
       await informer.relist();

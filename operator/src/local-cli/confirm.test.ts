@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { confirm } from "./confirm.js";
 
-describe("question", () => {
+describe("confirm", () => {
   const answers: readonly (readonly [name: string, typed: string, agreed: boolean])[] = [
     ["y", "y\n", true],
     ["Yes with spaces", " Yes \n", true],

@@ -43,13 +43,13 @@ describe("PD members", () => {
     assert.deepEqual(actionsOf(pds([{}, leads], [{}, {}], [{}, {}]), three), []);
   });
 
-  it("are not deleted on the word of a first member that has begun anew on an emptied volume", () => {
+  it("are not deleted on the view of a first member that was reinitialized on an emptied volume", () => {
     const seen = pds([{}, leads], [{ process: KILLED }], [{}]);
     const empty = view({ members: [pdMember(0, leads)], isBootstrapped: false, stores: [], regions: [] });
     assert.deepEqual(actionsOf({ ...seen, view: empty }, three), ["start demo-pd-1"]);
   });
 
-  it("are not taken out on the word of one that is being restarted", () => {
+  it("are not taken out on the view of one that is being restarted", () => {
     const restarted = { kind: "running", sinceMs: NOW - 1_000, isReady: false } as const;
     const beside = (process: PdRecord["process"]) => pds([{}, leads], [{ process: DISK_LOST }, {}], [{ process }, {}]);
     assert.deepEqual(actionsOf(beside(restarted), three), []);
@@ -91,7 +91,7 @@ describe("PD members", () => {
     });
   }
 
-  it("are not given up by the clocks of Kubernetes alone: PD's leader must have missed them for as long", () => {
+  it("are not declared dead by the clocks of Kubernetes alone: PD's leader must have missed them for as long", () => {
     const isReplaced = (silentMs: number) => {
       const seen = pds([{}, leads], [{ host: LOST_HOST(NOW - 600_000) }, { isHealthy: false, silentMs }], [{}, {}]);
       return actionsOf(seen, three).includes("take demo-pd-1 out of pd");
@@ -167,7 +167,7 @@ describe("PD members", () => {
     assert.deepEqual(actionsOf(at(stopped), suspended), ["stop demo-pd-0"]);
   });
 
-  it("begin anew when nothing is left of any of them, and what is left otherwise is a person's to decide", () => {
+  it("are reinitialized when nothing is left of any of them, and what is left otherwise is a person's to decide", () => {
     const gone = { process: { kind: "stopped" }, directory: "missing" } as const;
     const lost = (...parts: Partial<PdRecord>[]) => ({
       ...pds(...parts.map((one) => [one] as const)),

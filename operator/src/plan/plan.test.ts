@@ -350,7 +350,7 @@ describe("status of a plan", () => {
     );
   });
 
-  it("is the same at the next look while nothing changes, settled or blocked", () => {
+  it("is the same at the next reconcile while nothing changes, settled or blocked", () => {
     const later = (seen: Observed, ms: number): Observed => ({
       ...seen,
       view: seen.view && {

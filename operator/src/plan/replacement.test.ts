@@ -45,7 +45,7 @@ describe("plan of replacement", () => {
     assert.deepEqual(seenWith(true), ["remove demo-store-3 from the cluster"]);
   });
 
-  it("deletes a tombstone's data only by a view from after its end: on a wiped volume it may have registered anew", () => {
+  it("deletes a tombstone's data only by a view from after its end: on a wiped volume it may have registered again", () => {
     const stores = [record(0), record(1), record(2), record(3, { process: { kind: "stopped" } })];
     const known = [pdStore(0), pdStore(1), pdStore(2), pdStore(3, { state: "tombstone", regionCount: 0 })];
     const seenAt = (ageMs: number) =>

@@ -204,7 +204,7 @@ describe("rollout over PD", () => {
     assert.deepEqual(actionsOf(pds([YOUNG, YOUNG, YOUNG], 1), three), ["move leaders off demo-store-0"]);
   });
 
-  it("does not take PD's word for a member that has only just restarted: it may be about the run before", () => {
+  it("does not trust the health that PD reports for a member that has only just restarted: it may be about the run before", () => {
     const restarted = { kind: "running", sinceMs: NOW - 2_000 } as const;
     assert.deepEqual(actionsOf(pds([OLD, restarted, OLD], 0), three), []);
     assert.deepEqual(actionsOf(pds([OLD, { ...YOUNG, isReady: false }, OLD], 0), three), []);

@@ -214,7 +214,7 @@ describe("plan of scaling", () => {
     assert.match(blockedOf(at({ isMadeEmpty: false })), /demo-store-3: .* it may hold data: let it start, or delete/);
   });
 
-  it("ends the deletion of a store that never registered, rather than begin it anew, when its volume goes after its pod", () => {
+  it("ends the deletion of a store that never registered, rather than recreate it, when its volume goes after its pod", () => {
     for (const directory of ["terminating", "missing"] as const) {
       const left = record(3, { initialised: false, process: { kind: "stopped" }, directory });
       const seen = observed({ stores: [record(0), record(1), record(2), left] });
@@ -223,7 +223,7 @@ describe("plan of scaling", () => {
     }
   });
 
-  it("starts no store anew that is half deleted and not wanted, while another goes first or a dead one is waited for", () => {
+  it("starts no store again that is half deleted and not wanted, while another goes first or a dead one is waited for", () => {
     const bare = record(5, { initialised: false, process: { kind: "stopped" }, directory: "missing" });
     const process = { kind: "pending", sinceMs: NOW - 9_000, cause: "unschedulable", why: "no node" } as const;
     const pending = record(4, { initialised: false, process });

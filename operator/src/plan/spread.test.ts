@@ -15,7 +15,7 @@ const UNSCHEDULABLE: ProcessState = { ...PENDING, cause: "unschedulable" };
 const tried = (agoMs: number, count = 1) => ({ ordinal: 4, startedMs: NOW - agoMs, count });
 
 /** Store 3 replaced store 2 beside store 0, and host c came back after that. `added` has registered unless it is pending. */
-function crowded(change: Partial<Observed> = {}, ...added: StoreRecord[]): Observed {
+function colocated(change: Partial<Observed> = {}, ...added: StoreRecord[]): Observed {
   const known = added
     .filter(({ initialised }) => initialised)
     .map(({ ordinal }) => pdStore(ordinal, { regionCount: 0 }));
@@ -30,39 +30,43 @@ function crowded(change: Partial<Observed> = {}, ...added: StoreRecord[]): Obser
 
 describe("two stores on one host", () => {
   it("get one more store when a host comes back, and one of them is drained once that serves", () => {
-    assert.deepEqual(actionsOf(crowded()), ["add demo-store-4"]);
+    assert.deepEqual(actionsOf(colocated()), ["add demo-store-4"]);
     assert.match(
-      plan(crowded(), wanted(), NOW).actions[0]!.reason,
+      plan(colocated(), wanted(), NOW).actions[0]!.reason,
       /store-0 and demo-store-3 share host a, and c has none/,
     );
     const coming = on(4, "c", { createdMs: NOW - 5_000, initialised: false, process: PENDING });
-    assert.deepEqual(actionsOf(crowded({}, coming)), []);
-    assert.deepEqual(actionsOf(crowded({}, on(4, "c", { createdMs: NOW - 9_000 }))), ["drain demo-store-3"]);
+    assert.deepEqual(actionsOf(colocated({}, coming)), []);
+    assert.deepEqual(actionsOf(colocated({}, on(4, "c", { createdMs: NOW - 9_000 }))), ["drain demo-store-3"]);
   });
 
   it("keep their data where the new store does not start or lands beside another, and it is not retried at once", () => {
     const stuck = on(4, "c", { createdMs: NOW - 601_000, initialised: false, process: PENDING });
-    assert.deepEqual(actionsOf(crowded({}, stuck)), ["delete the data of demo-store-4"]);
-    assert.deepEqual(actionsOf(crowded({}, on(4, "b", { createdMs: NOW - 9_000 }))), ["drain demo-store-4"]);
-    assert.deepEqual(actionsOf(crowded({ nextOrdinal: 5, spread: tried(610_000) })), []);
+    assert.deepEqual(actionsOf(colocated({}, stuck)), ["delete the data of demo-store-4"]);
+    assert.deepEqual(actionsOf(colocated({}, on(4, "b", { createdMs: NOW - 9_000 }))), ["drain demo-store-4"]);
+    assert.deepEqual(actionsOf(colocated({ nextOrdinal: 5, spread: tried(610_000) })), []);
   });
 
   it("are tried once for each host that came back", () => {
     const again = { schedulableHosts: [open("a"), open("b"), open("c", 700_000), open("d", 310_000)], nextOrdinal: 5 };
-    assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(400_000) })), ["add demo-store-5"]);
-    assert.deepEqual(actionsOf(crowded({ ...again, spread: tried(200_000) })), []);
+    assert.deepEqual(actionsOf(colocated({ ...again, spread: tried(400_000) })), ["add demo-store-5"]);
+    assert.deepEqual(actionsOf(colocated({ ...again, spread: tried(200_000) })), []);
   });
 
   it("stay while the empty host is new, and are separated even if it was there when they were placed", () => {
     const withHost = (readyForMs: number) =>
-      crowded({ schedulableHosts: [open("a"), open("b"), open("c", readyForMs)] });
+      colocated({ schedulableHosts: [open("a"), open("b"), open("c", readyForMs)] });
     assert.deepEqual(actionsOf(withHost(200_000)), []);
     assert.deepEqual(actionsOf(withHost(950_000)), ["add demo-store-4"]);
   });
 
   it("are retried with backoff, which ends with a success", () => {
     const after = (agoMs: number, count: number) =>
-      plan(crowded({ schedulableHosts: [open("c", 1e9)], nextOrdinal: 5, spread: tried(agoMs, count) }), wanted(), NOW);
+      plan(
+        colocated({ schedulableHosts: [open("c", 1e9)], nextOrdinal: 5, spread: tried(agoMs, count) }),
+        wanted(),
+        NOW,
+      );
     for (const [count, minutes] of [
       [1, 15],
       [2, 60],
@@ -72,15 +76,15 @@ describe("two stores on one host", () => {
       assert.deepEqual(after(minutes * 60_000, count).spread, { ordinal: 5, startedMs: NOW, count: count + 1 });
     }
     assert.equal(
-      plan(crowded({ spread: tried(9_000) }, on(4, "c")), wanted({ storeReplicas: 4 }), NOW).spread,
+      plan(colocated({ spread: tried(9_000) }, on(4, "c")), wanted({ storeReplicas: 4 }), NOW).spread,
       undefined,
     );
-    assert.equal(plan(crowded(), wanted({ mode: "Plan" }), NOW).spread, undefined);
+    assert.equal(plan(colocated(), wanted({ mode: "Plan" }), NOW).spread, undefined);
   });
 
   it("lose the extra store if a quota or the scheduler refuses its pod, even if more stores are wanted by then", () => {
     for (const process of [{ kind: "stopped" } as const, UNSCHEDULABLE]) {
-      const seen = crowded(
+      const seen = colocated(
         { spread: tried(121_000) },
         record(4, { createdMs: NOW - 121_000, initialised: false, process }),
       );
@@ -94,15 +98,15 @@ describe("two stores on one host", () => {
     const desired = wanted({
       autoscale: resolveCluster({ metadata: { name: "demo" }, spec: { stores } }, 1).autoscale!,
     });
-    assert.deepEqual(actionsOf(crowded(), desired), ["add demo-store-4"]);
-    const autoscale = plan(crowded(), desired, NOW).autoscale!;
-    assert.deepEqual(actionsOf(crowded({ autoscale }, on(4, "c")), desired), ["drain demo-store-3"]);
+    assert.deepEqual(actionsOf(colocated(), desired), ["add demo-store-4"]);
+    const autoscale = plan(colocated(), desired, NOW).autoscale!;
+    assert.deepEqual(actionsOf(colocated({ autoscale }, on(4, "c")), desired), ["drain demo-store-3"]);
   });
 
   it("get one more store also where the isolation level keeps a dead one from being replaced", () => {
     const labelled = (ordinal: number, name: string) => pdStore(ordinal, { labels: { host: name } });
     const short = region(5, [0, 1, 2], { isFullyReplicated: false, isolationProblem: "too few hosts" });
-    const stuck = crowded({
+    const stuck = colocated({
       stores: [on(0, "a"), on(1, "b"), on(2, "gone", { process: DISK_LOST }), on(3, "a")],
       view: view({
         config: { ...view().config, isolationLevel: "host" },
@@ -114,9 +118,12 @@ describe("two stores on one host", () => {
   });
 
   it("stay while a region is short, and where the spec does not spread over hosts", () => {
-    const short = { ...crowded().view!, regions: [region(5, [0, 1, 3], { isFullyReplicated: false })] };
-    assert.deepEqual(actionsOf(crowded({ view: short })), []);
-    assert.deepEqual(actionsOf(crowded(), wanted({ storePod: { ...wanted().storePod, topologyKeys: ["zone"] } })), []);
+    const short = { ...colocated().view!, regions: [region(5, [0, 1, 3], { isFullyReplicated: false })] };
+    assert.deepEqual(actionsOf(colocated({ view: short })), []);
+    assert.deepEqual(
+      actionsOf(colocated(), wanted({ storePod: { ...wanted().storePod, topologyKeys: ["zone"] } })),
+      [],
+    );
   });
 });
 

@@ -70,7 +70,7 @@ describe("event recorder", () => {
     );
   });
 
-  it("begins anew after six quiet minutes, and for another note", async () => {
+  it("starts a new series after six idle minutes, and for another note", async () => {
     recorder.record(event("one"));
     recorder.record(event("two"));
     await time.advance(361_000);

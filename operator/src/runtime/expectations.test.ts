@@ -83,7 +83,7 @@ describe("expectations", () => {
     assert.equal(kind(), "waiting");
   });
 
-  it("lists anew once after ten seconds, and a list that began after the write settles it", async () => {
+  it("relists once after ten seconds, and a list that began after the write settles it", async () => {
     write("100");
     await time.advance(9_999);
     assert.equal(kind(), "waiting");
@@ -97,7 +97,7 @@ describe("expectations", () => {
     assert.equal(kind(), "satisfied");
   });
 
-  it("keeps a write that came while it listed anew, and lists again when that failed", async () => {
+  it("keeps a write that came while it relisted, and lists again when that failed", async () => {
     write("100");
     await time.advance(10_000);
     assert.equal(kind(), "waiting");

@@ -52,7 +52,7 @@ describe("leader election", () => {
     assert.deepEqual(time.delays, [], "no timer is left");
   });
 
-  it("elects one, which renews every two seconds; the other only looks", async () => {
+  it("elects one, which renews every two seconds; the other only polls", async () => {
     const a = candidate("a");
     const b = candidate("b");
     a.election.start();

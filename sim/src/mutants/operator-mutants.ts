@@ -20,7 +20,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     file: PD_VIEW,
     find: "replicas: info.config?.replicas ?? 0",
     replace: "replicas: 1",
-    breaks: "a setting of PD is misread, and set again at every look",
+    breaks: "a setting of PD is misread, and set again in every reconcile",
     flavour: "chaos",
     caughtWithin: 2,
   },

@@ -22,7 +22,7 @@ const claimOf = (fixture: Fixture, isOwned: boolean) =>
   buildVolumeClaim(fixture.objects().identity, "store", "demo-store-0", "data", { size: "1Gi" }, isOwned);
 
 describe("the id of a cluster on Kubernetes", () => {
-  it("is another one for each cluster of a name, and the same at every look", () => {
+  it("is another one for each cluster of a name, and the same at every reconcile", () => {
     const fixture = makeFixture();
     const first = idOf(fixture);
     assert.ok(Number.isSafeInteger(first) && first > 1);

@@ -21,16 +21,16 @@ describe("events of broken replicas", () => {
     const events = {
       record: ({ reason, note }: { reason: string; note: string }) => void notes.push(`${reason} ${note}`),
     };
-    const pass = {
+    const context = {
       deps: { events, logger: silentLogger },
       objects: makeFixture().objects(),
       memory: new ReconcilerState("uid"),
     };
-    const look = (...operations: PdOperation[]) => recordRepairEvents(pass, operations);
+    const record = (...operations: PdOperation[]) => recordRepairEvents(context, operations);
     const done = { isRunning: false, succeeded: true };
-    look(repair(1), repair(2, { kind: "balance-region" }), repair(3, { ...done, finishedMsAgo: 300_000 }));
-    look(repair(1, { ...done, finishedMsAgo: 2_000 }), repair(4));
-    look(repair(1, { ...done, finishedMsAgo: 4_000 }), repair(4));
+    record(repair(1), repair(2, { kind: "balance-region" }), repair(3, { ...done, finishedMsAgo: 300_000 }));
+    record(repair(1, { ...done, finishedMsAgo: 2_000 }), repair(4));
+    record(repair(1, { ...done, finishedMsAgo: 4_000 }), repair(4));
     assert.deepEqual(notes, [
       "ReplicaBroken region 5 has peer 1 broken: quarantined",
       "ReplicaBroken region 5 has peer 4 broken: quarantined",

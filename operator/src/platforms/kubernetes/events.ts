@@ -44,7 +44,7 @@ export function recordBlockedEvents(context: EventContext, blocked: readonly Blo
     held.set(shape, { sinceMs, isRecorded: isRecorded || isDue });
     if (!isDue) continue;
     const note = `${object}: ${reason}`;
-    deps.logger.log("info", "held back", { cluster: objects.key, what: note });
+    deps.logger.log("info", "blocked", { cluster: objects.key, what: note });
     record(context, { type: "Warning", reason: "Blocked", action: "Plan", note });
   }
   memory.held = held;

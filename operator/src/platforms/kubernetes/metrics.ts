@@ -33,8 +33,8 @@ export function createPlatformMetrics(registry: Registry) {
     isReady: gauge("rhea_cluster_ready", "1 if the Ready condition is true"),
     isBlocked: gauge("rhea_cluster_blocked", "Actions that are blocked"),
     regions: gauge("rhea_cluster_regions", "Regions"),
-    short: gauge("rhea_cluster_regions_under_replicated", "Under-replicated regions"),
-    dead: gauge("rhea_cluster_regions_no_quorum", "Regions without a quorum"),
+    underReplicated: gauge("rhea_cluster_regions_under_replicated", "Under-replicated regions"),
+    noQuorum: gauge("rhea_cluster_regions_no_quorum", "Regions without a quorum"),
     pdUnreachable: gauge(
       "rhea_cluster_pd_unreachable",
       "1 if the cluster's own PD should be running and no leader answers the operator",
@@ -65,8 +65,8 @@ export function createPlatformMetrics(registry: Registry) {
       gauges.isBlocked.set(labels, status.blocked?.length ?? 0);
       if (status.regions !== undefined) {
         gauges.regions.set(labels, status.regions.total);
-        gauges.short.set(labels, status.regions.underReplicated);
-        gauges.dead.set(labels, status.regions.noQuorum);
+        gauges.underReplicated.set(labels, status.regions.underReplicated);
+        gauges.noQuorum.set(labels, status.regions.noQuorum);
       }
       const { caExpiresMs, nextExpiryMs } = expiries ?? {};
       if (caExpiresMs !== undefined) gauges.ca.set(labels, (caExpiresMs - wallMs) / 1000);

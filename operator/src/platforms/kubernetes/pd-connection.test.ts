@@ -58,7 +58,7 @@ function makePd(ready: readonly boolean[] = [true]) {
 
 const unavailable = (message: string) => new RheaError("UNAVAILABLE", message);
 
-describe("PD's last answer", () => {
+describe("the cached view of PD", () => {
   it("is used again for a moment, but not once a pod has gone: that may have registered before its end", async () => {
     const pd = makePd();
     assert.deepEqual([await pd.ageWith(["a"]), await pd.ageWith(["a"]), await pd.ageWith([])], [0, 100, 0]);
@@ -71,7 +71,7 @@ describe("PD's last answer", () => {
   });
 });
 
-describe("what keeps PD from answering", () => {
+describe("the error of polling PD", () => {
   it("is told as code and words in one line, of which the time that ran out is none, and goes with an answer", async () => {
     const pd = makePd();
     const cause = unavailable("demo-pd-0:7400: no connection:\n  ECONNREFUSED");

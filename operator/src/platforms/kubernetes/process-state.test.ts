@@ -32,7 +32,7 @@ function podOf({ container, phase = "Pending", conditions = [], metadata }: Give
   };
 }
 
-function look(given: Given | undefined) {
+function observe(given: Given | undefined) {
   const atMs = given?.atMs ?? NOW;
   return processState({
     pod: given && podOf(given),
@@ -58,11 +58,11 @@ const READY = [{ type: "Ready", status: "True" }];
 
 describe("state of a process by its pod", () => {
   it("is stopped without a pod", () => {
-    assert.deepEqual(look(undefined), { kind: "stopped" });
+    assert.deepEqual(observe(undefined), { kind: "stopped" });
   });
 
-  it("runs since the kubelet says so, when this is the first look", () => {
-    assert.deepEqual(look({ phase: "Running", container: running(40), conditions: READY }), {
+  it("runs since the kubelet says so, when this is the first reconcile", () => {
+    assert.deepEqual(observe({ phase: "Running", container: running(40), conditions: READY }), {
       kind: "running",
       sinceMs: NOW - 40_000,
       isReady: true,
@@ -70,61 +70,64 @@ describe("state of a process by its pod", () => {
   });
 
   it("has not started in the future, whatever the node's clock says", () => {
-    assert.deepEqual(look({ phase: "Running", container: running(-500) }), {
+    assert.deepEqual(observe({ phase: "Running", container: running(-500) }), {
       kind: "running",
       sinceMs: NOW,
       isReady: false,
     });
   });
 
-  it("keeps the start of a run over looks", () => {
+  it("keeps the start of a run across reconciles", () => {
     const runs = new Map<string, ContainerRun>();
-    look({ phase: "Running", container: running(5), runs });
-    const later = look({ phase: "Running", container: running(5), runs, atMs: NOW + 60_000 });
+    observe({ phase: "Running", container: running(5), runs });
+    const later = observe({ phase: "Running", container: running(5), runs, atMs: NOW + 60_000 });
     assert.equal(later.kind === "running" && later.sinceMs, NOW - 5_000);
   });
 
   it("is stopping from the moment of the deletion, not from the end of its grace", () => {
     const metadata = { deletionTimestamp: ago(-20), deletionGracePeriodSeconds: 30 };
-    const state = look({ phase: "Running", container: running(100), metadata });
+    const state = observe({ phase: "Running", container: running(100), metadata });
     assert.ok(state.kind === "stopping" && state.sinceMs <= NOW && state.sinceMs >= NOW - 30_000);
   });
 
   it("is stopping when it belongs to an earlier cluster of the same name", () => {
     const owner = { apiVersion: "rheakv.io/v1alpha1", kind: "RheaCluster", name: "demo", uid: "cluster-0" };
     assert.equal(
-      look({ phase: "Running", container: running(9), metadata: { ownerReferences: [owner] } }).kind,
+      observe({ phase: "Running", container: running(9), metadata: { ownerReferences: [owner] } }).kind,
       "stopping",
     );
   });
 
   it("tells code and signal of an end, and that the kubelet starts it again", () => {
     const state = waiting("CrashLoopBackOff");
-    assert.deepEqual(look({ phase: "Running", container: { state, lastState: terminated(7, 10), restartCount: 3 } }), {
-      kind: "exited",
-      code: 7,
-      signal: null,
-      atMs: NOW - 10_000,
-      failures: 3,
-      failingSinceMs: NOW - 10_000,
-      restartsByItself: true,
-    });
-    const killed = look({ phase: "Running", container: { state: terminated(137, 1) } });
+    assert.deepEqual(
+      observe({ phase: "Running", container: { state, lastState: terminated(7, 10), restartCount: 3 } }),
+      {
+        kind: "exited",
+        code: 7,
+        signal: null,
+        atMs: NOW - 10_000,
+        failures: 3,
+        failingSinceMs: NOW - 10_000,
+        restartsByItself: true,
+      },
+    );
+    const killed = observe({ phase: "Running", container: { state: terminated(137, 1) } });
     assert.ok(killed.kind === "exited" && killed.signal === "SIGKILL" && killed.code === null);
   });
 
   it("remembers since when it fails, until a run has lasted", () => {
     const runs = new Map<string, ContainerRun>();
     const crash: Container = { state: waiting("CrashLoopBackOff"), lastState: terminated(1, 0), restartCount: 1 };
-    look({ phase: "Running", container: crash, runs });
-    const again = look({ phase: "Running", container: running(-10, 1), runs, atMs: NOW + 10_000 });
+    observe({ phase: "Running", container: crash, runs });
+    const again = observe({ phase: "Running", container: running(-10, 1), runs, atMs: NOW + 10_000 });
     assert.equal(again.kind === "running" && again.failingSinceMs, NOW);
-    const lasting = look({ phase: "Running", container: running(-10, 1), runs, atMs: NOW + 60_000 });
+    const lasting = observe({ phase: "Running", container: running(-10, 1), runs, atMs: NOW + 60_000 });
     assert.equal(lasting.kind === "running" && lasting.failingSinceMs, undefined);
   });
 
   it("has ended for good when the pod has failed: nobody starts it again", () => {
-    const state = look({ phase: "Failed", outdated: "image a -> b" });
+    const state = observe({ phase: "Failed", outdated: "image a -> b" });
     assert.ok(state.kind === "exited" && state.restartsByItself === undefined && state.outdated === "image a -> b");
   });
 
@@ -181,7 +184,7 @@ describe("state of a process by its pod", () => {
   ];
   for (const { name, given, cause, why } of pending) {
     it(`is pending: ${name}`, () => {
-      const state = look(given);
+      const state = observe(given);
       assert.ok(state.kind === "pending", state.kind);
       assert.equal(state.cause, cause);
       assert.match(state.why, why);
@@ -191,6 +194,6 @@ describe("state of a process by its pod", () => {
 
   it("is pending and not exited while a new image of a pod that ran before cannot be pulled", () => {
     const container = { state: waiting("ErrImagePull"), lastState: terminated(0, 30), restartCount: 1 };
-    assert.equal(look({ phase: "Running", container }).kind, "pending");
+    assert.equal(observe({ phase: "Running", container }).kind, "pending");
   });
 });

@@ -79,11 +79,11 @@ export async function reconcileCluster(
   if (detectDeletedPods(objects, memory)) return { requeueAfterMs: 0 };
   const observed = { ...observe(deps, objects, memory, view, times), ...observeSharedPd(deps, objects) };
   deps.metrics?.showPd(objects.identity, observed, objects.desired.suspend);
-  const decided = plan(observed, objects.desired, times.nowMs);
-  if (decided.mode === "Reconcile" && (await relabelUncachedClaims(deps, objects, observed, writer)))
+  const planned = plan(observed, objects.desired, times.nowMs);
+  if (planned.mode === "Reconcile" && (await relabelUncachedClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
-  if (await isSuspendOutdated(deps, objects, decided, object)) return { requeueAfterMs: BUSY_MS };
-  const context: ReconcileContext = { deps, memory, times, objects, observed, plan: decided, writer };
+  if (await isSuspendOutdated(deps, objects, planned, object)) return { requeueAfterMs: BUSY_MS };
+  const context: ReconcileContext = { deps, memory, times, objects, observed, plan: planned, writer };
   let outcome: Outcome;
   let backup: BackupOutcome;
   try {
@@ -101,7 +101,7 @@ export async function reconcileCluster(
     backup,
   );
   const isSettled =
-    decided.actions.length === 0 && outcome.failures === 0 && (isReady(decided.status) || isIdle(context));
+    planned.actions.length === 0 && outcome.failures === 0 && (isReady(planned.status) || isIdle(context));
   return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
 }
 
@@ -161,12 +161,12 @@ interface Outcome {
 }
 
 async function act(context: ReconcileContext): Promise<Outcome> {
-  const { deps, memory, objects, observed, plan: decided } = context;
+  const { deps, memory, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
   const { state, blocked } = await keepCertificates(syncContext);
   // The Plan and Paused modes write only the status from here on.
-  if (decided.mode !== "Reconcile")
-    return { failures: 0, blocked: [...decided.blocked, ...blocked], certificates: state };
+  if (planned.mode !== "Reconcile")
+    return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };
   const { unpersisted, others } = await syncOwnedObjects(syncContext);
   const pd = () => {
     memory.isViewOutdated = true;
@@ -175,17 +175,17 @@ async function act(context: ReconcileContext): Promise<Outcome> {
   const unlabelled = await syncLabels(observed, pd, deps.logger);
   const actions =
     unpersisted.length === 0
-      ? decided.actions
-      : decided.actions.filter((action) => !needsPersistedState(action, observed));
+      ? planned.actions
+      : planned.actions.filter((action) => !needsPersistedState(action, observed));
   const discarded = await discardUnboundClaims(syncContext);
   const possible = actions.filter((action) => !starts(action) || !discarded.names.includes(objectOf(action)));
   const failed = [...discarded.refused, ...(await executeAll({ ...context, pd }, possible))];
-  const isPdAnswering = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
+  const isPdReachable = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
   const hasGuestsWaiting =
-    isPdAnswering && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));
+    isPdReachable && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));
   return {
     failures: failed.length + Number(hasGuestsWaiting),
-    blocked: [...decided.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed],
+    blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed],
     certificates: state,
   };
 }
@@ -195,11 +195,11 @@ async function syncOwnedObjects({
   deps: { caches },
   objects,
   observed,
-  plan: decided,
+  plan: planned,
   writer,
 }: ReconcileContext): Promise<Refused> {
   const services = await syncServices(caches, objects, observed, writer);
-  const policies = await syncObjects(caches, objects, decided, writer);
+  const policies = await syncObjects(caches, objects, planned, writer);
   const members = await syncMembers(caches, objects, observed, writer);
   const unpersisted = [...services, ...members.unpersisted].map((refused) => ({
     ...refused,
@@ -220,17 +220,17 @@ async function executeAll(
   const failed: Blocked[] = [];
   const failures = new Map<string, string>();
   const done: Action[] = [];
-  let isPdSilent = false;
+  let isPdUnreachable = false;
   for (const action of [...actions.filter(starts), ...actions.filter((other) => !starts(other))]) {
     if (!isCurrent(context)) break; // the observation is stale or the spec has changed
-    if (isPdSilent && isPdAction(action)) continue;
+    if (isPdUnreachable && isPdAction(action)) continue;
     try {
       await execute(context, action);
       done.push(action);
     } catch (thrown) {
       const { code, message } = RheaError.from(thrown);
       if (abortsReconcile(thrown)) throw thrown;
-      isPdSilent ||= isPdAction(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
+      isPdUnreachable ||= isPdAction(action) && (code === "DEADLINE_EXCEEDED" || code === "UNAVAILABLE");
       const what = describeStep(action);
       failures.set(what, message);
       failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}` });
@@ -268,10 +268,10 @@ async function writeStatus(
   certificates: Outcome["certificates"],
   backup: BackupOutcome,
 ): Promise<void> {
-  const { deps, memory, objects, observed, plan: decided, writer } = context;
+  const { deps, memory, objects, observed, plan: planned, writer } = context;
   const times = takeTime(deps.clock);
   const { name, namespace } = objects.identity;
-  for (const store of decided.status.stores) {
+  for (const store of planned.status.stores) {
     const record = objects.records.get(store.name);
     const status = storeStatus(store, observed);
     const id = `store ${store.name} ${record?.metadata?.uid ?? ""}`;
@@ -282,7 +282,7 @@ async function writeStatus(
   const status = clusterStatus({
     objects,
     observed,
-    plan: withBackupConditions(decided, backup.conditions),
+    plan: withBackupConditions(planned, backup.conditions),
     blocked,
     certificates,
     times,
@@ -291,7 +291,7 @@ async function writeStatus(
   recordBlockedEvents(context, blocked, times.nowMs);
   recordRepairEvents(context, observed.view?.operations ?? []);
   deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
-  deps.metrics?.showColocation(objects.identity, decided.colocation);
+  deps.metrics?.showColocation(objects.identity, planned.colocation);
   if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;
   await writer.applyStatus(CLUSTERS, { metadata: { name, namespace }, status });
   rememberWrite(memory, "cluster", status, times.nowMs);

@@ -71,8 +71,8 @@ describe("records of stores", () => {
   });
 
   it("leave other clusters and strangers out", () => {
-    const stranger = { metadata: metadataOf("demo-store-1", { namespace: "other" }) };
-    assert.deepEqual(storeRecords(sourcesOf({ record: rheaStore("demo2", 0), pod: stranger })), []);
+    const foreign = { metadata: metadataOf("demo-store-1", { namespace: "other" }) };
+    assert.deepEqual(storeRecords(sourcesOf({ record: rheaStore("demo2", 0), pod: foreign })), []);
   });
 
   it("take any proof that a store has served", () => {

@@ -17,8 +17,12 @@ describe("nodes that may get a store", () => {
       ...[node("plain"), node("tolerated", taints("ours")), node("tainted", taints("theirs"))],
       ...[node("cordoned", { unschedulable: true }), node("lost", {}, "Unknown"), node("other", {}, "True", "web")],
     ];
-    const demand = { ...wanted().storePod, nodeSelector: { pool: "kv" }, tolerations: [{ key: "ours", value: "x" }] };
-    const found = schedulableHosts(nodes, demand, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
+    const desiredPod = {
+      ...wanted().storePod,
+      nodeSelector: { pool: "kv" },
+      tolerations: [{ key: "ours", value: "x" }],
+    };
+    const found = schedulableHosts(nodes, desiredPod, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
     assert.deepEqual(
       found.map(({ host, readySinceMs }) => `${host.name} ${readySinceMs}`),
       ["plain 1000", "tolerated 1000"],

@@ -81,7 +81,7 @@ describe("status of a cluster", () => {
     assert.equal(conditionOf(changed, "Ready")?.lastTransitionTime, "2026-05-01T12:02:00Z");
   });
 
-  it("says since when something is held back, also when its numbers move", () => {
+  it("says since when something is blocked, also when its numbers move", () => {
     const first = statusAt(0, planOf(false, [{ object: "demo-store-1", reason: "3 regions are left" }]));
     const later = statusAt(9, planOf(false, [{ object: "demo-store-1", reason: "2 regions are left" }]), first);
     assert.deepEqual(later.blocked, [
@@ -89,7 +89,7 @@ describe("status of a cluster", () => {
     ]);
   });
 
-  it("counts what the platform could not do as held back", () => {
+  it("counts what the platform could not do as blocked", () => {
     const status = statusAt(0, planOf(true), undefined, [{ object: "demo-ca", reason: "it is damaged" }]);
     assert.equal(conditionOf(status, "Blocked")?.status, "True");
     assert.match(conditionOf(status, "Blocked")?.message ?? "", /demo-ca: it is damaged/);
@@ -122,7 +122,7 @@ describe("status of a cluster", () => {
   });
 });
 
-describe("the status as the plan's memory", () => {
+describe("the status as persisted planner state", () => {
   it("returns the autoscaler's store count, which a replacement must not raise, and the attempt to spread", () => {
     const spread = { ordinal: 4, startedMs: 0, count: 2 };
     const base = planOf(true, [], { wanted: 4, highSinceMs: 0 });

@@ -68,7 +68,7 @@ function makeHost() {
       }),
     guest: () =>
       gatherObjects("ns/orders", fixture.get(CLUSTERS, "orders") ?? assert.fail(), deps.caches, deps.settings),
-    /** One pass; returns what PD was told. */
+    /** One reconcile; returns what PD was told. */
     async sync() {
       await syncGuests(deps, fixture.objects(), memory, () => pd);
       return calls.splice(0);
@@ -129,7 +129,7 @@ describe("a host's guests", () => {
     assert.match(obstacle(), /set a newer spec.image/);
   });
 
-  it("hold back its deletion, and only they", async () => {
+  it("block its deletion, and only they", async () => {
     const host = makeHost();
     const finalizers = async () => {
       await syncSharedPdFinalizer(host.objects(), host.writer);

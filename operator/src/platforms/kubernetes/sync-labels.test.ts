@@ -57,7 +57,7 @@ describe("zones of stores", () => {
     assert.deepEqual((await tell([record(0, inZone("a"))], [pdStore(0)], { ageMs: 6_000 })).reported, []);
   });
 
-  it("say what keeps them from being told, and try no further in this pass", async () => {
+  it("say what keeps them from being told, and try no further in this reconcile", async () => {
     const error = new RheaError("UNAVAILABLE", "broken");
     const records = [record(0, inZone("a")), record(1, inZone("b"))];
     const { reported, blocked } = await tell(records, [pdStore(0), pdStore(1)], { error });

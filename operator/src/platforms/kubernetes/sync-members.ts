@@ -71,7 +71,7 @@ export async function syncMembers(
   return { unpersisted, others };
 }
 
-/** A patch changes the resource version, so the remaining changes wait for the next pass. Returns the refusals. */
+/** A patch changes the resource version, so the remaining changes wait for the next reconcile. Returns the refusals. */
 async function patchFirstAccepted(
   patch: (change: object) => Promise<readonly Blocked[]>,
   changes: readonly (object | undefined)[],

@@ -74,8 +74,8 @@ async function syncAll(fixture: Fixture): Promise<void> {
   await syncObjects(fixture.caches, fixture.objects(), DISRUPTIONS, fixture.writer);
 }
 
-/** Makes one pass over the cluster. Returns the status that it wrote, if any. */
-async function pass(
+/** Makes one reconcile over the cluster. Returns the status that it wrote, if any. */
+async function reconcileOnce(
   { caches }: Fixture,
   kube: KubeClient,
   monotonicMs = () => 0,
@@ -128,7 +128,7 @@ async function makeServing(): Promise<Fixture> {
 }
 
 /** A PD of one member with three stores, which hold one region in full health. */
-function answersOfPd(onEvict: (storeId: number) => void = () => undefined): object {
+function pdResponses(onEvict: (storeId: number) => void = () => undefined): object {
   const storeIds = [1, 2, 3];
   const store = { ...pdStore(0, { regionCount: 1, leaderCount: 0 }), lastHeartbeatMsAgo: 0, connected: true };
   const peers = storeIds.map((storeId) => ({ peerId: storeId, storeId, role: 0 }));
@@ -153,7 +153,7 @@ function answersOfPd(onEvict: (storeId: number) => void = () => undefined): obje
 }
 
 describe("objects that follow from the spec", () => {
-  it("are made once, and a second look writes nothing", async () => {
+  it("are made once, and a second reconcile writes nothing", async () => {
     const fixture = makeFixture();
     await syncAll(fixture);
     assert.deepEqual(fixture.writes.splice(0).sort(), [
@@ -180,7 +180,7 @@ describe("objects that follow from the spec", () => {
 
   it("keep nothing else back where the API server refuses one, and the status says which", async () => {
     const fixture = makeFixture({ tls: { enabled: false } });
-    const status = await pass(fixture, refusing(fixture, "apply", "poddisruptionbudgets"));
+    const status = await reconcileOnce(fixture, refusing(fixture, "apply", "poddisruptionbudgets"));
     assert.ok(fixture.writes.includes("create pods demo-pd-0"), fixture.writes.join("\n"));
     assert.ok(fixture.writes.includes("apply networkpolicies demo"));
     const blocked = status?.blocked?.map(({ object, reason }) => `${object}: ${reason}`);
@@ -194,15 +194,15 @@ describe("objects that follow from the spec", () => {
       nowMs += timeoutMs;
       return Promise.reject(new RheaError("KUBE_API", "failed calling webhook"));
     };
-    await pass(fixture, { ...fixture.kube, apply }, () => nowMs);
+    await reconcileOnce(fixture, { ...fixture.kube, apply }, () => nowMs);
     assert.ok(fixture.writes.includes("create pods demo-pd-0"), fixture.writes.join("\n"));
   });
 
   it("know every ordinal that was given out before a pod may go", async () => {
     const fixture = await makeWithStore({ tls: { enabled: false }, suspend: true });
-    await pass(fixture, refusing(fixture, "apply", "services"));
+    await reconcileOnce(fixture, refusing(fixture, "apply", "services"));
     assert.ok(!fixture.writes.includes("delete pods demo-store-0"));
-    await pass(fixture, fixture.kube);
+    await reconcileOnce(fixture, fixture.kube);
     assert.ok(fixture.writes.includes("delete pods demo-store-0"));
   });
 
@@ -212,7 +212,7 @@ describe("objects that follow from the spec", () => {
       const object = await fixture.kube.find(resource, key);
       return resource.plural === "rheaclusters" ? { ...object, metadata: { generation: 99 } } : object;
     };
-    await pass(fixture, { ...fixture.kube, find } as KubeClient);
+    await reconcileOnce(fixture, { ...fixture.kube, find } as KubeClient);
     assert.ok(!fixture.writes.includes("delete pods demo-store-0"));
   });
 
@@ -229,10 +229,10 @@ describe("objects that follow from the spec", () => {
         spec: { nodeName: "node-1" },
       });
       const evicted: number[] = [];
-      const pd = answersOfPd((storeId) => evicted.push(storeId));
-      await pass(fixture, refusing(fixture, "apply", "services"), () => 100_000, pd);
+      const pd = pdResponses((storeId) => evicted.push(storeId));
+      await reconcileOnce(fixture, refusing(fixture, "apply", "services"), () => 100_000, pd);
       assert.deepEqual(evicted, isCordoned ? [1] : []);
-      await pass(fixture, fixture.kube, () => 100_000, pd);
+      await reconcileOnce(fixture, fixture.kube, () => 100_000, pd);
       assert.deepEqual(evicted, isCordoned ? [1, 1] : [1]);
     }
   });
@@ -258,8 +258,8 @@ describe("a changed podTemplate", () => {
         ? Promise.reject(error)
         : fixture.kube.create(resource, object, options);
     const evicted: number[] = [];
-    const pd = answersOfPd((storeId) => evicted.push(storeId));
-    const reconcile = () => pass(fixture, { ...fixture.kube, create }, () => 100_000, pd);
+    const pd = pdResponses((storeId) => evicted.push(storeId));
+    const reconcile = () => reconcileOnce(fixture, { ...fixture.kube, create }, () => 100_000, pd);
     const status = await reconcile();
     const recreate = async () => {
       await fixture.kube.delete(RESOURCES.pods, { namespace: "ns", name: "demo-store-1" });
@@ -300,7 +300,7 @@ describe("objects of members", () => {
     const fixture = await makeServing();
     const state = () => fixture.get(RESOURCES.pods, "demo-pd-0")?.metadata?.annotations?.["rheakv.io/initial-state"];
     assert.equal(state(), "new");
-    await pass(fixture, fixture.kube, () => 0, answersOfPd());
+    await reconcileOnce(fixture, fixture.kube, () => 0, pdResponses());
     assert.equal(state(), "existing");
   });
 
@@ -323,7 +323,7 @@ describe("objects of members", () => {
     assert.deepEqual(fixture.writes, []);
   });
 
-  it("keep the volumes that they began with when the cluster is made anew with others", async () => {
+  it("keep the volumes that they began with when the cluster is recreated with others", async () => {
     const begun = async (first: Parameters<typeof makeFixture>[0], then: Parameters<typeof makeFixture>[0]) => {
       const [before, after] = [makeFixture(first), makeFixture(then)];
       await run(before, addStore);
@@ -410,7 +410,7 @@ describe("objects of members", () => {
     const claim = fixture.get(CLAIMS, "data-demo-store-0");
     assert.equal(claim?.metadata?.ownerReferences?.[0]?.uid, "cluster-1");
     retained.put(CLAIMS, claim);
-    assert.equal(await pass(retained, retained.kube), undefined, "the volumes come before all else");
+    assert.equal(await reconcileOnce(retained, retained.kube), undefined, "the volumes come before all else");
     assert.deepEqual(retained.writes, ["patch persistentvolumeclaims data-demo-store-0"]);
     const after = retained.get(CLAIMS, "data-demo-store-0");
     assert.deepEqual(after?.metadata?.ownerReferences, []);
@@ -420,7 +420,7 @@ describe("objects of members", () => {
   it("have a cluster that is not Ready while it owns volumes that are to stay", async () => {
     const fixture = await makeServing();
     const isReady = async (kube: KubeClient) => {
-      const status = await pass(fixture, kube, () => 100_000, answersOfPd());
+      const status = await reconcileOnce(fixture, kube, () => 100_000, pdResponses());
       return status?.conditions?.find(({ type }) => type === "Ready")?.status;
     };
     assert.equal(await isReady(fixture.kube), "True");
@@ -452,14 +452,17 @@ describe("objects of members", () => {
     const fixture = makeFixture({ stores: { replicas: 3, storage: { size: "20Gi" } }, tls: { enabled: false } });
     fixture.put(RESOURCES.storageClasses, { metadata: { name: "c" }, provisioner: "x", allowVolumeExpansion: true });
     for (const member of ["demo-store-0", "demo-store-1"]) fixture.put(CLAIMS, claimOfClass(member));
-    await pass(fixture, fixture.kube); // annotations first
-    const status = await pass(fixture, refusing(fixture, "mergePatch", "persistentvolumeclaims", "data-demo-store-0"));
+    await reconcileOnce(fixture, fixture.kube); // annotations first
+    const status = await reconcileOnce(
+      fixture,
+      refusing(fixture, "mergePatch", "persistentvolumeclaims", "data-demo-store-0"),
+    );
     assert.deepEqual([sizeOf(fixture, "demo-store-0"), sizeOf(fixture, "demo-store-1")], ["10Gi", "20Gi"]);
     const blocked = status?.blocked?.map(({ object, reason }) => `${object}: ${reason}`);
     assert.ok(blocked?.includes("demo-store-0: KUBE_FORBIDDEN: exceeded quota"), blocked?.join("\n"));
   });
 
-  it("keep record and certificate for a store that has registered anew under its tombstone's name", async () => {
+  it("keep record and certificate for a store that has registered again under its tombstone's name", async () => {
     const [fixture, tombstone] = [makeFixture(), pdStore(0, { state: "tombstone", storeId: 1 })];
     for (const stores of [[tombstone], [tombstone, pdStore(0)]]) {
       const seen = observed({ stores: [record(0)], view: pdView({ stores }) });

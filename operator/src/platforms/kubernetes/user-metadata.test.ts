@@ -16,7 +16,7 @@ async function change(fixture: Fixture, spec: object): Promise<void> {
   const { caches, writer, writes } = fixture;
   const observed = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
   fixture.edit(CLUSTERS, "demo", { spec });
-  for (let pass = 0; pass < 3; pass++) {
+  for (let round = 0; round < 3; round++) {
     writes.splice(0);
     await syncServices(caches, fixture.objects(), observed, writer);
     await syncObjects(caches, fixture.objects(), { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } }, writer);

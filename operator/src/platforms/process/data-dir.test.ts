@@ -66,7 +66,7 @@ describe("data directory", () => {
     lock.release();
   });
 
-  (existsSync("/dev/full") ? it : it.skip)("is given up also on a full volume (needs /dev/full)", async () => {
+  (existsSync("/dev/full") ? it : it.skip)("is released also on a full volume (needs /dev/full)", async () => {
     await writeState(layout, STATE);
     symlinkSync("/dev/full", `${layout.lockFile}.${process.pid}`);
     assert.equal(await stopLocalCluster(layout.root, () => undefined), 0);
@@ -93,7 +93,7 @@ describe("data directory", () => {
     assert.deepEqual({ pds, nextPdOrdinal, format }, { pds: [{ ...pd, ordinal: 0 }], nextPdOrdinal: 1, format: 2 });
   });
 
-  it("is not begun anew where the state is lost and stores are left", async () => {
+  it("is not reinitialized where the state is lost and stores are left", async () => {
     mkdirSync(join(layout.root, "stores", "demo-store-3"), { recursive: true });
     await assert.rejects(startFrom(CLUSTER), /state\.json is missing/);
     assert.equal(lockHolder(layout), undefined);
@@ -146,7 +146,7 @@ describe("cluster source that is no text", () => {
   const at = folderPerTest();
   const readOnce = (file: string) => createSourceReader({ file })(undefined);
 
-  it("is refused at the first look and when it becomes so, with the cause", () => {
+  it("is refused at the first reconcile and when it becomes so, with the cause", () => {
     const file = at("cluster.yaml");
     const absent = readOnce(file);
     assert.ok(absent.kind === "refused");

@@ -18,17 +18,17 @@ describe("a cluster that runs on another directory too", () => {
     port = Number((await server.listen("127.0.0.1:0")).split(":")[1]);
   });
   afterEach(() => server.close(0));
-  const look = (clusterId: number) => {
+  const check = (clusterId: number) => {
     const pd = { name: "demo-pd-0", ordinal: 0, port, statusPort: 0, initialised: true };
     const state = { ...newState("demo", { spec: { stores: { replicas: 3 } } }, clusterId), pds: [pd] };
     return refuseDuplicateCluster(layoutOf("/data"), state);
   };
 
   it("is refused where PD of its own id answers at its address, and only there", async () => {
-    await assert.rejects(look(7), { code: "OPERATION_REFUSED", message: /is already running, with PD at .*--copied/ });
-    await look(8);
-    await look(1);
+    await assert.rejects(check(7), { code: "OPERATION_REFUSED", message: /is already running, with PD at .*--copied/ });
+    await check(8);
+    await check(1);
     await server.close(0);
-    await look(7);
+    await check(7);
   });
 });

@@ -16,11 +16,11 @@ describe("local cluster", () => {
     startLocalCluster({ dataDir: at("data"), source: { cluster: DEMO }, ...options });
 
   it("ends with the error of a bug in the plan, and gives the directory free", async () => {
-    let looks = 0;
+    let reconciles = 0;
     const cluster = await start({
       ports: "free",
       decide: (observed, desired, now) => {
-        if (++looks > 1) throw new InvariantError("two and two are five");
+        if (++reconciles > 1) throw new InvariantError("two and two are five");
         return { ...plan(observed, desired, now), actions: [] };
       },
     });
@@ -61,17 +61,17 @@ describe("local cluster", () => {
   });
 
   it("takes no store for lost when the whole data directory is moved while it runs", async () => {
-    let looks = 0;
+    let reconciles = 0;
     const cluster = await start({
       decide: (observed, desired, now) => {
-        looks++;
+        reconciles++;
         return { ...plan(observed, desired, now), actions: [] };
       },
     });
     renameSync(at("data"), at("moved"));
-    const before = looks;
+    const before = reconciles;
     await assert.rejects(cluster.failure, { code: "DISK_LOST", message: /--moved resumes it in its new place/ });
-    assert.ok(looks <= before + 1);
+    assert.ok(reconciles <= before + 1);
     await assert.rejects(cluster.stop(), { code: "DISK_LOST" });
     assert.equal(existsSync(at("data")), false);
   });

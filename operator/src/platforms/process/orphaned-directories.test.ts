@@ -61,7 +61,7 @@ describe("stores and PD members that an older copy of the operator's state does 
     assert.deepEqual([pds.length, nextOrdinal, nextPdOrdinal], [1, 13, 2]);
   });
 
-  it("are not what a state that is whole, an empty directory or a stranger's look like", () => {
+  it("are not what a state that is whole, an empty directory or a foreign one look like", () => {
     mkdirSync(layout.storeDir("demo-store-1"));
     put(join(layout.storeDir("demo-store-1.bak"), "x"));
     put(join(layout.storeDir("other-store-2"), "x"));

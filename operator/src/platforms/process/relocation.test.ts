@@ -7,7 +7,7 @@ import { layoutOf } from "./layout.js";
 import { resolveRelocation, type Relocation } from "./relocation.js";
 import { newState, readState, writeState, type OperatorState } from "./state-file.js";
 
-describe("the place of a data directory", () => {
+describe("the path of a data directory", () => {
   const at = folderPerTest();
   beforeEach(async () => {
     await keep("a", newState("demo", { spec: { stores: { replicas: 3 } } }, 7));

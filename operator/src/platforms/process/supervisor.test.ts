@@ -67,7 +67,7 @@ describe("supervisor", () => {
     assert.match(log(), /no disk/);
   });
 
-  it("counts failures in a row and starts to count anew after a run that lasted", async () => {
+  it("counts failures in a row and starts to count again after a run that lasted", async () => {
     const runFor = async (ms: number) => {
       await supervisor.start("child", command("stays"));
       nowMs += ms;

@@ -17,48 +17,48 @@ function setUp() {
     return Promise.resolve(NEW);
   };
   const kube = { ...api.kube, applyStatus } as unknown as KubeClient;
-  const pass = async (cached = api.get(BACKUPS, "one")) => {
+  const reconcile = async (cached = api.get(BACKUPS, "one")) => {
     await reconcileBackup(
       { kube, caches: api.caches, isLeader: () => true, settings: { defaultImage: "rhea:1" } },
       cached,
     );
     return api.get(BACKUPS, "one")?.status;
   };
-  return { api, pass };
+  return { api, reconcile };
 }
 
 describe("a RheaBackup", () => {
   it("runs once, even if the cache lags", async () => {
-    const { api, pass } = setUp();
+    const { api, reconcile } = setUp();
     const result = { id: "p1", time: "2026-05-01T12:00:00.000Z" };
-    assert.deepEqual(await pass(), { phase: "Pending" });
+    assert.deepEqual(await reconcile(), { phase: "Pending" });
     api.edit(RESOURCES.pods, POD, jobPodStatus(0, JSON.stringify(result)));
-    assert.deepEqual(await pass(), { phase: "Completed", ...result });
-    await pass();
-    await pass(NEW);
+    assert.deepEqual(await reconcile(), { phase: "Completed", ...result });
+    await reconcile();
+    await reconcile(NEW);
     assert.deepEqual(api.writes, [`create pods ${POD}`, `delete pods ${POD}`]);
   });
 
   it("fails with its pod's error", async () => {
-    const { api, pass } = setUp();
-    await pass();
+    const { api, reconcile } = setUp();
+    await reconcile();
     api.edit(RESOURCES.pods, POD, jobPodStatus(4, "error UNAVAILABLE: no bucket"));
-    assert.deepEqual(await pass(), { phase: "Failed", error: "UNAVAILABLE: no bucket" });
+    assert.deepEqual(await reconcile(), { phase: "Failed", error: "UNAVAILABLE: no bucket" });
   });
 
   it("fails if its pod disappears", async () => {
-    const { api, pass } = setUp();
-    await pass();
+    const { api, reconcile } = setUp();
+    await reconcile();
     api.edit(RESOURCES.pods, POD, jobPodStatus());
-    assert.deepEqual(await pass(), { phase: "Running" });
+    assert.deepEqual(await reconcile(), { phase: "Running" });
     await api.kube.delete(RESOURCES.pods, { namespace: "ns", name: POD });
-    assert.equal((await pass())?.phase, "Failed");
+    assert.equal((await reconcile())?.phase, "Failed");
   });
 
   it("waits for the cluster's restore", async () => {
-    const { api, pass } = setUp();
+    const { api, reconcile } = setUp();
     api.edit(CLUSTERS, "demo", { spec: { restoreFrom: {} } });
-    assert.deepEqual(await pass(), { phase: "Pending", error: "RheaCluster demo is being restored" });
+    assert.deepEqual(await reconcile(), { phase: "Pending", error: "RheaCluster demo is being restored" });
     assert.deepEqual(api.writes, []);
   });
 });

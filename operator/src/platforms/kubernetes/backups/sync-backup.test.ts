@@ -17,7 +17,7 @@ import { syncBackup } from "./sync-backup.js";
 const backup = { destination: { s3: { url: "s3://b/demo", credentialsSecret: "bucket" } } };
 const TIME = "2026-05-01T12:00:00.000Z";
 
-/** A healthy cluster. `pass` returns its conditions as `status reason: message`. */
+/** A healthy cluster. `reconcile` returns its conditions as `status reason: message`. */
 function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate"]) {
   const api = makeFixture(spec);
   const status = {
@@ -27,15 +27,21 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
   api.put(RESOURCES.pods, { metadata: metadataOf("demo-store-0"), status });
   const data = secretData({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
   api.put(RESOURCES.secrets, { metadata: { name: "bucket", namespace: "ns" }, data });
-  const world = { restoreGate, restoredFrom: undefined as string | undefined, hasView: true, nowMs: 0, report: {} };
+  const environment = {
+    restoreGate,
+    restoredFrom: undefined as string | undefined,
+    hasView: true,
+    nowMs: 0,
+    report: {},
+  };
   const [memory, registry] = [new ReconcilerState("cluster-1"), new Registry()];
   const deps = {
     ...api,
     logger: silentLogger,
     metrics: createPlatformMetrics(registry),
-    readAgentStatus: () => Promise.resolve(world.report),
+    readAgentStatus: () => Promise.resolve(environment.report),
   };
-  const pass = async () => {
+  const reconcile = async () => {
     api.writes.splice(0);
     const objects = api.objects();
     const plan = {
@@ -43,30 +49,30 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
       status: { conditions: [...status.conditions, { type: "Stalled", status: "False" }] },
     };
     const observed = {
-      view: world.hasView
-        ? { isBootstrapped: true, restoreGate: world.restoreGate, restoredFrom: world.restoredFrom }
+      view: environment.hasView
+        ? { isBootstrapped: true, restoreGate: environment.restoreGate, restoredFrom: environment.restoredFrom }
         : undefined,
     };
-    const times = { nowMs: world.nowMs, wallMs: Date.parse(TIME) + world.nowMs };
+    const times = { nowMs: environment.nowMs, wallMs: Date.parse(TIME) + environment.nowMs };
     const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as ReconcileContext;
     const outcome = await syncBackup(input);
     const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
     api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status } });
     return conditions.map((each) => `${each.type}=${each.status} ${each.reason}: ${each.message}`).join("\n");
   };
-  return { api, world, pass, registry };
+  return { api, environment, reconcile, registry };
 }
 
 describe("spec.backup", () => {
   it("runs one agent that no selector of members matches, and then writes nothing", async () => {
-    const { api, pass } = setUp({ backup });
-    await pass();
+    const { api, reconcile } = setUp({ backup });
+    await reconcile();
     assert.deepEqual(api.writes, ["apply networkpolicies demo.backup", "create pods demo-backup"]);
     assert.ok(api.get(RESOURCES.pods, "demo-backup")?.spec?.containers[0]?.args?.includes("--retention=7d"));
     const labels = api.get(RESOURCES.pods, "demo-backup")?.metadata?.labels;
     for (const component of ["pd", "store"] as const)
       assert.ok(!isSubset(selectorOf({ name: "demo" }, component), labels));
-    await pass();
+    await reconcile();
     assert.deepEqual(api.writes, []);
   });
 
@@ -79,10 +85,10 @@ describe("spec.backup", () => {
     ["an eviction", RESOURCES.pods, "demo-backup", { status: { phase: "Failed" } }],
   ] as const)
     it(`deletes the agent after ${what}`, async () => {
-      const { api, pass } = setUp({ backup });
-      await pass();
+      const { api, reconcile } = setUp({ backup });
+      await reconcile();
       api.edit(resource, name, patch);
-      await pass();
+      await reconcile();
       assert.deepEqual(api.writes, ["delete pods demo-backup"]);
     });
 
@@ -93,93 +99,96 @@ describe("spec.backup", () => {
     [{ podTemplate: { spec: { restartPolicy: "Never" } } }, "podTemplate.spec.restartPolicy cannot be set"],
   ] as const)
     it(`keeps the agent and Ready, and reports: ${cause}`, async () => {
-      const { api, pass, registry } = setUp({ backup });
-      await pass();
+      const { api, reconcile, registry } = setUp({ backup });
+      await reconcile();
       api.edit(CLUSTERS, "demo", { spec: { backup: change } });
-      assert.match(await pass(), new RegExp(`Ready=True[^]*BackupHealthy=False AgentFailed: ${cause}`));
+      assert.match(await reconcile(), new RegExp(`Ready=True[^]*BackupHealthy=False AgentFailed: ${cause}`));
       assert.deepEqual(api.writes, []);
       assert.match(await registry.metrics(), /backup_failing{.*} 1[^]*latest_restorable_timestamp_seconds{.*} 0/);
     });
 
   it("moves the window once a minute, shows an error at once, and notices an old point", async () => {
-    const { api, world, pass } = setUp({ backup });
-    await pass();
+    const { api, environment, reconcile } = setUp({ backup });
+    await reconcile();
     api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
     const shown = new Set();
-    for (; world.nowMs <= 130_000; world.nowMs += 10_000) {
-      world.report = { latestRestorableTime: new Date(Date.parse(TIME) + world.nowMs).toISOString() };
-      assert.match(await pass(), /BackupHealthy=True/);
+    for (; environment.nowMs <= 130_000; environment.nowMs += 10_000) {
+      environment.report = { latestRestorableTime: new Date(Date.parse(TIME) + environment.nowMs).toISOString() };
+      assert.match(await reconcile(), /BackupHealthy=True/);
       shown.add(api.objects().object.status?.backup?.latestRestorableTime);
     }
     assert.equal(shown.size, 3);
-    world.report = { error: "access denied" };
-    assert.match(await pass(), /BackupFailed: access denied/);
-    Object.assign(world, { report: { latestRestorableTime: "soon" }, nowMs: 600_000 });
-    assert.match(await pass(), /BackupStale: .*12:02:00/);
+    environment.report = { error: "access denied" };
+    assert.match(await reconcile(), /BackupFailed: access denied/);
+    Object.assign(environment, { report: { latestRestorableTime: "soon" }, nowMs: 600_000 });
+    assert.match(await reconcile(), /BackupStale: .*12:02:00/);
   });
 });
 
 describe("spec.restoreFrom", () => {
   it("withholds Ready, reports a failure, retries a corrected spec, and starts the agent last", async () => {
-    const { api, world, pass } = setUp({ backup, restoreFrom: { id: "typo" } }, "closed");
-    assert.match(await pass(), /Ready=False Restoring/);
+    const { api, environment, reconcile } = setUp({ backup, restoreFrom: { id: "typo" } }, "closed");
+    assert.match(await reconcile(), /Ready=False Restoring/);
     api.edit(RESOURCES.pods, "demo-restore", jobPodStatus(1, "reading\nerror NOT_FOUND: no point typo\n"));
-    assert.match(await pass(), /Stalled=True RestoreFailed: NOT_FOUND: no point typo/);
+    assert.match(await reconcile(), /Stalled=True RestoreFailed: NOT_FOUND: no point typo/);
     api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { id: "p1" } } });
-    await pass();
-    await pass();
+    await reconcile();
+    await reconcile();
     assert.ok(api.get(RESOURCES.pods, "demo-restore")?.spec?.containers[0]?.args?.includes("--id=p1"));
     api.edit(
       RESOURCES.pods,
       "demo-restore",
       jobPodStatus(0, JSON.stringify({ id: "p1", time: TIME, warnings: ["a is skipped"] })),
     );
-    world.restoreGate = undefined;
-    world.restoredFrom = "p1";
-    await pass();
+    environment.restoreGate = undefined;
+    environment.restoredFrom = "p1";
+    await reconcile();
     assert.deepEqual(api.writes, ["delete pods demo-restore", "create pods demo-backup"]);
-    assert.match(await pass(), /Ready=True[^]*Restored=True Restored: restored point p1/);
-    assert.match(await pass(), /warning: a is skipped; [^;]* remove restoreFrom.id$/m);
+    assert.match(await reconcile(), /Ready=True[^]*Restored=True Restored: restored point p1/);
+    assert.match(await reconcile(), /warning: a is skipped; [^;]* remove restoreFrom.id$/m);
     api.edit(CLUSTERS, "demo", { spec: { restoreFrom: { id: null } } });
-    assert.match(await pass(), /warning: a is skipped$/m);
+    assert.match(await reconcile(), /warning: a is skipped$/m);
   });
 
   it("names every field that would select old data for a later restore", async () => {
-    const { pass } = setUp({ backup, restoreFrom: { source: backup.destination, sourceClusterId: 7, time: TIME } });
-    assert.match(await pass(), /remove restoreFrom.source, restoreFrom.sourceClusterId, restoreFrom.time$/m);
+    const { reconcile } = setUp({
+      backup,
+      restoreFrom: { source: backup.destination, sourceClusterId: 7, time: TIME },
+    });
+    assert.match(await reconcile(), /remove restoreFrom.source, restoreFrom.sourceClusterId, restoreFrom.time$/m);
   });
 
   for (const remedy of ["restored", "accepted"])
     it(`does not archive a cluster that opened halfway until it is ${remedy}`, async () => {
-      const { api, world, pass } = setUp({ backup, restoreFrom: {} }, "closed");
-      await pass();
-      world.restoreGate = undefined;
+      const { api, environment, reconcile } = setUp({ backup, restoreFrom: {} }, "closed");
+      await reconcile();
+      environment.restoreGate = undefined;
       for (const hasView of [true, false, true]) {
-        world.hasView = hasView;
-        assert.match(await pass(), /Ready=False[^]*Stalled=True[^]*Restored=False RestoreIncomplete/);
+        environment.hasView = hasView;
+        assert.match(await reconcile(), /Ready=False[^]*Stalled=True[^]*Restored=False RestoreIncomplete/);
         assert.deepEqual([...api.caches.pods.store.keys()], ["ns/demo-store-0"]);
       }
-      if (remedy === "restored") world.restoredFrom = "p1";
+      if (remedy === "restored") environment.restoredFrom = "p1";
       else api.edit(CLUSTERS, "demo", { spec: { restoreFrom: null } });
-      assert.match(await pass(), /Ready=True/);
+      assert.match(await reconcile(), /Ready=True/);
       assert.deepEqual(api.writes, ["create pods demo-backup"]);
     });
 
   it("does nothing to an existing cluster without a status, or during a user's restore", async () => {
-    const { api, world, pass } = setUp({ restoreFrom: { source: backup.destination } });
-    world.hasView = false;
-    assert.match(await pass(), /Restored=Unknown/);
-    world.hasView = true;
-    assert.match(await pass(), /Restored=True AlreadyInitialized/);
-    world.restoreGate = "manual";
-    assert.match(await pass(), /Ready=False ManualRestore/);
+    const { api, environment, reconcile } = setUp({ restoreFrom: { source: backup.destination } });
+    environment.hasView = false;
+    assert.match(await reconcile(), /Restored=Unknown/);
+    environment.hasView = true;
+    assert.match(await reconcile(), /Restored=True AlreadyInitialized/);
+    environment.restoreGate = "manual";
+    assert.match(await reconcile(), /Ready=False ManualRestore/);
     assert.equal(api.caches.pods.store.size + api.caches.networkpolicies.store.size, 1);
   });
 
   it("starts nothing in mode Plan", async () => {
     for (const gate of ["closed", undefined] as const) {
-      const { api, pass } = setUp({ backup, restoreFrom: {}, mode: "Plan" }, gate);
-      await pass();
+      const { api, reconcile } = setUp({ backup, restoreFrom: {}, mode: "Plan" }, gate);
+      await reconcile();
       assert.deepEqual(api.writes, []);
     }
   });

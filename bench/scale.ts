@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { heartbeatRound, restingModel, runScenario, SCENARIOS } from "@rhea/pd/testing";
+import { heartbeatRound, idleModel, runScenario, SCENARIOS } from "@rhea/pd/testing";
 import { number, refuse, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const { values } = parseArgs({
@@ -48,7 +48,7 @@ function heapBytes(): number {
 function measureModel(stores: number, regions: number): void {
   say(`${number(stores)} stores, ${number(regions)} regions`);
   const before = heapBytes();
-  const model = restingModel({ stores, regions });
+  const model = idleModel({ stores, regions });
   row({ name: "  heap per region", unit: "B", measured: (heapBytes() - before) / regions, goal: 1024, better: "less" });
   const tickMs = medianUs(41, () => model.tick()) / 1000;
   row({ name: "  CPU of a tick, all schedulers awake", unit: "ms", measured: tickMs, better: "less" });

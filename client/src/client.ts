@@ -33,7 +33,7 @@ export interface ClientStats {
   readonly streams: number;
   /** Attempts beyond the first of each operation. */
   readonly retries: number;
-  /** Operations without an answer at the moment. */
+  /** Operations without a response at the moment. */
   readonly outstanding: number;
   /** Route lookups asked of PD or stores, and those that brought nothing. */
   readonly lookups: number;

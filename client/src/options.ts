@@ -32,7 +32,7 @@ export interface ConnectOptions {
   /** Operations on the wire per store; further ones wait. Default 8,192. */
   readonly maxInflightPerStore?: number;
   /**
-   * Operations of this client without an answer; a call that would exceed it is refused with SERVER_BUSY. One over several regions counts as one per
+   * Operations of this client without a response; a call that would exceed it is refused with SERVER_BUSY. One over several regions counts as one per
    * region. Default 65,536. A larger value also turns off the early rejection of calls to an overloaded store.
    */
   readonly maxOutstanding?: number;

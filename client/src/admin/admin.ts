@@ -56,7 +56,7 @@ export interface OperationRequest {
   readonly peerId?: number | undefined;
   /** split: absent = near the middle. Up to 16 keys split the region at all of them at once. */
   readonly splitKey?: Key | readonly Key[] | undefined;
-  /** merge: the neighbour that takes the region in; absent = PD chooses. */
+  /** merge: the neighbour that absorbs the region; absent = PD chooses. */
   readonly targetRegionId?: number | undefined;
   readonly origin?: Origin;
   readonly reason?: string;
@@ -127,7 +127,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   /** PD's members that are not removed, by id. */
   members(options?: CallOptions): Promise<PdMemberInfo[]>;
   /**
-   * Takes a member out of PD for good; resolves when it is out. Unknown or removed already is fine. Rejects with OPERATION_REFUSED where the voters
+   * Takes a member out of PD permanently; resolves when it is out. Unknown or removed already is fine. Rejects with OPERATION_REFUSED where the voters
    * left would have no live majority.
    */
   removeMember(name: string, options?: ChangeOptions): Promise<void>;
@@ -155,7 +155,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
       readonly limit?: number;
     },
   ): Promise<Operation[]>;
-  /** Asks for a change. Repeating one that is done or under way succeeds. */
+  /** Asks for a change. Repeating one that is done or in progress succeeds. */
   addOperation(request: OperationRequest, options?: CallOptions): Promise<AddOperationResponse>;
   /**
    * Asks to merge a region into a neighbour: `into`, or one that PD chooses. The region moves to the neighbour's stores first, and its id ends with the

@@ -29,7 +29,7 @@ export type BatchOperation =
 /** What an operation of a batch resolves to. */
 export type BatchValue = Buffer | boolean | number | Sequence | undefined;
 
-/** The batch call, as RheaClient documents it. */
+/** The batch call of the client. */
 export interface BatchCalls {
   /**
    * Runs operations of several kinds; results in call order, each settled on its own; not atomic. Reads and writes form groups that run

@@ -34,7 +34,7 @@ export interface PartFailure<P extends Piece> {
   /** 0 where no region was found. */
   readonly regionId: number;
   readonly pieces: readonly P[];
-  /** Whether a write may have been applied all the same. */
+  /** Whether a write may have been applied anyway. */
   readonly maybeApplied: boolean;
   readonly error: RheaError;
 }

@@ -37,7 +37,7 @@ export interface CompareAndPutEntry {
   readonly ttlMs?: number | undefined;
 }
 
-/** The calls on several keys, as RheaClient documents them. */
+/** The calls on several keys of the client. */
 export interface MultiKeyCalls {
   /** Values in the order of `keys`, undefined where a key is absent. Linearizable per key; no snapshot over all of them. */
   multiGet(keys: readonly Key[], options?: ReadOptions): Promise<(Buffer | undefined)[]>;

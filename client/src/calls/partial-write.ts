@@ -31,7 +31,7 @@ export interface RegionFailure {
   readonly regionId: number;
   /** How many of the call's keys (or ranges) this part had. */
   readonly count: number;
-  /** Whether this part may have been written all the same: wholly then, a region writes its part at once. */
+  /** Whether this part may have been written anyway: wholly then, a region writes its part at once. */
   readonly maybeApplied: boolean;
   readonly error: RheaError;
 }

@@ -35,7 +35,7 @@ export interface IteratorOptions extends ScanOptions {
   readonly reverse?: boolean | undefined;
 }
 
-/** The scanning calls, as RheaClient documents them. */
+/** The scanning calls of the client. */
 export interface ScanCalls {
   /** All entries of a range in key order; without a limit, up to 8 regions are read at a time. For ranges that do not fit in memory use {@link ScanCalls.iterator}. */
   scan(options?: ScanOptions): Promise<Entry[]>;
@@ -70,7 +70,7 @@ interface Page {
   readonly rest: Range | undefined;
 }
 
-/** The page's part of the region that the present attempt goes to. */
+/** The page's part of the region that the current attempt goes to. */
 function readFor(operation: Operation, route: Route): ReadInit {
   const request = operation.context as PageRequest;
   const start = request.start > route.start ? request.start : route.start;

@@ -55,7 +55,7 @@ interface WriteInput {
   readonly step?: number;
 }
 
-/** The calls on one key, as RheaClient documents them. */
+/** The calls on one key of the client. */
 export interface SingleKeyCalls {
   /** Returns the value, undefined if the key is absent. */
   get(key: Key, options?: ReadOptions): Promise<Buffer | undefined>;

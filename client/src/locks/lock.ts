@@ -121,7 +121,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
 
   /**
    * Undoes one `lock` or successful `tryLock`; the last one releases the lock. Rejects with {@link InvalidLockAcquirerError} if this acquirer
-   * does not hold it, also after a lost lease. If the cluster does not answer, the lock is given up all the same, and is free when its lease ends.
+   * does not hold it, also after a lost lease. If the cluster does not answer, the lock is given up anyway, and is free when its lease ends.
    */
   async unlock(options?: CallOptions): Promise<void> {
     checkOptions(CALL, options, "unlock");

@@ -5,7 +5,7 @@ import type { RecoveryOptions, RecoveryPlan, RecoveryStore } from "./api.js";
 import { END, planResets, votersOf, type Plan, type Range } from "./plan.js";
 import { refusal, replicasOf, type Report, type Survey } from "./survey.js";
 
-/** Leaves room below 2^53 for later writes and recoveries. */
+/** Leaves headroom below 2^53 for later writes and recoveries. */
 const MAX_MARGIN = 1e15;
 
 export const keysOf = ({ start, end }: Range) => ({

@@ -5,7 +5,7 @@ import type { PdClient } from "../admin/pd-client.js";
 import type { RecoveryOptions } from "./api.js";
 import { END, type Replica } from "./plan.js";
 
-/** A store that stays silent for so long is down. */
+/** A store that stays silent for this long is down. */
 const SILENT_MS = 5_000;
 const REPORT_MS = 5_000;
 export const POLL_MS = 200;

@@ -67,7 +67,7 @@ describe("range cache", () => {
     );
   });
 
-  it("holds exactly the current regions once it has heard of them, and old news cannot displace them", () => {
+  it("holds exactly the current regions once it has heard of them, and stale routes cannot displace them", () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(10_000), { maxLength: 30 }),

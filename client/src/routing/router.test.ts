@@ -86,7 +86,7 @@ describe("router", () => {
     await assert.rejects(router.lookup("x"), { code: "REGION_NOT_FOUND" });
     assert.equal(router.get("a")?.version, 2);
     for (let i = 0; i < 4; i++) await assert.rejects(router.lookup("x"));
-    await router.lookup("x"); // the cluster was made anew
+    await router.lookup("x"); // the cluster was recreated
     assert.equal(router.get("a")?.version, 1);
   });
 

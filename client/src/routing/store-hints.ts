@@ -54,6 +54,6 @@ function parse(text: string): StoreHint {
     if (!Number.isSafeInteger(clusterId) || clusterId < 1) return NO_HINT;
     return { clusterId, addresses: stores.filter(isAddress).slice(0, MAX_CACHED) };
   } catch {
-    return NO_HINT; // the next lookup that succeeds writes it anew
+    return NO_HINT; // the next lookup that succeeds writes it again
   }
 }

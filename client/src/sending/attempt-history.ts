@@ -14,7 +14,7 @@ export function noteFailure(operation: Operation, storeId: number, what: string)
 }
 
 /**
- * Makes the error of a call that ends without an answer: what, on which key, how often and where it was tried, the last error, and
+ * Makes the error of a call that ends without a response: what, on which key, how often and where it was tried, the last error, and
  * whether a write may have happened.
  */
 export function describeFailure(operation: Operation, code: ErrorCode, why: string): RheaError {

@@ -53,7 +53,7 @@ export class LeaderSearches {
     search.avoidedSinceMs = Infinity;
     search.avoidedUntilMs = search.deadlineMs;
     // Shared, so that the search's failures appear in the operation's error.
-    noteFailure(operation, silent.storeId, "owes an answer");
+    noteFailure(operation, silent.storeId, "response overdue");
     search.history = operation.history;
     this.#options.submit(search);
   }

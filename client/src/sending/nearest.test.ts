@@ -31,7 +31,7 @@ describe("the nearest replica", () => {
       for (const [j, other] of nearestFirst.entries()) if (i !== j) assert.equal(isNearer(one, other), i < j);
   });
 
-  it("is not judged by the making of its connection or by one pause, but by two hellos without an answer", () => {
+  it("is not measured by the making of its connection or by one pause, but by two hellos without a response", () => {
     const trip = new RoundTrip();
     const measure = (atMs: number, tookMs?: number): number => {
       assert.ok(trip.begin(atMs));

@@ -108,7 +108,7 @@ export class Operation {
 
   /** Where a sheddable operation counts as outstanding. */
   load: StoreLoad | undefined = undefined;
-  /** The route of the present attempt. */
+  /** The route of the current attempt. */
   route: Route | undefined = undefined;
   connection: AttemptConnection | undefined = undefined;
   /** Names the attempt on its connection. */

@@ -61,7 +61,7 @@ describe("session", () => {
     assert.notDeepEqual(second.clientId, first.clientId);
   });
 
-  it("comes back to a session that has room again instead of leaving its results with the stores for good", () => {
+  it("comes back to a session that has capacity again instead of leaving its results with the stores permanently", () => {
     const sessions = new Sessions(createRandom(3));
     const fill = (session: Session): number[] => Array.from({ length: SESSION_WINDOW }, () => session.begin());
     const first = sessions.current(0);

@@ -4,7 +4,7 @@ import { VirtualTime } from "@rhea/testkit";
 import { KnownCluster } from "../known-cluster.js";
 import { StoreConnection, type ConnectionOptions } from "./store-connection.js";
 
-describe("a store whose sign of life waits behind other bytes", () => {
+describe("a store whose ping waits behind other bytes", () => {
   for (const [what, sentPerLook, queuedBytes, isSilent] of [
     ["a backlog leaves at 140 KB/s", 70_000, 600_000, false],
     ["a backlog stands still", 100, 600_000, true],

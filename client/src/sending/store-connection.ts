@@ -25,7 +25,7 @@ import type { AttemptConnection, Operation } from "./operation.js";
 import { TransientMap } from "./transient-map.js";
 import { RoundTrip } from "./round-trip.js";
 
-/** The protocol that this client speaks on the stream. */
+/** The protocol that this client supports on the stream. */
 const PROTOCOL_VERSION = 1;
 /** Reconnect backoff, doubling up to the maximum: a dial costs as much as many operations. */
 const MIN_PAUSE_MS = 25;
@@ -61,7 +61,7 @@ export interface ConnectionOptions extends Pick<Environment, "net" | "clock" | "
   readonly forRestore: boolean;
   /** A response arrived. The connection no longer tracks the operation. */
   readonly onResult: (operation: Operation, result: KvResult, connection: StoreConnection) => void;
-  /** An attempt ended without an answer; `wasSent` says whether it may have been applied. */
+  /** An attempt ended without a response; `wasSent` says whether it may have been applied. */
   readonly onLost: (operation: Operation, error: RheaError, wasSent: boolean, connection: StoreConnection) => void;
 }
 
@@ -219,7 +219,7 @@ export class StoreConnection implements AttemptConnection {
     this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
   }
 
-  /** Drops stream and channel; whatever is on them is lost with `error`. The next operation connects anew. */
+  /** Drops stream and channel; whatever is on them is lost with `error`. The next operation connects again. */
   reset(error: RheaError): void {
     const stream = this.#stream;
     this.#stream = undefined;
@@ -240,7 +240,7 @@ export class StoreConnection implements AttemptConnection {
     for (const operation of queued) this.#lose(operation, error, false);
   }
 
-  /** Ends the connection for good. */
+  /** Ends the connection permanently. */
   close(error: RheaError): void {
     this.#isClosed = true;
     this.reset(error);

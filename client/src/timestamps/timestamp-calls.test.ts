@@ -26,7 +26,7 @@ async function start(options: { pd?: string[]; stores?: string[] } = { pd: ["pd:
 }
 
 describe("timestamps in the client", () => {
-  it("go in one request per turn, and come back in the order of the calls", async () => {
+  it("go in one request per event-loop iteration, and come back in the order of the calls", async () => {
     const { kv, response, counts } = await start();
     const all = Promise.all([kv.getTimestamp(), kv.getTimestamps(10), kv.getTimestamp()]);
     await response(0, 7);

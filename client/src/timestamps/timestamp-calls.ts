@@ -34,7 +34,7 @@ export class Timestamps {
   readonly #timeoutMs: number;
   /** Pending batches, oldest first. */
   readonly #batches = new Set<Batch>();
-  /** Takes in further calls without options. Invariant: it has never been sent. */
+  /** Accepts further calls without options. Invariant: it has never been sent. */
   #filling: Batch | undefined;
   #stream: TimestampStream | undefined;
   /** The highest that PD has given this client. */

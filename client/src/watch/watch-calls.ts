@@ -9,7 +9,7 @@ import { encodePosition } from "./position.js";
 import { planWatch, type WatchOptions } from "./watch-options.js";
 import { CompactedError, RunningWatch, type Watch } from "./watch.js";
 
-/** The watching call, as RheaClient documents it. */
+/** The watching call of the client. */
 export interface WatchCalls {
   /**
    * Resolves when the watch has begun: it reports every change that is made from then on, or from `from` on, exactly once and in order for each

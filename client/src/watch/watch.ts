@@ -26,7 +26,7 @@ export type WatchEvent =
   | (WatchEventBase & { readonly kind: "delete" | "expire"; readonly value?: undefined });
 
 /**
- * Iterate over it once. It goes on through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
+ * Iterate over it once. It continues through leader changes, splits, merges and outages, and ends when it is closed or the loop is left. The loop throws
  * {@link CompactedError}, PERMISSION_DENIED, CANCELLED (the signal) or SHUTTING_DOWN (the client was closed).
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
@@ -44,7 +44,7 @@ export class CompactedError extends RheaError {
   constructor(oldest: string) {
     const why =
       "the stores no longer keep them (changelog.keepMs, changelog.maxBytes), or kept no previous values then";
-    super("COMPACTED", `watch: changes after its position are gone: ${why}; watch anew and read the keys again`);
+    super("COMPACTED", `watch: changes after its position are gone: ${why}; start a new watch and read the keys again`);
     this.name = "CompactedError";
     this.oldest = oldest;
   }

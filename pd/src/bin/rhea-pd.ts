@@ -10,7 +10,7 @@ runMain("rhea-pd", async (context) => {
   const logger = createLogger({ name: config.name, level: config.logLevel as LogLevel });
   const setLevel = (level: string): void => logger.setLevel((level === "" ? config.logLevel : level) as LogLevel);
   const starting = startPd(config, logger, (error) => context.fail(error), setLevel);
-  // Stopped while it waits to be taken in: there is nothing yet that would have to be closed in order.
+  // A shutdown while waiting to join has nothing to close yet.
   const pd = await Promise.race([starting, shutdown.then(() => undefined)]);
   if (pd === undefined) return;
   pd.ready.then(

@@ -1,5 +1,5 @@
-/** The whole of what PD knows, in memory. */
-import { FamilyTable, type FamiliesView } from "./families.js";
+/** PD's in-memory model of a cluster. Heartbeats update it, and scheduling reads it. */
+import { SplitGroupTable, type SplitGroupsView } from "./split-groups.js";
 import { HeatTable, type HeatView } from "./heat.js";
 import { PinTable, type PinsView } from "./pins.js";
 import { RegionMap, type RegionsView } from "./region-map.js";
@@ -12,9 +12,9 @@ export interface ClusterView {
   readonly stores: StoresView;
   readonly pins: PinsView;
   readonly heat: HeatView;
-  readonly families: FamiliesView;
+  readonly splitGroups: SplitGroupsView;
   readonly settings: ClusterSettings;
-  /** In force: all stores and members speak it. */
+  /** The active feature level, which all stores and members support. */
   readonly featureLevel: number;
 }
 
@@ -24,7 +24,7 @@ export interface Cluster extends ClusterView {
   readonly stores: StoreTable;
   readonly pins: PinTable;
   readonly heat: HeatTable;
-  readonly families: FamilyTable;
+  readonly splitGroups: SplitGroupTable;
   settings: ClusterSettings;
   featureLevel: number;
 }
@@ -36,7 +36,7 @@ export function createCluster(settings: ClusterSettings, featureLevel: number): 
     stores: new StoreTable(),
     pins: new PinTable(),
     heat: new HeatTable(),
-    families: new FamilyTable(),
+    splitGroups: new SplitGroupTable(),
     settings,
     featureLevel,
   };

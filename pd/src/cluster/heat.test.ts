@@ -38,7 +38,7 @@ describe("the load of a region", () => {
     assert.equal(Math.round(heat.of(7, 121_000)!.write), 200);
   });
 
-  it("has to last anew after a split or a pause", () => {
+  it("has to last again after a split or a pause", () => {
     for (const report of [{ version: 4 }, { keysRead: 0, keysWritten: 0, bytesWritten: 0 }]) {
       const heat = heated();
       note(heat, { reportedAtMs: 125_000, ...report });

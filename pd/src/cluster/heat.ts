@@ -1,4 +1,4 @@
-/** The smoothed load of the regions that have any to speak of. Load is keys per second, where every 4 KiB count as one more key. */
+/** Moving averages of region load, for the hot-region schedulers. Load is keys per second, with every 4 KiB counted as one more key. */
 import { loadOf } from "@rhea/proto";
 import type { RegionView } from "./region.js";
 
@@ -8,7 +8,7 @@ const SMOOTH_MS = 15_000;
 const SILENT_MS = 12_000;
 /** A region is moved for its load once that has lasted this long, ms: by then the average is within 5 %, and what was hot before has faded. */
 const STEADY_MS = 45_000;
-/** Below this share of `hotRegionLoad` a region is not followed. */
+/** Regions below this share of `hotRegionLoad` are not tracked. */
 const FLOOR_RATIO = 0.1;
 
 export interface RegionHeat {
@@ -33,18 +33,18 @@ export interface HeatView {
   regionIds(): Iterable<number>;
 }
 
-function fading({ atMs }: Entry, nowMs: number): number {
+function decay({ atMs }: Entry, nowMs: number): number {
   return Math.exp(-Math.max(0, nowMs - atMs - SILENT_MS) / SMOOTH_MS);
 }
 
-/** Lives in the memory of PD's leader: the next one learns it anew. */
+/** In memory only: a new PD leader starts empty. */
 export class HeatTable implements HeatView {
   readonly #entries = new Map<number, Entry>();
 
   of(regionId: number, nowMs: number): RegionHeat | undefined {
     const entry = this.#entries.get(regionId);
     if (entry === undefined) return undefined;
-    const left = fading(entry, nowMs);
+    const left = decay(entry, nowMs);
     const isSteady = left === 1 && entry.atMs - entry.sinceMs >= STEADY_MS;
     return { read: entry.read * left, write: entry.write * left, isSteady };
   }
@@ -53,7 +53,7 @@ export class HeatTable implements HeatView {
     return this.#entries.keys();
   }
 
-  /** Takes in the region's last report. `hotLoad`: the setting `hotRegionLoad`. */
+  /** Records the region's last report. `hotLoad`: the setting `hotRegionLoad`. */
   note(region: RegionView, hotLoad: number): void {
     const { regionId, version, intervalMs, reportedAtMs: nowMs } = region;
     // A new leader's first report has no interval, and counts all that it applied as a follower.
@@ -67,7 +67,7 @@ export class HeatTable implements HeatView {
       this.#entries.set(regionId, (entry = { read: 0, write: 0, atMs: nowMs, sinceMs: nowMs, version }));
     }
     const weight = 1 - Math.exp(-intervalMs / SMOOTH_MS);
-    const kept = fading(entry, nowMs - intervalMs) * (1 - weight);
+    const kept = decay(entry, nowMs - intervalMs) * (1 - weight);
     entry.read = entry.read * kept + read * weight;
     entry.write = entry.write * kept + write * weight;
     // A report of a step covers a few ms, which may well be without a request.
@@ -80,7 +80,7 @@ export class HeatTable implements HeatView {
   /** Forgets the regions that have cooled down, or are gone. */
   prune(hotLoad: number, nowMs: number): void {
     for (const [regionId, entry] of this.#entries) {
-      const load = (entry.read + entry.write) * fading(entry, nowMs);
+      const load = (entry.read + entry.write) * decay(entry, nowMs);
       if (load < hotLoad * FLOOR_RATIO) this.#entries.delete(regionId);
     }
   }

@@ -1,6 +1,6 @@
-/** Ids come from one sequence. Invariant: an id is given out only below an `end` that is durable; after a restart the next id is that end. */
+/** Ids come from one sequence. Invariant: an id is allocated only below an `end` that is durable; after a restart the next id is that end. */
 
-/** The part of the sequence that may be given out now. */
+/** The part of the sequence that may be allocated now. */
 export class IdWindow {
   /** Invariant: next <= end. */
   #next: number;
@@ -17,7 +17,7 @@ export class IdWindow {
     return this.#end - this.#next;
   }
 
-  /** The first id that was never given out. */
+  /** The first id that was never allocated. */
   get next(): number {
     return this.#next;
   }

@@ -4,7 +4,7 @@
  */
 export { createCluster } from "./cluster.js";
 export type { Cluster, ClusterView } from "./cluster.js";
-export type { Family } from "./families.js";
+export type { SplitGroup } from "./split-groups.js";
 export { IdWindow } from "./ids.js";
 export { domainShortage, isolationProblem, isolationRefusal, locationLabelsOf, voterBeside } from "./isolation.js";
 export { isAmongKeyspaces, keyspaceClaim, keyspaceOf } from "./keyspaces.js";
@@ -31,7 +31,7 @@ export {
   DEFAULT_SETTINGS,
   MIN_DISCONNECTED_MS,
   SETTING_KEYS,
-  fitWritten,
+  sanitizeOverrides,
   mergeSettings,
   mergeUpdates,
   raiseTimes,
@@ -47,7 +47,7 @@ export {
   isLiveStore,
   stateForWire,
   storeFromRecord,
-  storeForAll,
+  storeToPublicProto,
   storeHealth,
   storeToProto,
   storeToRecord,

@@ -1,11 +1,14 @@
-/** What PD can tell of keyspaces. It keeps no record of them: a region is one's by its range alone, also before its creation and after its deletion. */
+/**
+ * Recognizes the regions of keyspaces (virtual etcd clusters, one region each). PD has no record of keyspaces and goes by key range alone, so a region
+ * matches also before its keyspace is created and after it is deleted.
+ */
 import { ALL_KEYSPACES, keyspaceAt } from "@rhea/proto";
 import type { KeyRange } from "./pins.js";
 import type { RegionView } from "./region.js";
 import type { ClusterSettings } from "./settings.js";
 
-/** However short `mergeAfterMs` is: by then a creation has followed its placement, and its rows were counted, ms. */
-const LEAST_QUIET_MS = 15_000;
+/** Minimum idle time before a merge, whatever `mergeAfterMs` is: enough for a new keyspace's first rows to be reported. */
+const MIN_IDLE_MS = 15_000;
 
 /** The name of the keyspace whose range this is, if it is one's. */
 export function keyspaceOf({ startKey, endKey }: KeyRange): string | undefined {
@@ -23,7 +26,7 @@ export function keyspaceClaim(region: RegionView, settings: ClusterSettings, now
   if (name === undefined) return undefined;
   const { regionId, approximateKeys, approximateSize, quietSinceMs } = region;
   if (approximateKeys + approximateSize > 0) return `region ${regionId} holds keyspace ${name}: delete that first`;
-  const neededMs = Math.max(settings.mergeAfterMs, LEAST_QUIET_MS);
+  const neededMs = Math.max(settings.mergeAfterMs, MIN_IDLE_MS);
   const quietMs = quietSinceMs < 0 ? 0 : nowMs - quietSinceMs;
   if (quietMs >= neededMs) return undefined;
   const quiet = `it has been quiet for ${Math.floor(quietMs / 1000)} s of ${neededMs / 1000} s`;

@@ -1,4 +1,4 @@
-/** Which learners of a region are there to stay (docs/internals/pd.md). Pure. */
+/** Distinguishes a region's permanent learners (read replicas) from those that await promotion or removal. Pure. */
 import type { ClusterView } from "./cluster.js";
 import { isVoter, type RegionDescriptor, type RegionPeer } from "./region.js";
 
@@ -9,7 +9,7 @@ export function learnersOf(region: RegionDescriptor): readonly RegionPeer[] {
   return region.peers.filter((peer) => !isVoter(peer));
 }
 
-/** The learners that were added by hand. */
+/** The learners that were added manually. */
 export function pinnedLearners(region: RegionDescriptor, { pins }: ClusterView): readonly RegionPeer[] {
   return region.peers.filter((peer) => !isVoter(peer) && pins.has(peer.storeId, region));
 }
@@ -20,7 +20,7 @@ export function wantedLearners(region: RegionDescriptor, view: ClusterView): num
   return Math.max(setting, pinnedLearners(region, view).length);
 }
 
-/** Learners beyond the wanted ones: on their way to a vote, or left over. Negative: so many are missing. */
+/** Learners beyond the desired number, which await promotion or removal. Negative if some are missing. */
 export function spareLearners(region: RegionDescriptor, view: ClusterView): number {
   return learnersOf(region).length - wantedLearners(region, view);
 }

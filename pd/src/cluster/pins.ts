@@ -1,6 +1,6 @@
 /**
- * Learners that were added by hand, as key ranges by store: every region in such a range has a learner there. Ranges outlive splits and peers, so
- * nothing has to be handed on when a region splits or a learner is rebuilt.
+ * Pinned learners: read replicas that an administrator added on a specific store. They are recorded as key ranges per store, so they survive region
+ * splits and rebuilt peers.
  */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import type { StoreLearners, StoreLearnersInit } from "@rhea/proto";

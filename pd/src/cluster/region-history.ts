@@ -5,7 +5,7 @@ import { descriptorOf, rangeCovers, rangesOverlap, type RegionDescriptor } from 
 const KEPT = 10_000;
 /** A region has load above these rates. They lie far below any at which a region is split, so that two together stay below that too. */
 const LOAD = { keysPerS: 10, bytesPerS: 100 * 1024 } as const;
-/** A leader reports at once what has changed: a few calls within such a moment are no rate. */
+/** Rates are computed over at least this interval, because a report triggered by a change may cover only a few ms. */
 const LEAST_INTERVAL_MS = 5_000;
 
 type Traffic = Readonly<Record<"keysRead" | "keysWritten" | "bytesRead" | "bytesWritten" | "intervalMs", number>>;
@@ -17,13 +17,13 @@ export function hasLoad({ keysRead, keysWritten, bytesRead, bytesWritten, interv
 }
 
 /** Read access to {@link RegionHistory}. */
-export type HistoryView = Pick<RegionHistory, "mergedInto" | "splitByHandAtMs">;
+export type HistoryView = Pick<RegionHistory, "mergedInto" | "manualSplitAtMs">;
 
 export class RegionHistory {
   /** By the id of a region that was pushed out of the map: the one that did it, as it was then. */
   readonly #successors = new Map<number, { readonly by: RegionDescriptor; readonly isWhole: boolean }>();
   /** Border -> monotonic ms. */
-  readonly #splitsByHand = new Map<string, number>();
+  readonly #manualSplits = new Map<string, number>();
 
   noteEviction(evicted: RegionDescriptor, by: RegionDescriptor): void {
     remember(this.#successors, evicted.regionId, { by: descriptorOf(by), isWhole: rangeCovers(by, evicted) });
@@ -34,7 +34,7 @@ export class RegionHistory {
     this.#successors.delete(regionId);
   }
 
-  /** What has had keys of this descriptor at a later version, though it may have given them to a child that is not reported yet. */
+  /** A newer region that has overlapped this descriptor, even if those keys have since gone to an unreported child. */
   outdatedBy(descriptor: RegionDescriptor): RegionDescriptor | undefined {
     const by = this.#successors.get(descriptor.regionId)?.by;
     return by !== undefined && by.version >= descriptor.version && rangesOverlap(by, descriptor) ? by : undefined;
@@ -46,13 +46,13 @@ export class RegionHistory {
     return successor?.isWhole === true ? successor.by.regionId : undefined;
   }
 
-  noteSplitByHand(border: string, nowMs: number): void {
-    remember(this.#splitsByHand, border, nowMs);
+  noteManualSplit(border: string, nowMs: number): void {
+    remember(this.#manualSplits, border, nowMs);
   }
 
   /** When a split that someone asked for made this border; -Infinity if none is remembered. */
-  splitByHandAtMs(border: string): number {
-    return this.#splitsByHand.get(border) ?? -Infinity;
+  manualSplitAtMs(border: string): number {
+    return this.#manualSplits.get(border) ?? -Infinity;
   }
 }
 

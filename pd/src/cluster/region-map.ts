@@ -56,8 +56,8 @@ export type PutOutcome =
   /** `by`: the region that makes it stale (itself, or one that overlaps and is not older). */
   | { readonly kind: "stale"; readonly by: RegionDescriptor };
 
-/** What a descriptor is against what the map has. */
-export type Judgement =
+/** How a descriptor compares with the map. */
+export type Classification =
   Exclude<PutOutcome, { kind: "stored" }> | { readonly kind: "newer"; readonly evicts: readonly RegionView[] };
 
 /** What a region adds to a store's size score, in bytes. */
@@ -79,14 +79,14 @@ export interface RegionsView {
   endingAt(key: string): RegionView | undefined;
   /** Regions that overlap [startKey, endKey) in order, at most `limit`. */
   scan(startKey: string, endKey: string, limit: number): RegionView[];
-  /** Whether its leader says that it is bound by a merge. */
+  /** Whether its leader reports a merge in progress. */
   isMerging(regionId: number): boolean;
   usage(storeId: number): StoreUsage;
-  /** How many peers have left the store as far as this PD has heard: what the store said of its peers before the last one left is out of date. */
+  /** Counts the peers removed from the store. Store statistics from before the last removal are outdated. */
   departures(storeId: number): number;
   /** How many regions a leader has reported since this PD leads. */
   readonly reportedCount: number;
-  judge(descriptor: RegionDescriptor): Judgement;
+  classify(descriptor: RegionDescriptor): Classification;
   /** The first range, if any, that no region covers. */
   findHole(): { readonly startKey: string; readonly endKey: string } | undefined;
 }
@@ -162,19 +162,19 @@ export class RegionMap implements RegionsView {
    * if its own epoch fell or an overlapping region's version is not lower.
    */
   put(descriptor: RegionDescriptor): PutOutcome {
-    const judgement = this.judge(descriptor);
-    if (judgement.kind !== "newer") return judgement;
-    for (const other of judgement.evicts) {
+    const classification = this.classify(descriptor);
+    if (classification.kind !== "newer") return classification;
+    for (const other of classification.evicts) {
       this.remove(other.regionId);
       this.history.noteEviction(other, descriptor);
     }
     this.history.noteReturn(descriptor.regionId);
     const own = this.#byId.get(descriptor.regionId);
-    return { kind: "stored", region: this.#replace(own, descriptor), evicted: judgement.evicts };
+    return { kind: "stored", region: this.#replace(own, descriptor), evicted: classification.evicts };
   }
 
   /** Says what {@link RegionMap.put} would do, without doing it. */
-  judge(descriptor: RegionDescriptor): Judgement {
+  classify(descriptor: RegionDescriptor): Classification {
     const own = this.#byId.get(descriptor.regionId);
     if (own !== undefined) {
       if (descriptor.version < own.version || descriptor.confVer < own.confVer) return { kind: "stale", by: own };
@@ -205,7 +205,7 @@ export class RegionMap implements RegionsView {
     return true;
   }
 
-  /** A region that only its followers serve is not quiet, though its leader counts nothing. */
+  /** Follower reads reset a region's idle time, although its leader does not count them. */
   noteFollowerReads({ followerReads, intervalStart, intervalEnd }: StoreStats, nowMs: number): void {
     const interval = { keysWritten: 0, bytesWritten: 0, intervalMs: intervalEnd - intervalStart };
     for (const { regionId, keysRead, bytesRead } of followerReads) {
@@ -214,13 +214,13 @@ export class RegionMap implements RegionsView {
     }
   }
 
-  /** Somebody is about to use the region: its quiet begins anew. */
+  /** Resets the region's idle time, because it is about to be used. */
   noteWanted(regionId: number, nowMs: number): void {
     const region = this.#byId.get(regionId);
     if (region !== undefined) region.quietSinceMs = nowMs;
   }
 
-  /** Takes in what the leader reports of a known region. */
+  /** Records what the leader reports of a known region. */
   report(regionId: number, fields: RegionReportFields): void {
     const region = this.#byId.get(regionId);
     if (region === undefined) return;

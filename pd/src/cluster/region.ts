@@ -39,11 +39,11 @@ export interface RegionView extends RegionDescriptor {
   readonly keysRead: number;
   /** The time in which those four were counted; 0: not known. */
   readonly intervalMs: number;
-  /** The other region of a merge that the stores have neither finished nor taken back; 0: none. */
+  /** The other region of a merge that is neither committed nor rolled back; 0: none. */
   readonly mergingWith: number;
   /** Monotonic ms of the last report; -1: none since this PD leads. */
   readonly reportedAtMs: number;
-  /** Monotonic ms since which it has been reported without a split and without load; -1: not reported since. */
+  /** Monotonic ms since which it is idle (no load and no split); -1: not reported since. /debug/cluster shows this field by name. */
   readonly quietSinceMs: number;
   /** Monotonic ms since which it has had its range and its leader, so that size and load could be measured; -1: not reported since. */
   readonly steadySinceMs: number;

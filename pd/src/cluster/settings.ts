@@ -1,4 +1,4 @@
-/** The cluster's settings: what the process was started with, under what SetClusterConfig wrote later. */
+/** Cluster settings and their validation: the process's configuration, overridden by what SetClusterConfig has persisted. */
 import { RheaError, type ConfigKey, type ConfigOf } from "@rhea/common";
 import {
   CLUSTER_SETTINGS,
@@ -11,7 +11,7 @@ import {
 } from "@rhea/proto";
 import { checkUsers } from "./users.js";
 
-/** Least {@link ClusterSettings.disconnectedAfterMs}: a store at rest is silent for almost as long, and is well. */
+/** Minimum of {@link ClusterSettings.disconnectedAfterMs}: just above the heartbeat interval of an idle store. */
 export const MIN_DISCONNECTED_MS = STORE_REPORT_MS + 1_000;
 
 type Table = typeof CLUSTER_SETTINGS;
@@ -61,7 +61,7 @@ export function mergeSettings(base: ClusterSettings, update: Partial<ClusterConf
   if (!LOG_LEVELS.includes(merged.logLevel)) refuse("logLevel", merged.logLevel, 'error, warn, info, debug or ""');
   if (![1, 3, 5, 7].includes(merged.replicas)) refuse("replicas", merged.replicas, "1, 3, 5 or 7");
   if (merged.disconnectedAfterMs < MIN_DISCONNECTED_MS) {
-    const why = `a store at rest reports every ${STORE_REPORT_MS}`;
+    const why = `an idle store reports every ${STORE_REPORT_MS}`;
     refuse("disconnectedAfterMs", merged.disconnectedAfterMs, `at least ${MIN_DISCONNECTED_MS} (${why})`);
   }
   if (merged.maxDownTimeMs < merged.disconnectedAfterMs) {
@@ -101,11 +101,11 @@ export function raiseTimes<T extends Pick<ClusterConfig, "disconnectedAfterMs" |
 }
 
 /**
- * Makes what PD wrote down earlier fit over `base`, which may have changed since. It must never be refused: without a leader nobody
- * could correct it. A number out of range is forgotten, and stores count as down no sooner than as disconnected. An isolation level
- * outside the labels stays in force, as the only label.
+ * Adjusts persisted overrides so that they are valid on top of `base`, which may have changed. It must never throw: without a leader nobody could
+ * correct them. Numbers out of range are dropped, `maxDownTimeMs` is raised to `disconnectedAfterMs`, and an isolation level that is not among the
+ * location labels becomes the only label.
  */
-export function fitWritten(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
+export function sanitizeOverrides(base: ClusterSettings, written: ClusterConfig): ClusterConfig {
   const forgotten = Object.fromEntries(numbersOutOfRange(written).map(({ name }) => [name, null]));
   const { locationLabels, isolationLevel } = { ...base, ...presentIn(written) };
   const isListed = isolationLevel === "" || labelNames(locationLabels).includes(isolationLevel);

@@ -2,7 +2,7 @@
 import type { StoreStats } from "@rhea/proto";
 import { plainFields, type PersistedStore, type StoreIdentity, type StoreIntent, type StoreView } from "./store.js";
 
-/** More frames than a log can have: a store that says so proves nothing, and would be refused at every later start. */
+/** A reported log position above this is ignored: recording it would make the store look rolled back at every later start. */
 const MAX_FRAME = 2 ** 48;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -28,7 +28,7 @@ export class StoreTable implements StoresView {
     return this.#ordered;
   }
 
-  /** Takes in a persisted store; its silence counts from `nowMs`. */
+  /** Records a persisted store; its silence counts from `nowMs`. */
   restore(persisted: PersistedStore, nowMs: number): void {
     this.#add({
       ...persisted,
@@ -43,7 +43,7 @@ export class StoreTable implements StoresView {
     });
   }
 
-  /** Takes in what a store says of itself, new or known. Of another store under the same id nothing is left. Returns whether anything changed. */
+  /** Adds or updates a store's identity. A different uuid under the same id replaces the whole record. Returns whether anything changed. */
   putIdentity(identity: StoreIdentity, nowMs: number): boolean {
     const known = this.#stores.get(identity.storeId);
     if (known?.uuid !== identity.uuid) {
@@ -64,8 +64,8 @@ export class StoreTable implements StoresView {
     if (store !== undefined) store.isConnected = isConnected;
   }
 
-  /** Notes a sign of life, with statistics if it brought any. `departures`: how many peers have left the store by now. */
-  heard(storeId: number, stats: StoreStats | null, nowMs: number, departures = 0): void {
+  /** Records a heartbeat and its statistics, if any. `departures` counts the peers removed from the store so far. */
+  recordHeartbeat(storeId: number, stats: StoreStats | null, nowMs: number, departures = 0): void {
     const store = this.#stores.get(storeId);
     if (store === undefined) return;
     store.lastHeartbeatMs = nowMs;
@@ -84,7 +84,7 @@ export class StoreTable implements StoresView {
     if (store !== undefined) store.logFrame = 0;
   }
 
-  /** Changes what is wanted of the store. */
+  /** Changes the store's desired state. */
   setIntent(storeId: number, change: StoreIntent): void {
     const store = this.#stores.get(storeId);
     if (store === undefined) return;

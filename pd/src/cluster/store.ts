@@ -26,7 +26,7 @@ export interface StoreIdentity {
   readonly featureLevel: number;
 }
 
-/** What is wanted of a store: `up` serves, `draining` is emptied, `tombstone` is gone for good. */
+/** The desired state of a store: `up` serves, `draining` is emptied, `tombstone` is gone permanently. */
 export type StoreLifecycle = "up" | "draining" | "tombstone";
 
 /** A store with its heartbeat state. The table owns it; all others only read. */
@@ -35,7 +35,7 @@ export interface StoreView extends StoreIdentity {
   readonly labels: Readonly<Record<string, string>>;
   /** As the store registered with them. */
   readonly ownLabels: Readonly<Record<string, string>>;
-  /** As they were set through PD: who sets them knows better than the process where it stands. */
+  /** Overrides set through SetStoreLabels. */
   readonly setLabels: Readonly<Record<string, string>>;
   readonly lifecycle: StoreLifecycle;
   /** Regions with a peer here when the drain began. */
@@ -43,7 +43,7 @@ export interface StoreView extends StoreIdentity {
   readonly drainOrigin: string;
   readonly diskLost: boolean;
   readonly diskLostReason: string;
-  /** Newest frame that the store has said to be durable in its log. Never falls. */
+  /** The highest write-ahead log position that the store has reported as durable. Never decreases. */
   readonly logFrame: number;
   /** A heartbeat stream is open. */
   readonly isConnected: boolean;
@@ -52,13 +52,13 @@ export interface StoreView extends StoreIdentity {
   readonly stats: StoreStats | undefined;
   /** How many peers had left the store when these statistics came, see `RegionsView.departures`. */
   readonly departuresAtStats: number;
-  /** Peers in `error` or condemned, by region id. */
+  /** Peers that have failed or are marked corrupt, by region id. */
   readonly faults: ReadonlyMap<number, { readonly peerId: number; readonly code: string; readonly message: string }>;
   /** Monotonic ms at which the lease under which leaders leave this store ends; 0: none. */
   readonly evictLeadersUntilMs: number;
 }
 
-/** What is wanted of a store and what is known of its disk: the part of its record that PD changes. */
+/** The desired state of a store and what is known of its disk: the part of its record that PD changes. */
 export type StoreIntent = Partial<
   Pick<StoreView, "lifecycle" | "drainTotal" | "drainOrigin" | "diskLost" | "diskLostReason" | "setLabels">
 >;
@@ -66,7 +66,7 @@ export type StoreIntent = Partial<
 /** How a store is doing: `disconnected` gets nothing new, a peer on a `down` store counts as lost. */
 export type StoreHealth = "up" | "disconnected" | "down";
 
-/** Judges a store by the age of its heartbeat. */
+/** Classifies a store by the age of its last heartbeat. */
 export function storeHealth(store: StoreView, nowMs: number, settings: ClusterSettings): StoreHealth {
   const silentMs = nowMs - store.lastHeartbeatMs;
   if (store.diskLost || store.lifecycle === "tombstone" || silentMs > settings.maxDownTimeMs) return "down";
@@ -79,14 +79,14 @@ export function isLiveStore(store: StoreView | undefined, nowMs: number, setting
 }
 
 /**
- * Whether the store is busy for another reason than its load. One whose engine is merely behind says so for as long as its clients write all they
- * can, and so would its neighbours: repairs and drains cannot wait for that to end.
+ * Whether the store is busy for a reason other than write load. `engine_behind` lasts as long as clients saturate the cluster, and repairs and drains
+ * cannot wait for that.
  */
 export function isStalled({ stats }: StoreView): boolean {
   return stats?.isBusy === true && stats.busyReasons.join() !== "engine_behind";
 }
 
-/** Whether the store is busy for any reason: it gets nothing for the sake of order, and comes last for the rest. */
+/** Whether the store is busy for any reason. It is then no target for balancing, and the last choice for repairs. */
 export function isBusyStore(store: StoreView | undefined): boolean {
   return store?.stats?.isBusy === true;
 }
@@ -115,7 +115,7 @@ export function plainFields(store: Omit<StoreIdentity, "uuid" | "bootNonce">) {
   };
 }
 
-/** Reads a store's own words from the wire. */
+/** Decodes a store's identity. */
 export function identityFromProto(store: Store): StoreIdentity {
   return { ...plainFields(store), uuid: toHex(store.uuid), bootNonce: toHex(store.bootNonce) };
 }
@@ -129,8 +129,8 @@ export function stateForWire(store: StoreView, nowMs: number, settings: ClusterS
   return health === "disconnected" ? StoreState.STORE_DISCONNECTED : StoreState.STORE_UP;
 }
 
-/** As {@link storeToProto}, for everybody but stores: without what a process proves with that it is this store. */
-export function storeForAll(store: StoreIdentity, state: StoreState): StoreInit {
+/** As {@link storeToProto}, for clients: without the uuid and boot nonce that prove a store's identity. */
+export function storeToPublicProto(store: StoreIdentity, state: StoreState): StoreInit {
   const { uuid: _uuid, bootNonce: _bootNonce, ...shown } = storeToProto(store, state);
   return shown;
 }

@@ -1,4 +1,4 @@
-/** What PD takes as the list of users. The stores hold them to their grants. */
+/** Validates the users and grants in the cluster settings. The stores enforce them. */
 import { RheaError } from "@rhea/common";
 import type { User } from "@rhea/proto";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Registry } from "prom-client";
 import { NOW, addSampleRegion, addSampleStore, sampleCluster, sampleDescriptor } from "../testing/samples.js";
 import { HEARTBEAT_METRICS, heartbeatsOf } from "./heartbeat-metrics.js";
-import { collectMetrics } from "./metrics-text.js";
+import { collectMetrics } from "./metric-definition.js";
 
 describe("PD's metrics of heartbeats", () => {
   const cluster = sampleCluster(1);

@@ -1,7 +1,7 @@
 /** What stores and regions say in their heartbeats, as metrics of PD's leader. A series for each store, none for a region. */
 import type { StoreStats } from "@rhea/proto";
 import { isLiveStore, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
-import { gauge, type Metric } from "./metrics-text.js";
+import { gauge, type Metric } from "./metric-definition.js";
 
 type Figure = readonly [name: string, help: string, read: (stats: StoreStats) => number];
 
@@ -29,11 +29,11 @@ const FIGURES: readonly Figure[] = [
   ["read_bytes_per_second", "Bytes read in its last interval.", perSecond("bytesRead")],
 ];
 
-/** Prometheus knows fewer escapes than JSON. */
+/** Store names are limited to printable ASCII. */
 const labelsOf = ({ storeId, name }: StoreView) => [String(storeId), name.replace(/[^ -~]/g, "?")];
 const STORE_LABELS = ["store_id", "store"];
 
-/** A store that is away has only its silence: its last figures are not the present. */
+/** A disconnected store exports only its heartbeat age, because its last statistics are stale. */
 export function heartbeatsOf(view: ClusterView, nowMs: number) {
   const stores = view.stores.all().filter(({ lifecycle }) => lifecycle !== "tombstone");
   const heard = stores.flatMap((store) =>

@@ -3,7 +3,7 @@ import { Registry } from "prom-client";
 import { storeHealth } from "../cluster/index.js";
 import type { Coordinator, Pd } from "../service/index.js";
 import { HEARTBEAT_METRICS, heartbeatsOf } from "./heartbeat-metrics.js";
-import { countStates, counter, collectMetrics, gauge, type Metric } from "./metrics-text.js";
+import { countStates, counter, collectMetrics, gauge, type Metric } from "./metric-definition.js";
 
 /** Served by every member. */
 export const MEMBER_METRICS: readonly Metric<{ member: Pd | undefined; refusals: ReadonlyMap<string, number> }>[] = [

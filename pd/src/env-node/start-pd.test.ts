@@ -147,7 +147,10 @@ describe("startPd", () => {
     const place = { disk: nodeDisk, rng: nodeRng, directory: at("pd"), name: "pd-1" };
     const identity = await openMemberIdentity({ ...place, clusterId: 3, copyOf: [], isExpected: false, joins: true });
     await setMemberId(nodeDisk, at("pd"), identity, { clusterId: 3, memberId: 7 });
-    await assert.rejects(start("--initial-state", "lost"), { code: "DISK_LOST", message: /delete .*pd to begin anew/ });
+    await assert.rejects(start("--initial-state", "lost"), {
+      code: "DISK_LOST",
+      message: /delete .*pd to reinitialize/,
+    });
   });
 
   it("leaves the identity of a member that runs alone when it is started a second time", async () => {

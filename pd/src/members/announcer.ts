@@ -1,20 +1,20 @@
 /**
- * Tells the other members where this one is: at its start, while the records say otherwise, and while it hears no leader, so that members
- * whose addresses changed find each other. The answers tell where the others are, or that this member was removed.
+ * Announces this PD member's address to the others: at startup, while its record is outdated, and while it has no leader. Members whose addresses
+ * changed find each other this way. A response lists the other members, or says that this one was removed.
  */
 import { RheaError, isUnknownCall, type Net } from "@rhea/common";
 import { PdMethods, type AnnounceMemberRequestInit } from "@rhea/proto";
-import type { MemberBook } from "./member-registry.js";
+import type { MemberRegistry } from "./member-registry.js";
 import { memberFromProto, type MemberView } from "./member.js";
 
 const CALL_MS = 2_000;
 
 export interface AnnouncerOptions {
   readonly net: Net;
-  readonly book: MemberBook;
-  /** Further places to look for members. */
+  readonly registry: MemberRegistry;
+  /** Additional addresses at which members may be. */
   readonly join: readonly string[];
-  /** The words, with the present address. */
+  /** Builds the announcement, with the current address. */
   readonly request: () => AnnounceMemberRequestInit;
   /** This member is not wanted any more, or too old: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
@@ -30,33 +30,32 @@ export class Announcer {
     this.#options = options;
   }
 
-  /** Starts a round unless one is under way. */
+  /** Starts a round unless one is in progress. */
   announce(): void {
     if (this.#isRunning || this.#isClosed) return;
     this.#isRunning = true;
-    const { book, join, request } = this.#options;
+    const { registry, join, request } = this.#options;
     const own = request();
-    const known = book
+    const known = registry
       .all()
-      .flatMap(({ memberId }) => (memberId === own.memberId ? [] : (book.resolve(memberId) ?? [])));
+      .flatMap(({ memberId }) => (memberId === own.memberId ? [] : (registry.resolve(memberId) ?? [])));
     const places = new Set([...known, ...join].filter((address) => address !== own.address));
-    const round = [...places].map((address) => this.#tell(address, own, (members) => book.learn(members)));
+    const round = [...places].map((address) => this.#send(address, own, (members) => registry.learn(members)));
     void Promise.all(round).then(() => (this.#isRunning = false));
   }
 
   /**
-   * Asks a member that this one does not know whether it knows this one: PD may be there, and this one may have begun anew where it lost its disk. Nothing
-   * is learned from the answer but that.
+   * Announces to an unknown member, only to see whether it refuses. If so, this member lost its disk and founded a second PD, and must stop.
    */
-  ask(address: string): void {
-    if (!this.#isClosed) void this.#tell(address, this.#options.request(), () => undefined);
+  probe(address: string): void {
+    if (!this.#isClosed) void this.#send(address, this.#options.request(), () => undefined);
   }
 
   close(): void {
     this.#isClosed = true;
   }
 
-  async #tell(
+  async #send(
     address: string,
     request: AnnounceMemberRequestInit,
     learn: (members: readonly MemberView[]) => void,

@@ -1,11 +1,11 @@
-/** A new member's way in: it asks the members that are there for its id. Called once per data directory, before the engine opens. */
+/** Joins an existing PD: requests a member id from its leader. Called once per data directory, before the storage engine opens. */
 import { isOfStranger, RheaError, sleep, type Environment } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";
 
 const CALL_MS = 3_000;
 const PAUSE_MS = 250;
-/** Attempts without an answer between two lines of the log. */
+/** Attempts without a response between two lines of the log. */
 const LOG_EVERY = 40;
 
 /** What a joining member knows. */

@@ -1,51 +1,51 @@
 /**
- * The leader's care for PD's membership: gives ids to new members, and brings the group's configuration step by step to what the records
- * want. Level-triggered: a new leader goes on where the last one stopped.
+ * Reconciles PD's own raft membership on its leader: allocates ids to new members, and changes the raft configuration one step at a time to match the
+ * member records. Level-triggered, so a new leader continues where the last one stopped.
  */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import type { PdMemberInit } from "@rhea/proto";
 import type { MemberGroup } from "./member-group.js";
 import { memberToProto, type MemberIdentity, type MemberRecord } from "./member.js";
-import { isHeard, planStep, removalRefusal, type MemberStep } from "./plan-step.js";
+import { isRecentlyActive, planStep, removalRefusal, type MemberStep } from "./plan-step.js";
 
-/** Members that are not removed at most: five, and room to replace two of them. */
+/** Five members, plus two replacements. */
 const MAX_MEMBERS = 7;
 /** A removal is waited for this long, ms; below the time that clients give one attempt. */
 const REMOVAL_WAIT_MS = 2_000;
-const REMOVAL_LOOK_MS = 50;
+const REMOVAL_POLL_MS = 50;
 
-/** Who a member is, with the proof. */
-export interface ProvenMember extends MemberIdentity {
+/** A member's identity, with the uuid of its data directory. */
+export interface MemberWithUuid extends MemberIdentity {
   /** Hexadecimal. */
   readonly uuid: string;
 }
 
-export interface MemberKeeperOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
+export interface MemberReconcilerOptions extends Pick<Environment, "clock" | "scheduler" | "logger"> {
   readonly group: MemberGroup;
   /** This member as it is now. */
-  readonly self: () => ProvenMember;
+  readonly self: () => MemberWithUuid;
   readonly records: readonly MemberRecord[];
   /** Makes a record durable. */
   readonly save: (record: MemberRecord) => Promise<void>;
   readonly allocateId: () => Promise<number>;
-  /** The feature level in force: members below it are refused. */
+  /** The active feature level: members below it are refused. */
   readonly featureLevel: () => number;
-  /** Told after a record or the configuration changed. */
+  /** Called after a record or the configuration has changed. */
   readonly onChanged: () => void;
 }
 
-/** The keeper. Lives as long as a leadership. */
-export class MemberKeeper {
-  readonly #options: MemberKeeperOptions;
+/** Owned by the coordinator for one term of leadership. */
+export class MemberReconciler {
+  readonly #options: MemberReconcilerOptions;
   readonly #records = new Map<number, MemberRecord>();
   /** The last announcement of each member. */
-  readonly #announced = new Map<number, ProvenMember>();
+  readonly #announced = new Map<number, MemberWithUuid>();
   readonly #beganMs: number;
   #tail: Promise<unknown> = Promise.resolve();
   #isStepping = false;
   #isClosed = false;
 
-  constructor(options: MemberKeeperOptions) {
+  constructor(options: MemberReconcilerOptions) {
     this.#options = options;
     this.#beganMs = options.clock.monotonicMs();
     for (const record of options.records) this.#records.set(record.memberId, record);
@@ -65,13 +65,13 @@ export class MemberKeeper {
     const me = self();
     const { memberId: own } = me;
     const present: MemberRecord[] = [...this.present()];
-    // A first member is written down by its first step.
+    // The founding member has no record until its first reconcile.
     if (!this.#records.has(own)) present.push({ ...me, state: "member" });
     const ledMs = this.#options.clock.monotonicMs() - this.#beganMs;
     return present.map((record) => {
       const peer = progress.get(record.memberId);
       const leader = record.memberId === own;
-      const healthy = leader || (peer !== undefined && isHeard(peer));
+      const healthy = leader || (peer !== undefined && isRecentlyActive(peer));
       const silentMs = leader ? 0 : Math.floor(Math.min(peer?.silentMs ?? ledMs, ledMs));
       return { ...memberToProto(record), leader, voter: peer?.isVoter ?? false, healthy, silentMs };
     });
@@ -81,64 +81,68 @@ export class MemberKeeper {
    * Gives a new member its id, or a known one (same uuid) the same id again. Throws DISK_LOST for a name whose identity is elsewhere,
    * STALE_IDENTITY for a removed identity, OPERATION_REFUSED when there are enough, VERSION_UNSUPPORTED.
    */
-  add(asking: Omit<ProvenMember, "memberId" | "incarnation">): Promise<number> {
-    this.#requireLevel(asking.name, asking.featureLevel);
-    return this.#inLine(async () => {
-      const known = [...this.#records.values()].find(({ uuid }) => uuid === asking.uuid);
+  add(request: Omit<MemberWithUuid, "memberId" | "incarnation">): Promise<number> {
+    this.#requireLevel(request.name, request.featureLevel);
+    return this.#serialize(async () => {
+      const known = [...this.#records.values()].find(({ uuid }) => uuid === request.uuid);
       if (known !== undefined) {
         requirePresent(known);
         return known.memberId;
       }
       const present = this.present();
-      const namesake = present.find(({ name }) => name === asking.name);
+      const namesake = present.find(({ name }) => name === request.name);
       if (namesake !== undefined) {
         throw new RheaError(
           "DISK_LOST",
-          `PD member name ${asking.name} belongs to member ${namesake.memberId}: a member under a known name without its identity has lost its disk; ` +
+          `PD member name ${request.name} belongs to member ${namesake.memberId}: a member under a known name without its identity has lost its disk; ` +
             "remove that member and start a new one under another name",
         );
       }
       if (present.length >= MAX_MEMBERS) {
         const count = `PD has ${present.length} members, ${MAX_MEMBERS} are allowed`;
-        throw new RheaError("OPERATION_REFUSED", `${count}: remove one before ${asking.name} joins`);
+        throw new RheaError("OPERATION_REFUSED", `${count}: remove one before ${request.name} joins`);
       }
       const memberId = await this.#options.allocateId();
-      await this.#save({ ...asking, memberId, incarnation: 0, state: "joining" });
-      this.#options.logger.log("info", "adding a PD member", { memberId, name: asking.name, address: asking.address });
+      await this.#save({ ...request, memberId, incarnation: 0, state: "joining" });
+      this.#options.logger.log("info", "adding a PD member", {
+        memberId,
+        name: request.name,
+        address: request.address,
+      });
       return memberId;
     });
   }
 
   /** Whether the records have this very member. */
-  knows({ memberId, uuid }: Pick<ProvenMember, "memberId" | "uuid">): boolean {
+  knows({ memberId, uuid }: Pick<MemberWithUuid, "memberId" | "uuid">): boolean {
     const known = this.#records.get(memberId);
     return known !== undefined && (known.uuid === "" || known.uuid === uuid);
   }
 
   /**
-   * Takes in where a member is now. Unknown ids are not this cluster's: STALE_IDENTITY, as removed ones. The record is written later, since the write may
-   * need that member's vote, and the member our answer. It repeats its announcement until it sees the record.
+   * Notes a member's current address. Throws STALE_IDENTITY for an unknown or removed id. The record is written asynchronously, because the write may
+   * need that member's vote, and the member may need this response first. The member repeats the announcement until it sees the record.
    */
-  announce(told: ProvenMember): void {
-    this.#requireLevel(told.name, told.featureLevel);
-    const known = this.#records.get(told.memberId);
-    if (known === undefined || !this.knows(told)) {
+  announce(announcement: MemberWithUuid): void {
+    this.#requireLevel(announcement.name, announcement.featureLevel);
+    const known = this.#records.get(announcement.memberId);
+    if (known === undefined || !this.knows(announcement)) {
       throw new RheaError(
         "STALE_IDENTITY",
-        `PD member ${told.memberId} (${told.name}) is not in this cluster: its data directory belongs to another`,
+        `PD member ${announcement.memberId} (${announcement.name}) is not in this cluster: its data directory belongs to another`,
       );
     }
     requirePresent(known);
-    if (told.memberId === this.#options.self().memberId) return; // a copy of this member: the leader knows best where it is
-    if (told.incarnation < (this.#announced.get(told.memberId) ?? known).incarnation) return;
-    this.#announced.set(told.memberId, told);
+    if (announcement.memberId === this.#options.self().memberId) return; // a copy of this member: the leader knows best where it is
+    if (announcement.incarnation < (this.#announced.get(announcement.memberId) ?? known).incarnation) return;
+    this.#announced.set(announcement.memberId, announcement);
     this.step();
   }
 
-  /** Takes a member out for good; resolves when it is out of the configuration. Done already: nothing. */
+  /** Removes a member permanently; resolves when it has left the configuration. Idempotent. */
   async remove(name: string, origin: string): Promise<void> {
     const { clock, scheduler, group, logger } = this.#options;
-    await this.#inLine(async () => {
+    await this.#serialize(async () => {
       const record = this.#byName(name);
       if (record === undefined || record.state === "removing") return;
       const refusal = removalRefusal(record.memberId, group.progress());
@@ -155,7 +159,7 @@ export class MemberKeeper {
       if (clock.monotonicMs() >= untilMs) {
         throw new RheaError("CONF_CHANGE_BUSY", `PD member ${name} is not removed yet: retry`);
       }
-      await sleep(scheduler, REMOVAL_LOOK_MS);
+      await sleep(scheduler, REMOVAL_POLL_MS);
     }
   }
 
@@ -166,7 +170,7 @@ export class MemberKeeper {
     if (record === undefined) throw new RheaError("NOT_FOUND", `PD has no member ${name}`);
     if (record.memberId === self().memberId) return;
     const peer = group.progress().find(({ memberId }) => memberId === record.memberId);
-    if (peer?.isVoter !== true || !isHeard(peer)) {
+    if (peer?.isVoter !== true || !isRecentlyActive(peer)) {
       const why =
         peer?.isVoter === true ? `has been unreachable for ${Math.round(peer.silentMs)} ms` : "is not a voter yet";
       throw new RheaError("OPERATION_REFUSED", `PD member ${name} cannot lead: it ${why}`);
@@ -174,7 +178,7 @@ export class MemberKeeper {
     await group.transferTo(record.memberId);
   }
 
-  /** Makes the next step if there is one and none is under way. Called from the leader's tick and after changes. */
+  /** Makes the next step if there is one and none is in progress. Called from the leader's tick and after changes. */
   step(): void {
     if (this.#isStepping || this.#isClosed) return;
     void this.#reconcile();
@@ -188,8 +192,8 @@ export class MemberKeeper {
   async #reconcile(): Promise<void> {
     this.#isStepping = true;
     try {
-      await this.#inLine(async () => {
-        await this.#recordNews();
+      await this.#serialize(async () => {
+        await this.#saveAnnouncements();
         for (;;) {
           const { group, self } = this.#options;
           const step = this.#isClosed ? undefined : planStep(this.present(), group.progress(), self().memberId);
@@ -220,7 +224,7 @@ export class MemberKeeper {
         return group.removePeer(memberId);
       case "handOver":
         await group.transferTo(memberId);
-        this.#isClosed = true; // nothing more may be decided here, though the end of leadership is not told yet
+        this.#isClosed = true; // leadership has moved, though the callback has not fired yet
         return;
       case "settle": {
         const record = this.#records.get(memberId);
@@ -230,12 +234,12 @@ export class MemberKeeper {
     }
   }
 
-  /** Writes down what members have announced, and the leader's own record: a first member was added by nobody. */
-  async #recordNews(): Promise<void> {
+  /** Persists the announced changes, and the leader's own record, which a founding member lacks. */
+  async #saveAnnouncements(): Promise<void> {
     for (const member of [this.#options.self(), ...this.#announced.values()]) {
       const known = this.#records.get(member.memberId);
       // Without an address it does not listen yet.
-      if (member.address === "" || (known !== undefined && !hasNews(known, member))) continue;
+      if (member.address === "" || (known !== undefined && !isOutdated(known, member))) continue;
       await this.#save({ ...member, state: known?.state ?? "member" });
     }
   }
@@ -251,16 +255,16 @@ export class MemberKeeper {
   }
 
   #requireLevel(name: string, level: number): void {
-    const inForce = this.#options.featureLevel();
-    if (Math.max(1, level) >= inForce) return;
+    const activeLevel = this.#options.featureLevel();
+    if (Math.max(1, level) >= activeLevel) return;
     throw new RheaError(
       "VERSION_UNSUPPORTED",
-      `PD member ${name} speaks feature level ${level}, the cluster is at ${inForce}: start a newer version`,
+      `PD member ${name} speaks feature level ${level}, the cluster is at ${activeLevel}: start a newer version`,
     );
   }
 
-  /** One change after the other. */
-  #inLine<T>(work: () => Promise<T>): Promise<T> {
+  /** Serializes changes. */
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#tail.then(work);
     this.#tail = result.catch(() => undefined);
     return result;
@@ -276,12 +280,12 @@ function requirePresent({ state, memberId, name }: MemberRecord): void {
 }
 
 /** Whether a record is out of date. */
-export function hasNews(known: MemberRecord, told: ProvenMember): boolean {
+export function isOutdated(known: MemberRecord, announcement: MemberWithUuid): boolean {
   return (
-    known.address !== told.address ||
-    (known.raftAddress ?? "") !== (told.raftAddress ?? "") ||
-    known.version !== told.version ||
-    known.featureLevel !== told.featureLevel ||
-    known.uuid !== told.uuid
+    known.address !== announcement.address ||
+    (known.raftAddress ?? "") !== (announcement.raftAddress ?? "") ||
+    known.version !== announcement.version ||
+    known.featureLevel !== announcement.featureLevel ||
+    known.uuid !== announcement.uuid
   );
 }

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import { silentLogger } from "@rhea/common";
 import { TestDisk } from "@rhea/testkit";
-import { MemberBook } from "./member-registry.js";
+import { MemberRegistry } from "./member-registry.js";
 import type { MemberView } from "./member.js";
 
 const told = (incarnation: number, address: string, over: Partial<MemberView> = {}): MemberView => ({
@@ -16,33 +16,33 @@ const told = (incarnation: number, address: string, over: Partial<MemberView> = 
 });
 
 describe("MemberBook", () => {
-  it("believes the word of a member's later start, and keeps an address over a word without one", () => {
-    const book = new MemberBook(silentLogger);
-    book.learn([told(2, "new:1")]);
-    book.learn([told(1, "old:1")]);
-    assert.equal(book.resolve(5), "new:1");
-    book.learn([told(3, "")]);
-    assert.equal(book.resolve(5), "new:1");
-    book.learn([told(3, "newest:1")]);
-    assert.equal(book.resolve(5), "newest:1");
+  it("prefers a member's later incarnation, and keeps an address that an entry omits", () => {
+    const registry = new MemberRegistry(silentLogger);
+    registry.learn([told(2, "new:1")]);
+    registry.learn([told(1, "old:1")]);
+    assert.equal(registry.resolve(5), "new:1");
+    registry.learn([told(3, "")]);
+    assert.equal(registry.resolve(5), "new:1");
+    registry.learn([told(3, "newest:1")]);
+    assert.equal(registry.resolve(5), "newest:1");
   });
 
   it("forgets no removal, whoever says otherwise later", () => {
-    const book = new MemberBook(silentLogger);
-    book.learn([told(4, "x:1")]);
-    book.learn([told(2, "x:1", { state: "removed" })]);
-    assert.equal(book.resolve(5), undefined);
-    book.learn([told(9, "y:1")]);
-    assert.equal(book.get(5)?.state, "removed");
+    const registry = new MemberRegistry(silentLogger);
+    registry.learn([told(4, "x:1")]);
+    registry.learn([told(2, "x:1", { state: "removed" })]);
+    assert.equal(registry.resolve(5), undefined);
+    registry.learn([told(9, "y:1")]);
+    assert.equal(registry.get(5)?.state, "removed");
   });
 
   it("knows everything again after a restart", async () => {
     const place = { disk: new TestDisk(), directory: "/pd" };
-    const book = new MemberBook(silentLogger, place);
-    book.learn([told(1, "x:1"), told(1, "y:1", { memberId: 6 })]);
-    book.learn([told(2, "z:1")]);
-    await book.flush();
-    const next = new MemberBook(silentLogger, place);
+    const registry = new MemberRegistry(silentLogger, place);
+    registry.learn([told(1, "x:1"), told(1, "y:1", { memberId: 6 })]);
+    registry.learn([told(2, "z:1")]);
+    await registry.flush();
+    const next = new MemberRegistry(silentLogger, place);
     await next.load();
     assert.deepEqual([next.resolve(5), next.resolve(6)], ["z:1", "y:1"]);
   });
@@ -60,9 +60,9 @@ describe("MemberBook", () => {
         [record, word],
         [word, record],
       ]) {
-        const book = new MemberBook(silentLogger);
-        book.learn(words);
-        assert.equal(book.resolveRaft(5), expected);
+        const registry = new MemberRegistry(silentLogger);
+        registry.learn(words);
+        assert.equal(registry.resolveRaft(5), expected);
       }
     });
   }

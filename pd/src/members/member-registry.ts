@@ -1,35 +1,35 @@
 /**
- * Where PD's members are, as far as this process knows: from the metadata's records, from other members' words, and from the file in which
- * it keeps both, so that a restart finds the others without a leader.
+ * This process's cache of PD member addresses, filled from the metadata and from other members' announcements. It is saved to a file, so that a
+ * restarted member finds its peers without a leader.
  */
 import { readWholeFile, replaceFile, type Disk, type Logger } from "@rhea/common";
 import type { MemberView } from "./member.js";
 
 const FILE = "members.json";
 
-/** Where a book keeps itself; absent: in memory only (tests). */
-export interface MemberBookPlace {
+/** Where the registry is saved. Tests omit it. */
+export interface RegistryLocation {
   readonly disk: Disk;
   readonly directory: string;
 }
 
-/** The book. Of two words about a member that of its later start counts; `removed` is final. */
-export class MemberBook {
+/** Of two entries for a member, the higher incarnation (start count) wins; `removed` is final. */
+export class MemberRegistry {
   readonly #logger: Logger;
-  readonly #place: MemberBookPlace | undefined;
+  readonly #location: RegistryLocation | undefined;
   readonly #members = new Map<number, MemberView>();
   #isDirty = false;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(logger: Logger, place?: MemberBookPlace) {
+  constructor(logger: Logger, location?: RegistryLocation) {
     this.#logger = logger;
-    this.#place = place;
+    this.#location = location;
   }
 
-  /** Reads what an earlier process kept; a missing or damaged file only means that somebody has to tell again. */
+  /** Loads the saved file. A missing or corrupt one is harmless: the addresses are learned again. */
   async load(): Promise<void> {
-    if (this.#place === undefined) return;
-    const { disk, directory } = this.#place;
+    if (this.#location === undefined) return;
+    const { disk, directory } = this.#location;
     const path = `${directory}/${FILE}`;
     if ((await disk.stat(path)) === undefined) return;
     try {
@@ -62,7 +62,7 @@ export class MemberBook {
     return address === undefined || raftAddress === "" ? address : raftAddress;
   }
 
-  /** Takes in what records or other members say, and keeps it in the background. */
+  /** Merges these entries, and saves them in the background. */
   learn(members: readonly MemberView[]): void {
     let hasChanged = false;
     for (const member of members) {
@@ -83,9 +83,9 @@ export class MemberBook {
   }
 
   async #save(): Promise<void> {
-    if (!this.#isDirty || this.#place === undefined) return;
+    if (!this.#isDirty || this.#location === undefined) return;
     this.#isDirty = false;
-    const { disk, directory } = this.#place;
+    const { disk, directory } = this.#location;
     try {
       await replaceFile(disk, directory, FILE, Buffer.from(`${JSON.stringify(this.all())}\n`));
     } catch (error) {
@@ -94,28 +94,28 @@ export class MemberBook {
   }
 }
 
-function merge(known: MemberView | undefined, told: MemberView): MemberView {
-  if (known !== undefined && (known.state === "removed" || told.incarnation < known.incarnation)) {
+function merge(known: MemberView | undefined, incoming: MemberView): MemberView {
+  if (known !== undefined && (known.state === "removed" || incoming.incarnation < known.incarnation)) {
     if (known.state === "removed") return known;
-    if (told.state === "removed") return { ...known, state: "removed" };
-    // The records stay at an earlier start for as long as nothing else changes, so no later word may ever come.
-    return omitsRaft(known, told) ? { ...known, raftAddress: told.raftAddress } : known;
+    if (incoming.state === "removed") return { ...known, state: "removed" };
+    // A record keeps its old incarnation until something else changes, so a newer entry may never arrive.
+    return omitsRaft(known, incoming) ? { ...known, raftAddress: incoming.raftAddress } : known;
   }
-  const { memberId, name, incarnation, version, featureLevel, state } = told;
-  const address = told.address === "" ? (known?.address ?? "") : told.address;
-  const { raftAddress = "" } = known !== undefined && omitsRaft({ ...told, address }, known) ? known : told;
+  const { memberId, name, incarnation, version, featureLevel, state } = incoming;
+  const address = incoming.address === "" ? (known?.address ?? "") : incoming.address;
+  const { raftAddress = "" } = known !== undefined && omitsRaft({ ...incoming, address }, known) ? known : incoming;
   const merged: MemberView = { memberId, name, address, raftAddress, incarnation, version, featureLevel, state };
   return JSON.stringify(merged) === JSON.stringify(known) ? (known ?? merged) : merged;
 }
 
 /**
- * Whether `word` only leaves out the address of raft that `other` has: a member of an earlier version passes words on without it, and a member does not
- * know its own before it listens. Not so if the member has moved, or gone back to a version with one port.
+ * Whether `entry` merely omits the raft address that `other` has: older versions forward entries without it, and a member does not know its own until
+ * it listens. False if the member has moved, or was downgraded to a version with one port.
  */
-function omitsRaft(word: MemberView, other: MemberView): boolean {
-  if ((word.raftAddress ?? "") !== "" || (other.raftAddress ?? "") === "") return false;
+function omitsRaft(entry: MemberView, other: MemberView): boolean {
+  if ((entry.raftAddress ?? "") !== "" || (other.raftAddress ?? "") === "") return false;
   return (
-    word.incarnation === other.incarnation ||
-    (word.address === other.address && word.featureLevel >= other.featureLevel)
+    entry.incarnation === other.incarnation ||
+    (entry.address === other.address && entry.featureLevel >= other.featureLevel)
   );
 }

@@ -1,8 +1,8 @@
-/** A member of PD as its records tell: who it is, where it is, and what is wanted of it. */
+/** The record of a PD member (identity, address and desired state), and its protobuf conversions. */
 import type { PdMember, PdMemberInit, PdMemberRecord, PdMemberRecordInit } from "@rhea/proto";
 
 /**
- * `joining`: has its id, not yet a voter; `member`: a voter; `removing`: is taken out of the configuration; `removed`: out for good, its id is
+ * `joining`: has its id, not yet a voter; `member`: a voter; `removing`: is taken out of the configuration; `removed`: out permanently, its id is
  * never given again.
  */
 export type MemberState = "joining" | "member" | "removing" | "removed";
@@ -15,13 +15,13 @@ export interface MemberIdentity {
   readonly address: string;
   /** Empty or absent while it is not known, and for an earlier version: that has raft at `address`. */
   readonly raftAddress?: string | undefined;
-  /** Of the start that announced address, version and level. */
+  /** The start count of the process that announced the address, version and level. */
   readonly incarnation: number;
   readonly version: string;
   readonly featureLevel: number;
 }
 
-/** A member without the proof of its identity: what members tell each other. */
+/** A member without its uuid, as members send it to each other. */
 export interface MemberView extends MemberIdentity {
   readonly state: MemberState;
 }

@@ -1,7 +1,7 @@
 import { strict as assert } from "node:assert";
 import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
-import { pickHeir, planStep, removalRefusal } from "./plan-step.js";
+import { pickSuccessor, planStep, removalRefusal } from "./plan-step.js";
 
 const LEADER = 1;
 const record = (memberId: number, state: MemberState, address = "x:1"): MemberRecord => ({
@@ -75,8 +75,8 @@ describe("removalRefusal", () => {
 
 describe("pickHeir", () => {
   it("prefers who has caught up and never takes who is silent or a learner", () => {
-    assert.equal(pickHeir(1, [peer(1), peer(2, silent), peer(3, { isVoter: false })]), undefined);
-    assert.equal(pickHeir(1, [peer(1), peer(2, { isCaughtUp: false }), peer(3)]), 3);
-    assert.equal(pickHeir(1, [peer(1), peer(2, { isCaughtUp: false })]), 2);
+    assert.equal(pickSuccessor(1, [peer(1), peer(2, silent), peer(3, { isVoter: false })]), undefined);
+    assert.equal(pickSuccessor(1, [peer(1), peer(2, { isCaughtUp: false }), peer(3)]), 3);
+    assert.equal(pickSuccessor(1, [peer(1), peer(2, { isCaughtUp: false })]), 2);
   });
 });

@@ -10,13 +10,13 @@ export type MemberStep =
   | { readonly kind: "addLearner"; readonly memberId: number }
   | { readonly kind: "promote"; readonly memberId: number }
   | { readonly kind: "remove"; readonly memberId: number }
-  /** The leader is to be removed: another leads first. */
+  /** A leader transfer, because the leader is to be removed. The kind appears in logs. */
   | { readonly kind: "handOver"; readonly memberId: number }
-  /** The configuration is as wanted: the record says so from now on. */
+  /** The raft configuration is as desired: update the record's state. */
   | { readonly kind: "settle"; readonly memberId: number; readonly state: MemberState };
 
 /** Whether the leader has heard of a peer lately. */
-export function isHeard({ silentMs }: GroupProgress): boolean {
+export function isRecentlyActive({ silentMs }: GroupProgress): boolean {
   return silentMs < SILENT_LIMIT_MS;
 }
 
@@ -25,7 +25,7 @@ export function removalRefusal(memberId: number, progress: readonly GroupProgres
   if (!progress.some((peer) => peer.memberId === memberId && peer.isVoter)) return undefined;
   const rest = progress.filter((peer) => peer.isVoter && peer.memberId !== memberId);
   if (rest.length === 0) return "it is the last voter";
-  const live = rest.filter(isHeard).length;
+  const live = rest.filter(isRecentlyActive).length;
   const needed = Math.floor(rest.length / 2) + 1;
   return live >= needed
     ? undefined
@@ -33,8 +33,8 @@ export function removalRefusal(memberId: number, progress: readonly GroupProgres
 }
 
 /** Picks the voter that should lead next: live, and caught up if any is. */
-export function pickHeir(leaderId: number, progress: readonly GroupProgress[]): number | undefined {
-  const able = progress.filter((peer) => peer.isVoter && peer.memberId !== leaderId && isHeard(peer));
+export function pickSuccessor(leaderId: number, progress: readonly GroupProgress[]): number | undefined {
+  const able = progress.filter((peer) => peer.isVoter && peer.memberId !== leaderId && isRecentlyActive(peer));
   return (able.find(({ isCaughtUp }) => isCaughtUp) ?? able[0])?.memberId;
 }
 
@@ -69,8 +69,8 @@ function planLeaving(
   if (peer === undefined) return { kind: "settle", memberId, state: "removed" };
   if (removalRefusal(memberId, progress) !== undefined) return undefined;
   if (memberId !== leaderId) return { kind: "remove", memberId };
-  const heir = pickHeir(leaderId, progress);
-  return heir === undefined ? undefined : { kind: "handOver", memberId: heir };
+  const successor = pickSuccessor(leaderId, progress);
+  return successor === undefined ? undefined : { kind: "handOver", memberId: successor };
 }
 
 function planArriving(
@@ -80,8 +80,8 @@ function planArriving(
 ): MemberStep | undefined {
   if (peer === undefined) return address === "" ? undefined : { kind: "addLearner", memberId };
   if (peer.isVoter) return state === "member" ? undefined : { kind: "settle", memberId, state: "member" };
-  if (!peer.isCaughtUp || !isHeard(peer)) return undefined;
+  if (!peer.isCaughtUp || !isRecentlyActive(peer)) return undefined;
   const voters = progress.filter(({ isVoter }) => isVoter);
-  const live = voters.filter(isHeard).length + 1;
+  const live = voters.filter(isRecentlyActive).length + 1;
   return live >= Math.floor((voters.length + 1) / 2) + 1 ? { kind: "promote", memberId } : undefined;
 }

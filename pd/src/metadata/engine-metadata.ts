@@ -1,4 +1,4 @@
-/** The metadata store on an embedded store engine: PD's own group 1, one region over the whole keyspace. */
+/** PD's replicated metadata store: an embedded store engine with one region, raft group 1. It plays the role of TiKV PD's embedded etcd. */
 import { asBuffer, fromLatin1, RheaError, toLatin1, type RpcServer } from "@rhea/common";
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import {
@@ -31,7 +31,7 @@ export interface EngineMetadataOptions {
   readonly logDirectory: string;
   readonly snapshotDirectory: string;
   /**
-   * What is expected on the disk. `first`: nothing, or what a first start that was cut short left; the region is made. `joining`: nothing or
+   * What is expected on the disk. `first`: nothing, or what a first start that was interrupted left; the region is made. `joining`: nothing or
    * a beginning; a leader sends the region. `known`: the region; its absence is CORRUPTION, or STALE_IDENTITY if this member was removed.
    */
   readonly expect: "first" | "joining" | "known";
@@ -42,7 +42,7 @@ export interface EngineMetadataOptions {
   readonly resolveRaft?: (memberId: number) => string | undefined;
   /** The name that its certificate must have. */
   readonly storeName?: (memberId: number) => string | undefined;
-  /** Told when the leader, the configuration or this member's part in it may have changed. */
+  /** Called when the leader, the configuration or this member's part in it may have changed. */
   readonly onChanged: () => void;
   /** The disk failed, an invariant broke, or this member was removed (STALE_IDENTITY): the process must stop. */
   readonly onFatal: (error: RheaError) => void;
@@ -50,7 +50,7 @@ export interface EngineMetadataOptions {
 
 /** The metadata store on an engine, with what the process needs beside. */
 export interface EngineMetadataStore extends MetadataStore {
-  /** The one in force, as this member knows it. */
+  /** The active feature level, as this member knows it. */
   readonly featureLevel: number;
   /** Registers raft on the server that the owner listens with. */
   addServices(server: RpcServer): void;
@@ -219,7 +219,7 @@ class EngineMetadata implements EngineMetadataStore {
     this.#leadership.listen(listener);
   }
 
-  handOver(timeoutMs: number): Promise<void> {
+  transferLeadership(timeoutMs: number): Promise<void> {
     return this.#engine.host.transferAllLeaders(timeoutMs);
   }
 

@@ -1,4 +1,7 @@
-/** A guest's part of PD's metadata, for as long as one coordinator serves it: the same keys as the host's, behind `of/ID/`. */
+/**
+ * The metadata of a guest cluster (one that shares the PD of another, the host): a view of PD's store under the prefix `of/ID/`, for one coordinator's
+ * lifetime.
+ */
 import { RheaError } from "@rhea/common";
 import type { MemberGroup } from "../members/index.js";
 import type { MetadataEntry, MetadataStore } from "./metadata-store.js";
@@ -62,11 +65,11 @@ export class GuestMetadata implements MetadataStore {
     listener(this.isLeader);
   }
 
-  async handOver(): Promise<void> {
-    // Who leads PD is the host's business.
+  async transferLeadership(): Promise<void> {
+    // Only the host transfers PD's leadership.
   }
 
-  /** Refuses all further writes with NOT_LEADER. Resolves when those under way have ended. */
+  /** Refuses all further writes with NOT_LEADER. Resolves when those in progress have ended. */
   async close(): Promise<void> {
     if (!this.#isClosed) {
       this.#isClosed = true;

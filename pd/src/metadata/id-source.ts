@@ -1,4 +1,4 @@
-/** Gives out ids: at once from the durable window, and refills it in blocks before it runs out. */
+/** The id allocator: serves ids from a durably reserved window, and extends the window in blocks before it runs out. */
 import { RheaError, type Logger } from "@rhea/common";
 import { IdWindow } from "../cluster/index.js";
 import type { Records } from "./records.js";
@@ -46,12 +46,12 @@ export class IdSource {
     while (this.#window.available < count) await this.#refill(count);
   }
 
-  /** The first id that was never given out. */
+  /** The first id that was never allocated. */
   get next(): number {
     return this.#window.next;
   }
 
-  /** Makes `end` the least id that is given out from now on, here and by later sources. */
+  /** Makes `end` the least id that is allocated from now on, here and by later sources. */
   async endAt(end: number): Promise<void> {
     await this.#refilling;
     if (end <= this.#window.end) return;
@@ -62,8 +62,8 @@ export class IdSource {
     this.#window = new IdWindow(end);
   }
 
-  /** Whether an id can have been given out. */
-  wasGivenOut(id: number): boolean {
+  /** Whether an id can have been allocated. */
+  wasAllocated(id: number): boolean {
     return id > 0 && id < this.#window.next;
   }
 

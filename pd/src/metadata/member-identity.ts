@@ -3,7 +3,7 @@ import { drawClusterId, readWholeFile, replaceFile, RheaError, type Disk, type R
 
 const FILE = "identity.json";
 const FORMAT = 1;
-/** Id of the member that nobody added. Ids of others come from PD's allocator, which begins above it. */
+/** The founding member's id. Other ids come from PD's allocator, which starts above it. */
 export const FIRST_MEMBER = 1;
 
 /** The identity, already advanced for this start. */
@@ -40,8 +40,8 @@ export async function openMemberIdentity(options: {
   readonly name: string;
   readonly isExpected: boolean;
   readonly joins: boolean;
-  /** All other members are lost: one that was to join them and has not, becomes the first. Default false. */
-  readonly beginsAnew?: boolean;
+  /** All other members are lost, so a member that has not joined yet becomes the founding member. Default false. */
+  readonly reinitializes?: boolean;
 }): Promise<MemberIdentity> {
   const { disk, rng, directory, clusterId, name } = options;
   const path = `${directory}/${FILE}`;
@@ -60,11 +60,11 @@ export async function openMemberIdentity(options: {
       `${path} belongs to PD ${known.name} of cluster ${recorded}, not to PD ${name} of cluster ${clusterId ?? recorded}: use another dataDir`,
     );
   }
-  if (options.beginsAnew === true && known?.isReady === false && known.memberId > FIRST_MEMBER) {
+  if (options.reinitializes === true && known?.isReady === false && known.memberId > FIRST_MEMBER) {
     const what = `PD ${name} was accepted by members that are lost, and never received their records`;
-    throw new RheaError("DISK_LOST", `${what}: delete ${directory} to begin anew`);
+    throw new RheaError("DISK_LOST", `${what}: delete ${directory} to reinitialize`);
   }
-  const hasId = known !== undefined && (known.memberId !== 0 || options.beginsAnew !== true);
+  const hasId = known !== undefined && (known.memberId !== 0 || options.reinitializes !== true);
   const identity: MemberIdentity = {
     clusterId: clusterId ?? (recorded !== 0 || options.joins ? recorded : drawClusterId(rng)),
     memberId: hasId ? known.memberId : options.joins ? 0 : FIRST_MEMBER,

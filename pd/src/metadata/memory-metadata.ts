@@ -73,7 +73,7 @@ export class MemoryMetadata implements MetadataStore {
     listener(this.#isLeader);
   }
 
-  async handOver(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     // Nobody else is there.
   }
 

@@ -81,7 +81,7 @@ describe("WriteBehind", () => {
 });
 
 describe("ids that are too high to count on", () => {
-  it("are not taken from a rebuild, and not given out", async () => {
+  it("are not taken from a rebuild, and not allocated", async () => {
     const records = new Records(new MemoryMetadata());
     const ids = new IdSource(records, (await records.load(0)).idEnd, silentLogger);
     await assert.rejects(ids.endAt(1.5 * 2 ** 63), { code: "OPERATION_REFUSED" });

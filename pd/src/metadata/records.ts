@@ -35,7 +35,7 @@ const CONFIG_KEY = "config";
 const IDS_KEY = "ids";
 const FEATURE_KEY = "feature";
 const LOSS_KEY = "loss";
-/** The first id that is given out: 1 is PD's own group. */
+/** The first id that is allocated: 1 is PD's own group. */
 const FIRST_ID = 2;
 
 /** Regions per write: below the message limit by far. */
@@ -49,7 +49,7 @@ export interface PersistedState {
   readonly bootstrap: PdBootstrapRecord | undefined;
   /** What SetClusterConfig wrote; absent fields were never set. */
   readonly config: ClusterConfig;
-  /** Ids below it may have been given out. */
+  /** Ids below it may have been allocated. */
   readonly idEnd: number;
   readonly stores: readonly NonNullable<ReturnType<typeof storeFromRecord>>[];
   /** In no order; where two overlap the higher version is right. */
@@ -65,8 +65,8 @@ export interface PersistedState {
 }
 
 /**
- * Reads and writes PD's records for one leadership. A leader loads them once and from then on believes its memory. So nothing that an earlier
- * leadership of the same member left unfinished may write: raft would accept it, and the present one would never see it.
+ * Reads and writes PD's records for one term of leadership. A leader loads them once and then trusts its memory, so late writes from the same member's
+ * earlier term must be fenced: raft would accept them, and the current leader would never see them.
  */
 export class Records {
   readonly #metadata: MetadataStore;
@@ -77,7 +77,7 @@ export class Records {
     this.#metadata = metadata;
   }
 
-  /** For the oracle of timestamps, which keeps its own record and never believes its memory. */
+  /** For the timestamp oracle, which has its own record and rereads it on every round. */
   get metadata(): MetadataStore {
     return this.#metadata;
   }
@@ -129,7 +129,7 @@ export class Records {
     await this.#put([{ key: idKey("member", member.memberId), value }]);
   }
 
-  /** Writes the level down; after that PD's own entries may be of it too. */
+  /** Persists the level; after that PD's own entries may be of it too. */
   async saveFeatureLevel(level: number): Promise<void> {
     await this.#put([{ key: FEATURE_KEY, value: PdFeatureLevel.encode({ level }).finish() }]);
     await this.#metadata.raiseFeatureLevel(level);
@@ -210,7 +210,7 @@ export class Records {
     await this.#delete([idKey("operation", operationId)]);
   }
 
-  /** The guests as applied here, also those whose removal is under way. */
+  /** The guests (other clusters that share this PD) as applied here, including those being removed. */
   async guests(): Promise<readonly PdGuestRecord[]> {
     return (await this.#metadata.scan("guest/")).map(({ value }) => PdGuestRecord.decode(value));
   }
@@ -225,7 +225,7 @@ export class Records {
     return (await this.#metadata.scan(idKey("former", clusterId))).length > 0;
   }
 
-  /** In the same write: the loss with which a guest begins, and for a removed one that its id is used up. */
+  /** Atomically also writes the lost-metadata marker of a guest that has data, or the tombstone of a removed guest. */
   async saveGuest(guest: PdGuestRecord, loss?: PdLoss): Promise<void> {
     const { clusterId, removed } = guest;
     const value = PdGuestRecord.encode(guest).finish();
@@ -236,14 +236,14 @@ export class Records {
     ]);
   }
 
-  /** Deletes the records of a removed guest, its own last: cut short, the next leader goes on. */
+  /** Deletes the records of a removed guest, its own last: if interrupted, the next leader goes on. */
   async purgeGuest(clusterId: number): Promise<void> {
     const keys = (await this.#metadata.scan(guestPrefix(clusterId))).map(({ key }) => key);
     keys.push(idKey("guest", clusterId));
     for (let at = 0; at < keys.length; at += BATCH) await this.#delete(keys.slice(at, at + BATCH));
   }
 
-  /** Refuses all further writes with NOT_LEADER. Resolves when those under way have ended. */
+  /** Refuses all further writes with NOT_LEADER. Resolves when those in progress have ended. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#lastWrite.catch(() => undefined); // its caller has the error

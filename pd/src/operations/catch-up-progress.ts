@@ -1,19 +1,24 @@
-/** Whether a new peer is getting anywhere, by what its leader reports. Pure. */
+/** Tracks whether a new peer is catching up, so that its operation times out only when the peer stalls. Pure. */
 import type { PeerProgress } from "@rhea/proto";
 
-/** The best that a peer has reached. Only to beat it counts: a snapshot that begins again and again, or a lag that grows, is no headway. */
-export interface Headway {
+/** A peer's best position so far. Only an improvement counts as progress: a restarting snapshot or a growing lag does not. */
+export interface CatchUpProgress {
   readonly snapshotBytes: number;
   /** Entries behind the leader; Infinity while it has none. */
   readonly lag: number;
-  /** When one of them was last beaten, monotonic ms. */
+  /** Monotonic time of the last improvement. */
   readonly atMs: number;
 }
 
-export const NO_HEADWAY: Headway = { snapshotBytes: 0, lag: Infinity, atMs: -Infinity };
+export const NO_PROGRESS: CatchUpProgress = { snapshotBytes: 0, lag: Infinity, atMs: -Infinity };
 
-/** Takes one report in. */
-export function nextHeadway(best: Headway, peerId: number, progress: readonly PeerProgress[], nowMs: number): Headway {
+/** Updates the best position from a leader's report. */
+export function nextProgress(
+  best: CatchUpProgress,
+  peerId: number,
+  progress: readonly PeerProgress[],
+  nowMs: number,
+): CatchUpProgress {
   const own = progress.find((peer) => peer.peerId === peerId);
   if (own === undefined) return best;
   const lag = own.match === 0 ? Infinity : progress.reduce((most, { match }) => Math.max(most, match), 0) - own.match;

@@ -1,4 +1,4 @@
-/** How far a merge is. It is judged by ranges, not by versions: a merge that the stores took back raises one, and is tried again. Pure. */
+/** Tracks a merge operation. It compares key ranges, not versions, because a merge that the stores roll back also raises the version. Pure. */
 import {
   borderOf,
   describeRegion,
@@ -21,7 +21,7 @@ export function mergeOf({ steps }: Pick<Proposal, "steps">): MergeStep | undefin
 }
 
 /** Whether both have peers on the same stores, in the same roles. */
-function standTogether(source: RegionView, target: RegionView): boolean {
+function areColocated(source: RegionView, target: RegionView): boolean {
   return (
     source.peers.length === target.peers.length &&
     source.peers.every(({ storeId, role }) => peerOnStore(target, storeId)?.role === role)
@@ -44,7 +44,7 @@ export function mergeEnd(
     return cancel(`region ${step.source.regionId} or ${step.target.regionId} was split or merged meanwhile`);
   // From here on the stores decide, and nothing else can be done to either region.
   if (source.mergingWith === target.regionId || target.mergingWith === source.regionId) return undefined;
-  if (isAligned ? !standTogether(source, target) : target.confVer !== step.target.confVer)
+  if (isAligned ? !areColocated(source, target) : target.confVer !== step.target.confVer)
     return cancel(`the members of region ${source.regionId} or ${target.regionId} changed meanwhile`);
   const claim = keyspaceClaim(source, view.settings, nowMs) ?? keyspaceClaim(target, view.settings, nowMs);
   if (claim !== undefined) return cancel(claim);
@@ -52,7 +52,7 @@ export function mergeEnd(
   return need === undefined ? undefined : cancel(`repair comes first: ${need}`);
 }
 
-/** Checkers do not look at a region that an operation holds, so a merge has to let go by itself. */
+/** Checkers skip a region that has an operation, so a merge must cancel itself when a repair is needed. */
 function repairNeed({ regionId, peers }: RegionView, { stores, settings }: ClusterView, nowMs: number) {
   for (const { peerId, storeId } of peers) {
     const store = stores.get(storeId);

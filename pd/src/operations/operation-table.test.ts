@@ -135,15 +135,15 @@ describe("OperationTable", () => {
     table.add(proposal([transferTo2]), NOW);
     table.tick(NOW + 15_001);
     assert.equal(table.finished()[0]?.state, "timed-out");
-    assert.ok(table.isHeldBack(7, "balance-region", NOW + 15_001 + 4_999));
-    assert.ok(!table.isHeldBack(7, "balance-region", NOW + 15_001 + 5_000));
+    assert.ok(table.isInBackoff(7, "balance-region", NOW + 15_001 + 4_999));
+    assert.ok(!table.isInBackoff(7, "balance-region", NOW + 15_001 + 5_000));
     addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]), { reportedAtMs: NOW + 40_000 });
     table.add(proposal([transferTo2]), NOW + 30_000);
     table.tick(NOW + 50_000);
-    assert.ok(table.isHeldBack(7, "balance-region", NOW + 50_000 + 9_999));
+    assert.ok(table.isInBackoff(7, "balance-region", NOW + 50_000 + 9_999));
   });
 
-  it("waits for a new peer as long as it makes headway, and not for one that only begins again", () => {
+  it("waits for a new peer as long as it makes progress, and not for one that only begins again", () => {
     /** The minute in which the step times out; `at` gives the peer's bytes of a snapshot and its index, of the leader's 10,000. */
     const endOf = (at: (minute: number) => readonly [snapshotBytes: number, match: number]): number => {
       const { cluster, table } = setUp();
@@ -201,10 +201,10 @@ describe("OperationTable", () => {
     table.tick(NOW);
     cluster.stores.setConnected(4, true);
     table.tick(NOW + 1);
-    cluster.stores.heard(4, null, NOW + 30_000);
+    cluster.stores.recordHeartbeat(4, null, NOW + 30_000);
     table.tick(NOW + 30_000);
     assert.equal(table.runningCount, 1);
-    assert.equal(table.misfits(7, 4, NOW), 0);
+    assert.equal(table.addFailures(7, 4, NOW), 0);
     table.tick(NOW + 30_001);
     assert.match(table.finished()[0]!.message, /peer 704 on store 4 is not responding/);
     const fault = { regionId: 7, peerId: 704, code: "CORRUPTION", message: "bad" };
@@ -213,7 +213,7 @@ describe("OperationTable", () => {
     table.tick(NOW + 1);
     assert.match(table.finished()[0]!.message, /peer 704 on store 4 is broken \(CORRUPTION: bad\)/);
     assert.deepEqual(
-      [table.misfits(7, 4, NOW), table.misfits(7, 3, NOW), table.misfits(7, 4, NOW + 3_600_001)],
+      [table.addFailures(7, 4, NOW), table.addFailures(7, 3, NOW), table.addFailures(7, 4, NOW + 3_600_001)],
       [2, 0, 0],
     );
   });

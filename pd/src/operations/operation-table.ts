@@ -1,26 +1,26 @@
 /**
- * The running operations, at most one per region, and a ring of finished ones. It judges progress by region reports and hands out the
- * step to send; it neither decides what to do nor talks to anyone.
+ * PD's running operations (at most one per region) and recently finished ones, like TiKV's operator controller. It advances them from region heartbeats
+ * and returns the next step to send. It neither creates proposals nor does I/O.
  */
 import { ERROR_CODES, isErrorCode } from "@rhea/common";
 import type { OperationStepInit, PeerProgress, StepResult } from "@rhea/proto";
 import { isLiveStore, regionScore, storeHealth, type ClusterView, type RegionView } from "../cluster/index.js";
-import { nextHeadway, NO_HEADWAY, type Headway } from "./catch-up-progress.js";
+import { nextProgress, NO_PROGRESS, type CatchUpProgress } from "./catch-up-progress.js";
 import { mergeEnd, mergeOf } from "./merge-progress.js";
 import type { OperationKind, OperationState, OperationView, Proposal } from "./operation.js";
-import { judgeProgress, nextCommand } from "./progress.js";
+import { progressOf, nextCommand } from "./progress.js";
 import { childrenOf, describeStep, stepToProto, STEP_TIMEOUT_MS, withChildIds, type Step } from "./step.js";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 interface OperationRecord extends Mutable<OperationView> {
-  /** When the present step was last handed out; 0: not yet. */
+  /** When the current step was last sent; 0: not yet. */
   sentAtMs: number;
-  /** No step is handed out before: the last one met an obstacle that may pass. */
+  /** No step is sent before this time, after a transient error. */
   heldUntilMs: number;
-  /** Since when the new peer has not answered though its store does; 0: it answers. */
+  /** Since when the new peer is unresponsive although its store is up; 0 if it responds. */
   deafSinceMs: number;
-  /** Of the peer that the present step waits for. */
-  headway?: Headway;
+  /** Catch-up progress of the peer that the current step waits for. /debug/cluster shows this field by name. */
+  headway?: CatchUpProgress;
 }
 
 type NewPeerStep = Extract<Step, { readonly kind: "addLearner" | "promote" }>;
@@ -35,25 +35,25 @@ export interface Influence {
   readonly incoming: number;
 }
 
-/** Gives out ids, or undefined when none are at hand this moment. */
+/** Allocates ids, or returns undefined if none are reserved right now. */
 export type TakeIds = (count: number) => number | undefined;
 
 export type AddOutcome =
   { readonly kind: "added"; readonly operation: OperationView } | { readonly kind: "refused"; readonly reason: string };
 
-/** An operation that no leader has ever answered for this long is given up, ms. */
+/** An operation expires if no leader reports its region for this long. */
 const EXPIRE_MS = 30_000;
 const FINISHED_KEPT = 1000;
 /** After a failure the same kind is not tried again on the region for this long, doubling up to the maximum, ms. */
 const RETRY_BASE_MS = 5000;
 const RETRY_MAX_MS = 300_000;
-/** A new peer that does not answer for this long, though its store does, is given up, ms. */
-const DEAF_MS = 30_000;
-/** That a region's new peer did not come to vote on a store is forgotten after this long, ms. */
-const MISFIT_MS = 3_600_000;
+/** An operation fails if its new peer is unresponsive for this long although the store is up. */
+const UNRESPONSIVE_MS = 30_000;
+/** How long a failure to add a peer on a store is remembered. */
+const ADD_FAILURE_TTL_MS = 3_600_000;
 /** Failures remembered of each sort. */
 const FAILURES_KEPT = 10_000;
-/** A step that met a passing obstacle is sent again after this long, one that was not answered after that long, ms. */
+/** A step is resent after the first delay following a transient error, and after the second without a response. */
 const HOLD_MS = 300;
 const RESEND_MS = 2000;
 /** A step that was handed out and never seen done may still be carried out for this long after its operation ended, ms. */
@@ -70,16 +70,16 @@ export class OperationTable {
   readonly #totals = new Map<string, { kind: OperationKind; state: OperationState; count: number }>();
   /** Region and kind -> when it may be tried again. */
   readonly #retries = new Map<string, { atMs: number; failures: number }>();
-  /** Region and store -> how often in a row a new peer did not come to vote there, and when that is forgotten. */
-  readonly #misfits = new Map<string, { untilMs: number; failures: number }>();
-  /** Store -> until when a peer may appear there that an operation asked for and did not live to see. */
+  /** Region and store -> consecutive failures to add a peer there, and when they are forgotten. */
+  readonly #addFailures = new Map<string, { untilMs: number; failures: number }>();
+  /** Store -> until when an add-learner step of an ended operation may still take effect there. */
   readonly #strayAdds = new Map<number, number>();
   #influence: Map<number, Mutable<Influence>> | undefined;
   readonly #view: ClusterView;
   readonly #takeIds: TakeIds;
   readonly #onChange: (operation: OperationView) => void;
 
-  /** `onChange` hears of every operation that begins or ends. */
+  /** `onChange` is called when an operation starts or ends. */
   constructor(view: ClusterView, takeIds: TakeIds, onChange: (operation: OperationView) => void) {
     this.#view = view;
     this.#takeIds = takeIds;
@@ -91,8 +91,8 @@ export class OperationTable {
     return this.#holderOf(regionId);
   }
 
-  /** The region whose leader gets the present step of this region's operation: itself, except at the end of a merge. */
-  addressee(regionId: number): RegionView | undefined {
+  /** The region whose leader gets the current step of this region's operation: itself, except at the end of a merge. */
+  stepRecipient(regionId: number): RegionView | undefined {
     const operation = this.#holderOf(regionId);
     const step = operation?.steps[operation.currentStep];
     return this.#view.regions.get(step?.kind === "merge" ? step.target.regionId : (operation?.regionId ?? regionId));
@@ -122,15 +122,15 @@ export class OperationTable {
   }
 
   /** Whether this kind failed on the region so recently that it should wait. */
-  isHeldBack(regionId: number, kind: OperationKind, nowMs: number): boolean {
+  isInBackoff(regionId: number, kind: OperationKind, nowMs: number): boolean {
     const retry = this.#retries.get(`${regionId}/${kind}`);
     return retry !== undefined && nowMs < retry.atMs;
   }
 
-  /** How often in a row a new peer of the region did not come to vote on the store, of late. */
-  misfits(regionId: number, storeId: number, nowMs: number): number {
-    const misfit = this.#misfits.get(`${regionId}/${storeId}`);
-    return misfit !== undefined && nowMs < misfit.untilMs ? misfit.failures : 0;
+  /** Recent consecutive failures to add a peer of the region on the store. */
+  addFailures(regionId: number, storeId: number, nowMs: number): number {
+    const entry = this.#addFailures.get(`${regionId}/${storeId}`);
+    return entry !== undefined && nowMs < entry.untilMs ? entry.failures : 0;
   }
 
   /** What the running operations will change on a store. */
@@ -151,7 +151,7 @@ export class OperationTable {
     const held = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
     const rivals = new Set(held.flatMap((regionId) => this.#holderOf(regionId) ?? []));
     for (const present of rivals) {
-      // A change of members that is on its way would arrive all the same, and end the merge.
+      // A change of members that is on its way would arrive anyway, and end the merge.
       const spoils = mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
       if (present.priority < proposal.priority && !spoils) continue;
       return { kind: "refused", reason: `operation ${present.operationId} (${present.kind}) is running on the region` };
@@ -187,12 +187,12 @@ export class OperationTable {
       this.#begin({ ...operation, sentAtMs: 0, heldUntilMs: 0, deafSinceMs: 0 });
   }
 
-  /** Judges the region's operation by the region as it now is; it may end by that. */
+  /** Advances the region's operation to match its latest report, which may end the operation. */
   advance(region: RegionView, nowMs: number): void {
     const operation = this.#holderOf(region.regionId);
     if (operation === undefined || this.#endsByMerge(operation, nowMs) || operation.regionId !== region.regionId)
       return;
-    const progress = judgeProgress(operation, region);
+    const progress = progressOf(operation, region);
     switch (progress.kind) {
       case "succeeded":
         operation.currentStep = operation.steps.length;
@@ -206,22 +206,22 @@ export class OperationTable {
         if (progress.currentStep === operation.currentStep) return;
         operation.currentStep = progress.currentStep;
         operation.stepStartedAtMs = nowMs;
-        operation.headway = NO_HEADWAY;
+        operation.headway = NO_PROGRESS;
         operation.message = "";
         operation.heldUntilMs = 0;
         this.#endsByMerge(operation, nowMs);
     }
   }
 
-  /** Takes in how far the region's peers are: the time of a step that waits for one counts from its last headway. */
+  /** Records the peers' replication progress. A step that waits for a peer times out relative to its last progress. */
   noteProgress(regionId: number, progress: readonly PeerProgress[], nowMs: number): void {
     const operation = this.#running.get(regionId);
     const step = operation?.steps[operation.currentStep];
     if (operation === undefined || (step?.kind !== "addLearner" && step?.kind !== "promote")) return;
-    operation.headway = nextHeadway(operation.headway ?? NO_HEADWAY, step.peerId, progress, nowMs);
+    operation.headway = nextProgress(operation.headway ?? NO_PROGRESS, step.peerId, progress, nowMs);
   }
 
-  /** The step to send to the leader of an {@link OperationTable.addressee} now, if it has an operation and nothing has to be waited for. */
+  /** The step to send to the leader of an {@link OperationTable.stepRecipient} now, if it has an operation and nothing has to be waited for. */
   command(region: RegionView, nowMs: number): OperationStepInit | undefined {
     const operation = this.#holderOf(region.regionId);
     if (operation === undefined || nowMs < operation.heldUntilMs) return undefined;
@@ -251,14 +251,17 @@ export class OperationTable {
     return due;
   }
 
-  /** Holds a step that met an obstacle back for a moment, so that it is not repeated with the very next report. */
+  /** Delays a step that failed, so that the very next report does not trigger it again. */
   hold(result: StepResult, nowMs: number): void {
     const operation = this.#holderOf(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
     operation.heldUntilMs = nowMs + HOLD_MS;
   }
 
-  /** Notes what a store says of a step, after the region's report that came with it was judged. A refusal that repeating cannot change ends the operation; success shows in the region. */
+  /**
+   * Handles a step's result; call it after the region report of the same heartbeat. A non-retryable error ends the operation. Success is read from the
+   * region report.
+   */
   onStepResult(result: StepResult, nowMs: number): void {
     const operation = this.#holderOf(result.regionId);
     if (operation?.operationId !== result.operationId || result.error === null || result.error.code === "") return;
@@ -284,7 +287,7 @@ export class OperationTable {
     for (const operation of [...this.#running.values()]) {
       const step = operation.steps[operation.currentStep];
       if (step === undefined || this.#endsByMerge(operation, nowMs)) continue;
-      const waitedMs = nowMs - Math.max(operation.stepStartedAtMs, (operation.headway ?? NO_HEADWAY).atMs);
+      const waitedMs = nowMs - Math.max(operation.stepStartedAtMs, (operation.headway ?? NO_PROGRESS).atMs);
       const region = this.#view.regions.get(operation.regionId);
       if (
         !(region !== undefined && region.reportedAtMs >= operation.createdAtMs) &&
@@ -300,7 +303,7 @@ export class OperationTable {
           nowMs,
         );
       } else if (step.kind === "addLearner" || step.kind === "promote") {
-        this.#judgeNewPeer(operation, step, nowMs);
+        this.#checkNewPeer(operation, step, nowMs);
       } else if (step.kind === "transferLeader" && this.#isLost(step.storeId, nowMs)) {
         this.#finish(operation, "cancelled", `store ${step.storeId} of the next leader is down`, nowMs);
       }
@@ -315,9 +318,10 @@ export class OperationTable {
   #endsByMerge(operation: OperationRecord, nowMs: number): boolean {
     const merge = mergeOf(operation);
     if (merge === undefined) {
-      const heir = this.#view.regions.history.mergedInto(operation.regionId);
-      if (heir !== undefined) this.#finish(operation, "cancelled", `the region was merged into region ${heir}`, nowMs);
-      return heir !== undefined;
+      const successor = this.#view.regions.history.mergedInto(operation.regionId);
+      if (successor !== undefined)
+        this.#finish(operation, "cancelled", `the region was merged into region ${successor}`, nowMs);
+      return successor !== undefined;
     }
     const end = mergeEnd(merge, operation.steps[operation.currentStep] === merge, this.#view, nowMs);
     if (end?.state === "succeeded") operation.currentStep = operation.steps.length;
@@ -325,7 +329,7 @@ export class OperationTable {
     return end !== undefined;
   }
 
-  #judgeNewPeer(operation: OperationRecord, { storeId, peerId }: NewPeerStep, nowMs: number): void {
+  #checkNewPeer(operation: OperationRecord, { storeId, peerId }: NewPeerStep, nowMs: number): void {
     if (this.#isLost(storeId, nowMs)) {
       this.#finish(operation, "cancelled", `store ${storeId} of the new peer is down`, nowMs);
       return;
@@ -333,14 +337,14 @@ export class OperationTable {
     const { regions, stores, settings } = this.#view;
     const store = stores.get(storeId);
     const fault = store?.faults.get(operation.regionId);
-    const isDeaf =
+    const isUnresponsive =
       isLiveStore(store, nowMs, settings) && regions.get(operation.regionId)?.downPeerIds.includes(peerId) === true;
-    if (!isDeaf) operation.deafSinceMs = 0;
+    if (!isUnresponsive) operation.deafSinceMs = 0;
     else if (operation.deafSinceMs === 0) operation.deafSinceMs = nowMs;
     const head = `the new peer ${peerId} on store ${storeId}`;
     if (fault?.peerId === peerId) {
       this.#finish(operation, "failed", `${head} is broken (${fault.code}: ${fault.message})`, nowMs);
-    } else if (isDeaf && nowMs - operation.deafSinceMs >= DEAF_MS) {
+    } else if (isUnresponsive && nowMs - operation.deafSinceMs >= UNRESPONSIVE_MS) {
       this.#finish(operation, "failed", `${head} is not responding, though its store is`, nowMs);
     }
   }
@@ -372,7 +376,7 @@ export class OperationTable {
     this.#finished.push(operation);
     if (this.#finished.length > FINISHED_KEPT) this.#finished.shift();
     this.#noteOutcome(operation, nowMs);
-    this.#noteMisfit(operation, nowMs);
+    this.#noteAddFailure(operation, nowMs);
     this.#noteStray(operation, nowMs);
     this.#onChange(operation);
   }
@@ -394,18 +398,18 @@ export class OperationTable {
     remember(this.#retries, key, { failures, atMs });
   }
 
-  /** Whoever asked for it: the next choice of a store for the region goes by it. */
-  #noteMisfit({ regionId, steps, currentStep, state }: OperationView, nowMs: number): void {
+  /** Records a failure to add a peer, for any origin: placement then avoids that store for the region. */
+  #noteAddFailure({ regionId, steps, currentStep, state }: OperationView, nowMs: number): void {
     for (const step of steps.slice(0, currentStep)) {
-      // A learner that is to stay one has made it once it has caught up.
+      // A learner that is to stay one has succeeded once it has caught up.
       const hasMadeIt = step.kind === "promote" || (step.kind === "addLearner" && state === "succeeded");
-      if (hasMadeIt) this.#misfits.delete(`${regionId}/${step.storeId}`);
+      if (hasMadeIt) this.#addFailures.delete(`${regionId}/${step.storeId}`);
     }
     const step = steps[currentStep];
     if (state !== "timed-out" && state !== "failed") return;
     if (step?.kind !== "addLearner" && step?.kind !== "promote") return;
-    const failures = this.misfits(regionId, step.storeId, nowMs) + 1;
-    remember(this.#misfits, `${regionId}/${step.storeId}`, { failures, untilMs: nowMs + MISFIT_MS });
+    const failures = this.addFailures(regionId, step.storeId, nowMs) + 1;
+    remember(this.#addFailures, `${regionId}/${step.storeId}`, { failures, untilMs: nowMs + ADD_FAILURE_TTL_MS });
   }
 
   #countKind({ kind, origin }: OperationView, change: 1 | -1): void {

@@ -1,4 +1,4 @@
-/** An operation: PD's unit of change to one region. A merge also holds the neighbour that takes this one in. */
+/** An operation: a sequence of steps that changes one region (an operator, in TiKV's PD). A merge also locks its target region. */
 import type { Operation as OperationMessage, OperationInit } from "@rhea/proto";
 import { stepFromProto, stepToProto, type Step } from "./step.js";
 
@@ -37,7 +37,7 @@ export type SchedulerKind = `${"balance" | "evict" | "hot" | "scatter"}-${string
 /**
  * Where an operation is. `running`: steps are sent. `succeeded`: all steps show in the region. `cancelled`: someone asked, or the region changed
  * under it. `replaced`: a more urgent one took the region. `timed-out`: a step took too long. `expired`: no leader of the region ever
- * reported. `failed`: the store refused a step for good.
+ * reported. `failed`: the store refused a step permanently.
  */
 export type OperationState = "running" | "succeeded" | "cancelled" | "replaced" | "timed-out" | "expired" | "failed";
 
@@ -109,7 +109,7 @@ export function isRequestedKind(kind: string): kind is OperationKind {
   return REQUESTED_KINDS.includes(kind);
 }
 
-/** Reads a persisted requested operation; undefined if it is not one that can be resumed. Its clock starts anew at `nowMs`. */
+/** Reads a persisted requested operation; undefined if it is not one that can be resumed. Its clock starts again at `nowMs`. */
 export function operationFromProto(message: OperationMessage, nowMs: number): OperationView | undefined {
   const steps = message.steps.map(stepFromProto).filter((step) => step !== undefined);
   const { kind, origin } = message;

@@ -1,4 +1,4 @@
-/** How far an operation is, judged by its region's last report alone. Pure. */
+/** Derives an operation's progress and next step from its region's latest heartbeat. Called by the operation table. Pure. */
 import { describeRegion, isolationRefusal, peerById, type ClusterView, type RegionView } from "../cluster/index.js";
 import { mergeObstacle, mergeStep } from "./merge-progress.js";
 import type { OperationView } from "./operation.js";
@@ -12,7 +12,7 @@ export type Progress =
   | { readonly kind: "overtaken"; readonly reason: string };
 
 /** Counts the steps that the region shows as done, and notices when somebody else changed its membership. */
-export function judgeProgress(operation: OperationView, region: RegionView): Progress {
+export function progressOf(operation: OperationView, region: RegionView): Progress {
   const { steps, confVer, version } = operation;
   let current = operation.currentStep;
   for (let step = steps[current]; step !== undefined && isStepDone(step, region, version); step = steps[current])
@@ -36,7 +36,7 @@ export type NextCommand =
   { readonly kind: "send"; readonly step: Step } | { readonly kind: "wait"; readonly reason: string };
 
 /**
- * Picks the command for the present step. Unsafe ones wait: a removal or promotion that is not proven against the live voters, a
+ * Picks the command for the current step. Unsafe ones wait: a removal or promotion that is not proven against the live voters, a
  * transfer to a peer that cannot lead. Removing the leader's own peer is turned into a transfer first. `region`: the one whose leader gets it.
  */
 export function nextCommand(
@@ -80,10 +80,10 @@ export function nextCommand(
       const proof = proveRemoval(region, step.peerId, view, nowMs);
       if (!proof.holds) return { kind: "wait", reason: proof.reason };
       if (region.leaderPeerId !== step.peerId) return { kind: "send", step };
-      const heir = leaderCandidates(region, view, nowMs)[0];
-      if (heir === undefined)
+      const successor = leaderCandidates(region, view, nowMs)[0];
+      if (successor === undefined)
         return { kind: "wait", reason: `peer ${step.peerId} leads and no other voter can take over` };
-      return { kind: "send", step: { kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId } };
+      return { kind: "send", step: { kind: "transferLeader", storeId: successor.storeId, peerId: successor.peerId } };
     }
     case "split":
       return { kind: "send", step };

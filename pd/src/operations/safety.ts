@@ -1,4 +1,4 @@
-/** Proofs that a change leaves a live quorum, and the choice of who may lead. Pure; asked when an operation is made and again before each step is sent. */
+/** Checks that a membership change keeps a live quorum, and which peers may lead. Used when an operation is planned, and again before each step. Pure. */
 import {
   isBusyStore,
   isEvictingLeaders,
@@ -11,7 +11,7 @@ import {
   type RegionView,
 } from "../cluster/index.js";
 
-/** A counted fact, or why not. */
+/** The result of a quorum check, with the counts as text. */
 export type Proof =
   { readonly holds: true; readonly fact: string } | { readonly holds: false; readonly reason: string };
 

@@ -1,4 +1,4 @@
-/** Steps of an operation: what each wants, when it is done, what it costs in time. Pure. */
+/** The steps of an operation on a region: their types, completion conditions, timeouts and protobuf conversions. Pure. */
 import { fromLatin1, toLatin1 } from "@rhea/common";
 import { StepKind, type OperationStep, type OperationStepInit } from "@rhea/proto";
 import {
@@ -34,7 +34,7 @@ export type Step =
   | SplitStep
   | MergeStep;
 
-/** The last step of an operation on the region that ends. It goes to the leader of the target, with both epochs as they are then. */
+/** The last step of a merge operation on the source region. It is sent to the target's leader, with both current epochs. */
 export interface MergeStep {
   readonly kind: "merge";
   readonly source: RegionDescriptor;
@@ -58,7 +58,7 @@ export function withChildIds(step: SplitStep, idsOf: (at: number) => Partial<Spl
   return { ...step, ...idsOf(0), furtherChildren };
 }
 
-/** How long a step may take before the operation times out, ms. For a peer that catches up, it counts from its last headway. */
+/** Timeout of each step. For a peer that is catching up, it counts from its last progress. */
 export const STEP_TIMEOUT_MS: Record<Step["kind"], number> = {
   addLearner: 600_000,
   promote: 60_000,

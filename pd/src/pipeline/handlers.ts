@@ -1,4 +1,4 @@
-/** The built-in handlers, in order: validate, persist, region-cache, statistics, held-peers, operations, checkers, answer. */
+/** The built-in handlers of a region heartbeat, in order: validate, persist, region-cache, statistics, held-peers, operations, checkers, answer. */
 import type { OperationStepInit, RegionStats } from "@rhea/proto";
 import { peerById, regionFromProto, type Cluster, type RegionDescriptor, type RegionView } from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
@@ -14,7 +14,7 @@ export interface HandlerPorts {
   readonly sendStep: (storeId: number, step: OperationStepInit) => void;
   /** Tells a store that its peer is no member any more, with the region as the proof. */
   readonly sendDestroy: (storeId: number, region: RegionDescriptor, peerId: number) => void;
-  /** Peers that stores said to hold and that the region, as known then, did not have. Taken out of the record. */
+  /** Removes and returns the suspected orphan peers: those that a store has but the region did not list. */
   readonly takeClaims: (region: RegionView) => readonly { readonly storeId: number; readonly peerId: number }[];
 }
 
@@ -49,16 +49,16 @@ function validate({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
       }
       const descriptor = regionFromProto(region);
       if (descriptor.endKey !== "" && descriptor.startKey >= descriptor.endKey) return "the range is empty";
-      const judgement = cluster.regions.judge(descriptor);
-      if (judgement.kind === "stale") {
-        const { by } = judgement;
+      const classification = cluster.regions.classify(descriptor);
+      if (classification.kind === "stale") {
+        const { by } = classification;
         if (by.regionId === region.regionId && peerById(by, leader.peerId) === undefined && by.confVer > confVer) {
           sendDestroy(report.storeId, by, leader.peerId);
         }
         return `epoch (${confVer},${version}) is older than region ${by.regionId} (${by.confVer},${by.version})`;
       }
       report.newer = descriptor;
-      report.evicts = judgement.kind === "newer" ? judgement.evicts : [];
+      report.evicts = classification.kind === "newer" ? classification.evicts : [];
       return undefined;
     },
   };
@@ -75,7 +75,7 @@ function persist({ saveRegion }: HandlerPorts): HeartbeatHandler {
   };
 }
 
-/** Takes the descriptor into the map and sends proofs to stores whose peers have left. */
+/** Updates the region map, and tells stores to destroy the peers that have left. */
 function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
   return {
     name: "region-cache",
@@ -87,7 +87,7 @@ function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
         const known = cluster.regions.get(regionId);
         const before = known?.peers ?? [];
         for (const older of known === undefined ? report.evicts : [known])
-          cluster.families.note(older, newer, report.nowMs);
+          cluster.splitGroups.note(older, newer, report.nowMs);
         cluster.regions.put(newer);
         for (const peer of before) {
           if (peerById(newer, peer.peerId) === undefined) sendDestroy(peer.storeId, newer, peer.peerId);
@@ -99,7 +99,7 @@ function regionCache({ cluster, sendDestroy }: HandlerPorts): HeartbeatHandler {
   };
 }
 
-/** Takes in who leads and what the leader measured. */
+/** Records the leader and its statistics. */
 function statistics({ cluster }: HandlerPorts): HeartbeatHandler {
   return {
     name: "statistics",
@@ -107,7 +107,7 @@ function statistics({ cluster }: HandlerPorts): HeartbeatHandler {
     handle(report) {
       const { region, stats } = report;
       if (region === undefined) return undefined;
-      // An old leader's last word may bring a newer epoch than its successor's first: the epoch is taken, the leadership is not.
+      // A former leader's last report may have a newer epoch than its successor's first: accept the epoch, but not the leader.
       if (stats.term < region.term) return `term ${stats.term} is older than ${region.term}`;
       cluster.regions.report(region.regionId, reportFields(stats, report));
       cluster.heat.note(region, cluster.settings.hotRegionLoad);
@@ -146,8 +146,8 @@ function caughtUp(stats: RegionStats): readonly number[] {
 }
 
 /**
- * Proves to stores that peers which they hold have left the region. The claim came well before this report, and a leader reports a change of
- * members at once, so a peer that was created by a running change is in the report.
+ * Tells stores to destroy orphan peers. The store listed the peer well before this report, and a leader reports a membership change at once, so a newly
+ * added peer would be in the report.
  */
 function heldPeers({ takeClaims, sendDestroy, operations }: HandlerPorts): HeartbeatHandler {
   return {
@@ -165,7 +165,7 @@ function heldPeers({ takeClaims, sendDestroy, operations }: HandlerPorts): Heart
   };
 }
 
-/** Judges the region's operation by the report. */
+/** Advances the region's operation. */
 function operations(ports: HandlerPorts): HeartbeatHandler {
   return {
     name: "operations",
@@ -194,10 +194,10 @@ function answer(ports: HandlerPorts): HeartbeatHandler {
   return {
     name: "answer",
     handle({ region, nowMs }) {
-      const addressee = region === undefined ? undefined : ports.operations.addressee(region.regionId);
-      if (addressee === undefined || addressee.leaderStoreId === 0) return undefined;
-      const step = ports.operations.command(addressee, nowMs);
-      if (step !== undefined) ports.sendStep(addressee.leaderStoreId, step);
+      const stepRecipient = region === undefined ? undefined : ports.operations.stepRecipient(region.regionId);
+      if (stepRecipient === undefined || stepRecipient.leaderStoreId === 0) return undefined;
+      const step = ports.operations.command(stepRecipient, nowMs);
+      if (step !== undefined) ports.sendStep(stepRecipient.leaderStoreId, step);
       return undefined;
     },
   };

@@ -17,7 +17,7 @@ export interface RegionReport {
   region: RegionView | undefined;
 }
 
-/** One stage. It must not wait: everything slow goes through a port. */
+/** One stage. It must not block. */
 export interface HeartbeatHandler {
   readonly name: string;
   /** True: when it throws the report is dropped instead of going on without it. */
@@ -45,7 +45,7 @@ export class HeartbeatPipeline {
   readonly #stages: Stage[] = [];
   readonly #onFailure: (handler: string, error: unknown) => void;
 
-  /** `onFailure` hears of every throw. */
+  /** `onFailure` is called whenever a handler throws. */
   constructor(onFailure: (handler: string, error: unknown) => void) {
     this.#onFailure = onFailure;
   }

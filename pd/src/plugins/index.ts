@@ -1,5 +1,5 @@
 /**
- * plugins: handlers, checkers and schedulers that users write (docs/guides/pd-plugins.md). They see copies and return wishes; PD plans the steps itself.
+ * plugins: user-written handlers, checkers and schedulers (docs/guides/pd-plugins.md). They get copies and return requests; PD plans the steps.
  * Called by the planner and the pipeline, on the event loop. It reads no files, and is no sandbox.
  */
 export { makePlugins } from "./plugin.js";

@@ -1,10 +1,10 @@
-/** What a plugin may wish for, and PD's judgement of it. Pure. */
+/** The operations that a scheduling plugin may request, and their validation. Called by the plugin runner. Pure. */
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 import { describeRegion, isBusyStore, isLiveStore, isVoter, peerOnStore, type RegionView } from "../cluster/index.js";
 import { PRIORITY, type Proposal } from "../operations/index.js";
 import {
-  isWell,
+  isHealthyRegion,
   neighboursOf,
   planRequest,
   sharedByPeer,
@@ -15,8 +15,8 @@ import {
 
 const MAX_REASON_LENGTH = 200;
 
-/** The helpers that make wishes. None of them lowers the number of a region's voters. */
-export const WISHES = {
+/** The request builders passed to plugins. None reduces a region's number of voters. */
+export const REQUEST_BUILDERS = {
   transferLeader: (regionId: number, storeId: number, reason: string) =>
     ({ kind: "transfer-leader", regionId, storeId, reason }) as const,
   movePeer: (regionId: number, fromStoreId: number, storeId: number, reason: string) =>
@@ -34,8 +34,8 @@ function idOf(value: unknown, name: string): number {
 }
 
 /** Reads each field once, into a request of PD's own. Throws INVALID_ARGUMENT. */
-export function readWish(wish: unknown): OperationRequest {
-  const { kind, regionId, storeId, fromStoreId, splitKey, reason } = Object(wish) as Record<string, unknown>;
+export function parsePluginRequest(output: unknown): OperationRequest {
+  const { kind, regionId, storeId, fromStoreId, splitKey, reason } = Object(output) as Record<string, unknown>;
   if (kind !== "transfer-leader" && kind !== "replace-peer" && kind !== "split")
     invalid("expected what transferLeader, movePeer or split returns");
   if (typeof reason !== "string" || reason === "") invalid("the reason is missing");
@@ -58,14 +58,14 @@ export function readWish(wish: unknown): OperationRequest {
 /** Whether plugins may change the region: it has a live leader and needs no repair. */
 export function isOpenToPlugins(region: RegionView, context: ScheduleContext): boolean {
   const { view, nowMs } = context;
-  return isLiveStore(view.stores.get(region.leaderStoreId), nowMs, view.settings) && isWell(region, context);
+  return isLiveStore(view.stores.get(region.leaderStoreId), nowMs, view.settings) && isHealthyRegion(region, context);
 }
 
 /**
- * Plans a wish as it would a request through the API, with stricter rules and at the lowest priority. Undefined: it is so already. Throws what
- * {@link planRequest} throws.
+ * Plans a plugin's request like an API request, with stricter rules and the lowest priority. Undefined if there is nothing to do. Throws what {@link
+ * planRequest} throws.
  */
-export function planWish(
+export function planPluginRequest(
   request: OperationRequest,
   by: Pick<Proposal, "kind" | "origin">,
   context: ScheduleContext,

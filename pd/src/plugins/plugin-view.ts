@@ -1,7 +1,7 @@
 /** What plugins see. All of it is copied, so that nothing they do to it reaches PD's model. */
 import { isVoter, storeHealth, type ClusterView, type RegionView, type StoreView } from "../cluster/index.js";
 import { isLivePeer } from "../operations/index.js";
-import { isWell, type ScheduleContext } from "../schedule/index.js";
+import { isHealthyRegion, type ScheduleContext } from "../schedule/index.js";
 
 function regionFor(region: RegionView, context: ScheduleContext) {
   const { regionId, startKey, endKey, leaderStoreId, approximateSize, approximateKeys, intervalMs } = region;
@@ -19,7 +19,7 @@ function regionFor(region: RegionView, context: ScheduleContext) {
     approximateSize,
     approximateKeys,
     traffic: { intervalMs, bytesRead, bytesWritten, keysRead, keysWritten },
-    isHealthy: isWell(region, context),
+    isHealthy: isHealthyRegion(region, context),
     isBusy: context.isBusy(regionId),
   };
 }

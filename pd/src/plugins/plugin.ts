@@ -1,7 +1,7 @@
-/** From the modules that users wrote to the parts that PD calls. */
+/** Validates users' scheduling plugins at startup, and collects their handlers, checkers and schedulers. */
 import { RheaError, type Logger } from "@rhea/common";
 import type { PluginCluster, PluginRegion } from "./plugin-view.js";
-import { WISHES } from "./plugin-request.js";
+import { REQUEST_BUILDERS } from "./plugin-request.js";
 
 /** One function of a plugin. Nothing is assumed of what it returns. */
 export interface PluginPart<Input extends unknown[]> {
@@ -19,7 +19,7 @@ export interface Plugins {
 
 const NAME = /^[a-z][a-z0-9-]{0,39}$/;
 
-/** What was thrown, in words, whatever it is. */
+/** Converts any thrown value to text. */
 export function thrownText(thrown: unknown): string {
   try {
     return String(thrown).slice(0, 500);
@@ -41,7 +41,7 @@ export async function makePlugins(
     try {
       const { plugin } = (await importFile(file)) as { plugin?: (helpers: object) => unknown };
       if (typeof plugin !== "function") throw new TypeError("it exports no function named plugin");
-      const names = addParts(await plugin({ ...WISHES, log }), all);
+      const names = addParts(await plugin({ ...REQUEST_BUILDERS, log }), all);
       log("plugin loaded", { parts: names.join() });
     } catch (cause) {
       const advice = "fix it, or take it out of plugins";

@@ -5,10 +5,10 @@ import * as samples from "../testing/samples.js";
 import { makePlugins } from "./plugin.js";
 import type { PluginCluster, PluginRegion } from "./plugin-view.js";
 import { PluginRunner } from "./runner.js";
-import { WISHES } from "./plugin-request.js";
+import { REQUEST_BUILDERS } from "./plugin-request.js";
 
 const { NOW, addSampleRegion, addSampleStore, sampleCluster, sampleContext, sampleDescriptor, sampleTable } = samples;
-const { transferLeader, movePeer, split } = WISHES;
+const { transferLeader, movePeer, split } = REQUEST_BUILDERS;
 
 const load = (...made: unknown[]) =>
   makePlugins(
@@ -81,7 +81,7 @@ describe("plugins of PD", () => {
     ["a change of a region with a peer down", "refused", transferLeader(2, 2, "why")],
   ];
   for (const [what, failure, wish] of denied)
-    it(`are denied ${what}, and the next wish counts`, async () => {
+    it(`are denied ${what}, and the next request counts`, async () => {
       const { started, round, failures } = await start({ schedulers: { s: () => [wish, split(1, "g", "next")] } });
       round();
       assert.deepEqual(failures(), [`s ${failure} 1`]);

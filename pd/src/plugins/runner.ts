@@ -1,4 +1,4 @@
-/** Calls plugins for one cluster's leader. Whatever they throw or return, nothing but a judged proposal comes out. */
+/** Runs scheduling plugins for one cluster on PD's leader. It catches their errors, and passes on only validated proposals. */
 import { RheaError, type Logger } from "@rhea/common";
 import type { RegionView } from "../cluster/index.js";
 import type { OperationView, Proposal } from "../operations/index.js";
@@ -6,14 +6,14 @@ import type { HeartbeatPipeline, RegionReport } from "../pipeline/index.js";
 import type { ScheduleContext } from "../schedule/index.js";
 import { thrownText, type Plugins } from "./plugin.js";
 import { viewFor } from "./plugin-view.js";
-import { isOpenToPlugins, planWish, readWish } from "./plugin-request.js";
+import { isOpenToPlugins, planPluginRequest, parsePluginRequest } from "./plugin-request.js";
 
-/** Wishes that are taken from one scheduler per tick: it may yield for ever. */
-const MAX_WISHES = 64;
-/** Plugins leave a region alone for so long after one began to change it: two that disagree must not keep it moving at full speed. */
-const REST_MS = 10_000;
+/** Requests taken from one scheduler per tick, since a generator may never end. */
+const MAX_REQUESTS = 64;
+/** Per-region cooldown after a plugin's operation, so that two conflicting plugins cannot move a region continuously. */
+const COOLDOWN_MS = 10_000;
 
-/** `threw`: also where it returned a promise. `invalid`: what it returned is no wish. `refused`: the wish is unsafe or impossible. */
+/** `threw` includes returning a promise. `invalid`: the result is not a request. `refused`: the request is unsafe or impossible. */
 type Failure = "threw" | "invalid" | "refused";
 /** Starts an operation, if the limits allow it. */
 type Start = (proposal: Proposal) => OperationView | undefined;
@@ -23,10 +23,10 @@ export class PluginRunner {
   readonly #clusterId: number;
   readonly #logger: Logger;
   readonly #failures = new Map<string, { part: string; failure: Failure; count: number }>();
-  /** Region -> monotonic ms at which its rest ends; the soonest first. */
-  readonly #resting = new Map<number, number>();
+  /** Region -> monotonic end of its cooldown, earliest first. */
+  readonly #cooldowns = new Map<number, number>();
 
-  /** `logger` hears every failure, so it should be a seldom one. */
+  /** `logger` gets every failure, so it should be rate-limited. */
   constructor(plugins: Plugins | undefined, clusterId: number, logger: Logger) {
     this.#plugins = plugins ?? { handlers: [], checkers: [], schedulers: [] };
     this.#clusterId = clusterId;
@@ -46,7 +46,7 @@ export class PluginRunner {
     return [...this.#failures.values()];
   }
 
-  /** Shows the handlers a region whose report PD has taken in. */
+  /** Calls the handlers after PD has accepted a region's report. */
   handle({ regionId }: RegionView, context: ScheduleContext): void {
     for (const { name, run } of this.#plugins.handlers) {
       const cluster = viewFor(this.#clusterId, context);
@@ -55,7 +55,7 @@ export class PluginRunner {
     }
   }
 
-  /** Asks the checkers about a healthy region that is at rest. The first wish that starts wins. */
+  /** Runs the checkers on a healthy region without an operation. The first request that starts wins. */
   check(region: RegionView, context: ScheduleContext, start: Start): OperationView | undefined {
     const { checkers } = this.#plugins;
     if (checkers.length === 0 || !this.#isFree(region.regionId, context) || !isOpenToPlugins(region, context))
@@ -63,9 +63,9 @@ export class PluginRunner {
     for (const { name, run } of checkers) {
       const cluster = viewFor(this.#clusterId, context);
       const shown = cluster.region(region.regionId);
-      const wish = shown && this.#call(name, () => run(shown, cluster));
-      if (wish === undefined || wish === null) continue;
-      const proposal = this.#judge(name, wish, context, region.regionId);
+      const output = shown && this.#call(name, () => run(shown, cluster));
+      if (output === undefined || output === null) continue;
+      const proposal = this.#validate(name, output, context, region.regionId);
       const operation = proposal && this.#start(proposal, context, start);
       if (operation !== undefined) return operation;
     }
@@ -76,9 +76,9 @@ export class PluginRunner {
   schedule(context: ScheduleContext, start: Start): readonly OperationView[] {
     const started: OperationView[] = [];
     for (const { name, run } of this.#plugins.schedulers) {
-      const wishes = this.#call(name, () => run(viewFor(this.#clusterId, context))) ?? [];
-      for (const wish of this.#pull(name, wishes)) {
-        const proposal = this.#judge(name, wish, context);
+      const outputs = this.#call(name, () => run(viewFor(this.#clusterId, context))) ?? [];
+      for (const output of this.#pull(name, outputs)) {
+        const proposal = this.#validate(name, output, context);
         const operation = proposal && this.#start(proposal, context, start);
         if (operation !== undefined) started.push(operation);
       }
@@ -86,12 +86,12 @@ export class PluginRunner {
     return started;
   }
 
-  /** One by one, so that a generator sees what its last wish has started. */
-  *#pull(name: string, wishes: unknown): Generator {
-    let left = MAX_WISHES;
+  /** Iterates lazily, so that a generator sees the operation that its last request started. */
+  *#pull(name: string, outputs: unknown): Generator {
+    let left = MAX_REQUESTS;
     try {
-      for (const wish of wishes as Iterable<unknown>) {
-        yield wish;
+      for (const output of outputs as Iterable<unknown>) {
+        yield output;
         if (--left === 0) return;
       }
     } catch (thrown) {
@@ -112,16 +112,16 @@ export class PluginRunner {
   }
 
   /** `checked`: the region that a checker was asked about. */
-  #judge(name: string, wish: unknown, context: ScheduleContext, checked?: number): Proposal | undefined {
+  #validate(name: string, output: unknown, context: ScheduleContext, checked?: number): Proposal | undefined {
     let failure: Failure = "invalid";
     try {
-      const request = readWish(wish);
+      const request = parsePluginRequest(output);
       if (checked !== undefined && request.regionId !== checked)
         throw new RheaError("INVALID_ARGUMENT", `it was asked about region ${checked}, not ${request.regionId}`);
       failure = "refused";
       const kind = `plugin-${name}` as const;
-      if (!this.#isFree(request.regionId, context) || context.isHeldBack(request.regionId, kind)) return undefined;
-      return planWish(request, { kind, origin: checked === undefined ? "scheduler" : "checker" }, context);
+      if (!this.#isFree(request.regionId, context) || context.isInBackoff(request.regionId, kind)) return undefined;
+      return planPluginRequest(request, { kind, origin: checked === undefined ? "scheduler" : "checker" }, context);
     } catch (thrown) {
       this.#fail(name, failure, thrownText(thrown));
       return undefined;
@@ -129,16 +129,16 @@ export class PluginRunner {
   }
 
   #isFree(regionId: number, context: ScheduleContext): boolean {
-    return !context.isBusy(regionId) && context.nowMs >= (this.#resting.get(regionId) ?? -Infinity);
+    return !context.isBusy(regionId) && context.nowMs >= (this.#cooldowns.get(regionId) ?? -Infinity);
   }
 
   #start(proposal: Proposal, { nowMs }: ScheduleContext, start: Start): OperationView | undefined {
-    for (const [regionId, untilMs] of this.#resting) {
+    for (const [regionId, untilMs] of this.#cooldowns) {
       if (untilMs > nowMs) break;
-      this.#resting.delete(regionId);
+      this.#cooldowns.delete(regionId);
     }
     const operation = start(proposal);
-    if (operation !== undefined) this.#resting.set(operation.regionId, nowMs + REST_MS);
+    if (operation !== undefined) this.#cooldowns.set(operation.regionId, nowMs + COOLDOWN_MS);
     return operation;
   }
 

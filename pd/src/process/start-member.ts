@@ -1,6 +1,6 @@
 /**
- * A PD member from its directory to serving: identity, the way into the group, engine, services. Runs on any environment; Node's main calls
- * it. Closes in reverse order.
+ * Starts a PD member: locks its directory, loads its identity, joins the raft group, and opens the engine and the services. It works in any
+ * environment, and closes in reverse order.
  */
 import {
   RheaError,
@@ -15,7 +15,7 @@ import {
 import { watchIdentity } from "@rhea/raft";
 import type { KvEngine, StoreEnvironment } from "@rhea/store";
 import type { ClusterSettings } from "../cluster/index.js";
-import { Announcer, joinMembers, MemberBook } from "../members/index.js";
+import { Announcer, joinMembers, MemberRegistry } from "../members/index.js";
 import {
   FIRST_MEMBER,
   Records,
@@ -42,16 +42,16 @@ export interface MemberConfig extends PortsConfig {
   /** Where others reach it; undefined: where it listens. */
   readonly advertiseAddress: string | undefined;
   readonly dataDir: string;
-  /** Members to ask for a place where the directory is empty, and further places to look for members later. */
+  /** Members to join if the directory is empty; afterwards, extra addresses at which to find members. */
   readonly join: readonly string[];
   /** An empty directory is a lost disk. */
   readonly isExpected: boolean;
-  /** An empty directory begins PD anew for stores that hold data: its records are lost until they are rebuilt. Default false. */
+  /** An empty directory reinitializes PD for stores that have data: its metadata counts as lost until rebuilt. Default false. */
   readonly beginsWithoutRecords?: boolean;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
   readonly settings: ClusterSettings;
-  /** Version of the build, and the highest feature level that it speaks. */
+  /** Version of the build, and the highest feature level that it supports. */
   readonly version: string;
   readonly featureLevel: number;
   readonly raft?: NonNullable<EngineMetadataOptions["raft"]>;
@@ -86,7 +86,7 @@ export interface RunningPd {
 }
 
 const CLOSE_GRACE_MS = 1000;
-const HAND_OVER_MS = 3000;
+const LEADER_TRANSFER_MS = 3000;
 
 /**
  * Starts a member; it serves when this resolves, and leads or follows when `ready` does. A new member that joins waits here for an answer of
@@ -103,7 +103,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
     pd = member;
     announcer.announce();
     const ready = member.untilReady();
-    ready.catch(() => undefined); // who asks hears of it
+    ready.catch(() => undefined); // callers that await it still get the error
     return {
       clusterId: claimed.identity.clusterId,
       address,
@@ -113,7 +113,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
         const coordinators = [member.leading, ...member.guests.map(({ coordinator }) => coordinator)];
         // They are flushed again at the end, the host's with its error.
         await Promise.allSettled(coordinators.flatMap((one) => one?.writeBehind.flush() ?? []));
-        await metadata.handOver(HAND_OVER_MS);
+        await metadata.transferLeadership(LEADER_TRANSFER_MS);
         announcer.close();
         await closers.close();
       },
@@ -125,7 +125,7 @@ export async function startMember(config: MemberConfig, dependencies: MemberDepe
 interface Claimed {
   readonly kv: KvEngine;
   readonly identity: MemberIdentity;
-  readonly book: MemberBook;
+  readonly registry: MemberRegistry;
   readonly statusAddress: string;
 }
 
@@ -144,22 +144,22 @@ async function claim(
     ...place,
     joins: config.join.length > 0,
     isExpected: config.isExpected,
-    beginsAnew: config.beginsWithoutRecords === true,
+    reinitializes: config.beginsWithoutRecords === true,
   });
   const status = closers.keep(await dependencies.openStatus(serving));
-  const book = new MemberBook(logger, { disk, directory: dataDir });
-  await book.load();
-  closers.add(() => book.flush());
-  const identity = await idOf(found, config, book, dependencies.env);
-  requireWanted(book, identity.memberId);
-  return { kv, identity, book, statusAddress: status.address };
+  const registry = new MemberRegistry(logger, { disk, directory: dataDir });
+  await registry.load();
+  closers.add(() => registry.flush());
+  const identity = await idOf(found, config, registry, dependencies.env);
+  requireWanted(registry, identity.memberId);
+  return { kv, identity, registry, statusAddress: status.address };
 }
 
 /** Starts this member's peer of PD's group. Once that has the records, the directory is marked: from then on an empty one is a lost disk. */
 async function openMetadata(
   { dataDir, raft }: MemberConfig,
   { env, onFatal }: MemberDependencies,
-  { kv, identity, book }: Claimed,
+  { kv, identity, registry }: Claimed,
   closers: Closers,
   onChanged: () => void,
 ): Promise<EngineMetadataStore> {
@@ -188,9 +188,9 @@ async function openMetadata(
     logDirectory: `${dataDir}/log`,
     snapshotDirectory: `${dataDir}/snapshots`,
     expect: identity.isReady ? "known" : memberId === FIRST_MEMBER ? "first" : "joining",
-    resolve: (id) => book.resolve(id),
-    resolveRaft: (id) => book.resolveRaft(id),
-    storeName: (id) => book.get(id)?.name,
+    resolve: (id) => registry.resolve(id),
+    resolveRaft: (id) => registry.resolveRaft(id),
+    storeName: (id) => registry.get(id)?.name,
     raft,
     onChanged: noteChange,
     onFatal: (error) => watch.fail(error),
@@ -204,7 +204,7 @@ async function openMetadata(
 async function serve(
   config: MemberConfig,
   { env, plugins, onFatal, onLogLevel, checkAuthorities }: MemberDependencies,
-  { identity, book }: Claimed,
+  { identity, registry }: Claimed,
   metadata: EngineMetadataStore,
   closers: Closers,
 ) {
@@ -216,13 +216,13 @@ async function serve(
   const self = () => ({ memberId, name, ...advertised(), incarnation, uuid, version, featureLevel });
   const announcer = new Announcer({
     net: env.net,
-    book,
+    registry,
     join: config.join,
     request: () => ({ header: { clusterId }, ...self(), uuid: Buffer.from(uuid, "hex") }),
     onRefused: (error) => {
       // Later starts know it without asking anybody.
-      if (error.code === "STALE_IDENTITY") book.learn([{ ...self(), state: "removed" }]);
-      void book.flush().then(() => onFatal(error));
+      if (error.code === "STALE_IDENTITY") registry.learn([{ ...self(), state: "removed" }]);
+      void registry.flush().then(() => onFatal(error));
     },
   });
   closers.add(() => ports?.close(CLOSE_GRACE_MS));
@@ -230,7 +230,7 @@ async function serve(
     clusterId,
     copyOf,
     self,
-    book,
+    registry,
     settings,
     metadata,
     plugins,
@@ -239,7 +239,7 @@ async function serve(
     logger,
     onLogLevel,
     announce: () => announcer.announce(),
-    askElder: (address) => announcer.ask(address),
+    probeMember: (address) => announcer.probe(address),
     trustGuests: (authorities) => ports?.trustGuests(authorities),
     checkAuthorities,
     awaitRestore: config.awaitRestore,
@@ -263,7 +263,7 @@ async function serve(
 async function idOf(
   identity: MemberIdentity,
   config: MemberConfig,
-  book: MemberBook,
+  registry: MemberRegistry,
   env: StoreEnvironment,
 ): Promise<MemberIdentity> {
   if (identity.memberId !== 0) return identity;
@@ -283,13 +283,13 @@ async function idOf(
   };
   const joining = { ...env, addresses: config.join, clusterId: identity.clusterId, request };
   const { clusterId, memberId, members } = await joinMembers(joining);
-  book.learn(members);
-  await book.flush();
+  registry.learn(members);
+  await registry.flush();
   return setMemberId(env.disk, dataDir, identity, { clusterId, memberId });
 }
 
-function requireWanted(book: MemberBook, memberId: number): void {
-  if (book.get(memberId)?.state !== "removed") return;
+function requireWanted(registry: MemberRegistry, memberId: number): void {
+  if (registry.get(memberId)?.state !== "removed") return;
   throw new RheaError(
     "STALE_IDENTITY",
     `PD member ${memberId} was removed from the cluster for good: delete its data directory`,

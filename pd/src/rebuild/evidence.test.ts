@@ -1,29 +1,29 @@
 import assert from "node:assert/strict";
 import { sampleIdentity } from "../testing/samples.js";
-import { judgeReport, judgeStore, type Knowledge } from "./evidence.js";
+import { findLossEvidence, classifyStore, type PdState } from "./evidence.js";
 
 const store = (storeId: number, uuid = `u${storeId}`) => sampleIdentity(storeId, { uuid, address: "a:1" });
-const knows = (more: Partial<Knowledge> = {}): Knowledge => ({
+const knows = (more: Partial<PdState> = {}): PdState => ({
   isBootstrapped: true,
   wasRebuilt: false,
   nextId: 100,
   knownUuid: "u5",
   holders: 3,
-  strangers: 0,
+  foreignStores: 0,
   ...more,
 });
 const empty = { isBootstrapped: false, nextId: 2, knownUuid: undefined, holders: 0 };
 
 describe("whose records are at fault when a store comes", () => {
-  const rows: [string, { id?: number; uuid?: string; hasHistory: boolean }, Partial<Knowledge>, string][] = [
+  const rows: [string, { id?: number; uuid?: string; hasHistory: boolean }, Partial<PdState>, string][] = [
     ["a registered store", { hasHistory: true }, {}, "fine"],
     ["a new store at a new PD", { hasHistory: false }, { ...empty, nextId: 6 }, "fine"],
     ["a store with data at an empty PD", { hasHistory: true }, empty, "lost"],
     ["the same, though its id was given out again", { hasHistory: true }, { ...empty, nextId: 6 }, "lost"],
     ["an empty store with an id that an empty PD never gave out", { hasHistory: false }, empty, "lost"],
     ["an empty store that a working PD does not know", { hasHistory: false }, { knownUuid: undefined }, "fine"],
-    ["one store of another cluster at a PD with three", { uuid: "x", hasHistory: true }, {}, "stranger"],
-    ["as many unknown stores with data as PD has", { uuid: "x", hasHistory: true }, { strangers: 2 }, "lost"],
+    ["one store of another cluster at a PD with three", { uuid: "x", hasHistory: true }, {}, "foreign"],
+    ["as many unknown stores with data as PD has", { uuid: "x", hasHistory: true }, { foreignStores: 2 }, "lost"],
     ["old stores after a new one was first at an empty PD", { uuid: "x", hasHistory: true }, { holders: 1 }, "lost"],
     [
       "a store that was away during the rebuild",
@@ -38,28 +38,28 @@ describe("whose records are at fault when a store comes", () => {
       "lost",
     ],
   ];
-  for (const [name, { id = 5, uuid, hasHistory }, knowledge, expected] of rows) {
+  for (const [name, { id = 5, uuid, hasHistory }, state, expected] of rows) {
     it(`${name}: ${expected}`, () => {
-      assert.equal(judgeStore(store(id, uuid), hasHistory, knows(knowledge)).kind, expected);
+      assert.equal(classifyStore(store(id, uuid), hasHistory, knows(state)).kind, expected);
     });
   }
 
-  it("shows an old copy of PD's records by peers and regions above all ids given out", () => {
+  it("shows an old copy of PD's records by peers and regions above all ids allocated", () => {
     const held = (regionId: number, peerId: number) => [
       { regionId: 3, peerId: 4, confVer: 1 },
       { regionId, peerId, confVer: 1 },
     ];
-    const judge = (regionId: number, peerId: number) =>
-      judgeReport(2, { heldPeers: held(regionId, peerId), regions: [] }, 100, () => true);
-    assert.equal(judge(50, 99), undefined);
-    assert.match(judge(50, 100) ?? "", /store 2 holds peer 100 of region 50/);
-    assert.match(judge(100, 7) ?? "", /peer 7 of region 100/);
+    const classify = (regionId: number, peerId: number) =>
+      findLossEvidence(2, { heldPeers: held(regionId, peerId), regions: [] }, 100, () => true);
+    assert.equal(classify(50, 99), undefined);
+    assert.match(classify(50, 100) ?? "", /store 2 holds peer 100 of region 50/);
+    assert.match(classify(100, 7) ?? "", /peer 7 of region 100/);
   });
 
   it("sees nothing in a peer without state: any message makes one", () => {
     const heldPeers = [{ regionId: 2 ** 47, peerId: 2 ** 47 + 1, confVer: 0 }];
     assert.equal(
-      judgeReport(2, { heldPeers, regions: [] }, 100, () => true),
+      findLossEvidence(2, { heldPeers, regions: [] }, 100, () => true),
       undefined,
     );
   });

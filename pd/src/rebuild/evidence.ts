@@ -1,53 +1,52 @@
-/** Judges what a store says of itself against what PD knows: is it PD whose records are at fault? Pure. */
+/** Detects that PD's metadata is lost or rolled back, by comparing it with what stores report. Pure. */
 import type { StoreToPd } from "@rhea/proto";
 import type { StoreIdentity } from "../cluster/index.js";
 
-/** What PD knows when a store comes. */
-export interface Knowledge {
+/** PD's state when a store registers. */
+export interface PdState {
   /** It has the record of a first region. */
   readonly isBootstrapped: boolean;
   /** Its records were rebuilt from what stores with data said: stores that were away then come later. */
   readonly wasRebuilt: boolean;
-  /** The first id that was never given out. */
+  /** The first id that was never allocated. */
   readonly nextId: number;
   /** The uuid of the store that PD has under this id; undefined if it has none. */
   readonly knownUuid: string | undefined;
   /** Stores with a peer of some region, by PD's map. */
   readonly holders: number;
-  /** Other stores that came with data and that PD never knew, since it leads. */
-  readonly strangers: number;
+  /** Other unknown stores with data that have tried to register with this leader. */
+  readonly foreignStores: number;
 }
 
-/** `lost`: PD's records are gone or old. `stranger`: the store is not one of this cluster's, as far as PD can tell. */
-export type Judgement = { readonly kind: "fine" } | { readonly kind: "lost" | "stranger"; readonly why: string };
+/** `lost`: PD's metadata is missing or stale. `foreign`: the store seems to belong to another cluster. */
+export type Classification = { readonly kind: "fine" } | { readonly kind: "lost" | "foreign"; readonly why: string };
 
-const FINE: Judgement = { kind: "fine" };
+const FINE: Classification = { kind: "fine" };
 
 /**
- * Judges a store that registers. Every store that ever held a region is in the records of a PD that gave it that region; one that is not shows that
- * they are not whole. But a single store of another cluster must not stop a PD that is well: where PD knows a cluster at work, as many strangers as
- * it has stores with regions have to come.
+ * Classifies a registering store. An unknown store that has held a region shows that PD's metadata is incomplete. But one store of another cluster must
+ * not stop a healthy PD, so a bootstrapped PD needs as many unknown stores as it has stores with regions.
  */
-export function judgeStore(store: StoreIdentity, hasHistory: boolean, knowledge: Knowledge): Judgement {
-  const { isBootstrapped, wasRebuilt, nextId, knownUuid, holders, strangers } = knowledge;
+export function classifyStore(store: StoreIdentity, hasHistory: boolean, state: PdState): Classification {
+  const { isBootstrapped, wasRebuilt, nextId, knownUuid, holders, foreignStores } = state;
   const who = `store ${store.storeId} (${store.name})`;
-  const wasGivenOut = store.storeId < nextId;
+  const wasAllocated = store.storeId < nextId;
   const isKnown = knownUuid === store.uuid;
   if (!isBootstrapped) {
     if (hasHistory) return { kind: "lost", why: `${who} holds data, and PD knows of no region` };
-    return isKnown || wasGivenOut ? FINE : { kind: "lost", why: `${who} has an id that this PD never allocated` };
+    return isKnown || wasAllocated ? FINE : { kind: "lost", why: `${who} has an id that this PD never allocated` };
   }
   if (isKnown || !hasHistory) return FINE;
-  if (wasRebuilt) return wasGivenOut ? FINE : { kind: "lost", why: `${who} holds data and has an id above all known` };
+  if (wasRebuilt) return wasAllocated ? FINE : { kind: "lost", why: `${who} holds data and has an id above all known` };
   const why = `${who} holds data, and PD has never known it`;
-  return { kind: strangers + 1 >= holders ? "lost" : "stranger", why };
+  return { kind: foreignStores + 1 >= holders ? "lost" : "foreign", why };
 }
 
 /**
- * Says what in a registered store's report PD cannot but know, and does not: a region or peer with an id above all that it has given out, or a peer on
- * a store that it never had. Peers without any state show nothing: whatever message comes first makes one. `isKnownStore` is true for every store where PD's records were rebuilt without all of them. Undefined: nothing.
+ * Returns evidence of lost metadata in a heartbeat, if any: a region or peer id that PD never allocated, or a peer on an unknown store. Uninitialized
+ * peers are ignored, because any raft message creates one. After a rebuild, `isKnownStore` is always true.
  */
-export function judgeReport(
+export function findLossEvidence(
   storeId: number,
   { heldPeers, regions }: Pick<StoreToPd, "heldPeers" | "regions">,
   nextId: number,

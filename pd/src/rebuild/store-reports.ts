@@ -1,4 +1,4 @@
-/** What stores say to a PD that has lost its records: who they are, which peers they hold, which regions they lead, which stores they know. */
+/** Collects what stores report to a PD that has lost its metadata: their identity, peers, led regions and known stores. A rebuild uses these reports. */
 import type { ErrorInit, HeldPeer, PdToStoreInit, StoreLearners, StoreToPd } from "@rhea/proto";
 import {
   identityFromProto,
@@ -8,8 +8,8 @@ import {
   type StoreIdentity,
 } from "../cluster/index.js";
 
-/** One connected store's words. */
-export interface Testimony {
+/** What one connected store has reported. */
+export interface StoreReport {
   readonly store: StoreIdentity;
   /** Every peer in its log, whatever its role or state. */
   readonly held: readonly HeldPeer[];
@@ -17,7 +17,7 @@ export interface Testimony {
   readonly led: ReadonlyMap<number, RegionDescriptor>;
   /** Pairs of regions that it has reported as merging with each other. */
   readonly merges?: ReadonlyMap<number, number>;
-  /** The stores of its address book. */
+  /** The other stores that it knows. */
   readonly knows: readonly StoreIdentity[];
   /** The cluster's feature level, as far as it knows; 0: it did not say. */
   readonly featureLevel: number;
@@ -28,13 +28,13 @@ export interface Testimony {
 }
 
 /** The sending side of a store's stream. */
-interface Line {
+interface Stream {
   send(message: PdToStoreInit): unknown;
   close(): void;
 }
 
-interface Speaker extends Testimony {
-  readonly line: Line;
+interface Reporter extends StoreReport {
+  readonly stream: Stream;
   held: readonly HeldPeer[];
   readonly led: Map<number, RegionDescriptor>;
   readonly merges: Map<number, number>;
@@ -44,16 +44,16 @@ interface Speaker extends Testimony {
   learners?: StoreLearners;
 }
 
-/** The testimonies of all that are connected. A store that is away is known only by what others say. */
-export class Testimonies {
-  readonly #speakers = new Set<Speaker>();
+/** The reports of all connected stores. */
+export class StoreReports {
+  readonly #reporters = new Set<Reporter>();
 
-  /** Takes up a store's stream. All hear where it is: without PD's records they may have lost each other's addresses. */
-  open(store: StoreIdentity, line: Line): Speaker {
-    for (const older of this.#speakers) if (older.store.uuid === store.uuid) this.#speakers.delete(older);
-    const speaker: Speaker = {
+  /** Registers a store's stream, and broadcasts its address: without PD's metadata, stores may not find each other. */
+  open(store: StoreIdentity, stream: Stream): Reporter {
+    for (const older of this.#reporters) if (older.store.uuid === store.uuid) this.#reporters.delete(older);
+    const reporter: Reporter = {
       store,
-      line,
+      stream,
       held: [],
       led: new Map(),
       merges: new Map(),
@@ -61,47 +61,47 @@ export class Testimonies {
       featureLevel: 0,
       hasHistory: false,
     };
-    this.#speakers.add(speaker);
-    for (const other of this.#speakers) {
-      if (other !== speaker) other.line.send({ stores: [storeToProto(store, 0)] });
+    this.#reporters.add(reporter);
+    for (const other of this.#reporters) {
+      if (other !== reporter) other.stream.send({ stores: [storeToProto(store, 0)] });
     }
-    speaker.line.send({ stores: this.stores().map((each) => storeToProto(each, 0)) });
-    return speaker;
+    reporter.stream.send({ stores: this.stores().map((each) => storeToProto(each, 0)) });
+    return reporter;
   }
 
-  /** Takes in one message of an open stream. */
-  hear(speaker: Speaker, message: StoreToPd): void {
+  /** Records one message of an open stream. */
+  onMessage(reporter: Reporter, message: StoreToPd): void {
     if (message.fullRound) {
-      speaker.held = message.heldPeers;
-      speaker.led.clear();
+      reporter.held = message.heldPeers;
+      reporter.led.clear();
       const ids = new Set(message.heldPeers.map(({ regionId }) => regionId));
-      for (const regionId of speaker.merges.keys()) if (!ids.has(regionId)) speaker.merges.delete(regionId);
+      for (const regionId of reporter.merges.keys()) if (!ids.has(regionId)) reporter.merges.delete(regionId);
     }
-    speaker.featureLevel = Math.max(speaker.featureLevel, message.featureLevel);
-    speaker.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
-    if (message.learners !== null) speaker.learners = message.learners;
-    if (message.knownStores.length > 0) speaker.knows = message.knownStores.map(identityFromProto);
+    reporter.featureLevel = Math.max(reporter.featureLevel, message.featureLevel);
+    reporter.hasHistory ||= message.hasHistory || message.heldPeers.length > 0;
+    if (message.learners !== null) reporter.learners = message.learners;
+    if (message.knownStores.length > 0) reporter.knows = message.knownStores.map(identityFromProto);
     for (const { region, mergingWith } of message.regions) {
-      if (region !== null && mergingWith !== 0) speaker.merges.set(region.regionId, mergingWith);
-      if (region?.epoch !== null && region !== null) speaker.led.set(region.regionId, regionFromProto(region));
+      if (region !== null && mergingWith !== 0) reporter.merges.set(region.regionId, mergingWith);
+      if (region?.epoch !== null && region !== null) reporter.led.set(region.regionId, regionFromProto(region));
     }
   }
 
-  close(speaker: Speaker): void {
-    this.#speakers.delete(speaker);
+  close(reporter: Reporter): void {
+    this.#reporters.delete(reporter);
   }
 
   /** Ends all streams: the stores connect again and register. */
   closeAll(error: ErrorInit): void {
-    for (const { line } of this.#speakers) {
-      line.send({ error });
-      line.close();
+    for (const { stream } of this.#reporters) {
+      stream.send({ error });
+      stream.close();
     }
-    this.#speakers.clear();
+    this.#reporters.clear();
   }
 
-  all(): readonly Testimony[] {
-    return [...this.#speakers];
+  all(): readonly StoreReport[] {
+    return [...this.#reporters];
   }
 
   stores(): readonly StoreIdentity[] {

@@ -1,17 +1,17 @@
 import { fromLatin1 } from "@rhea/common";
 import type { PdLossInit, PdSurveyInit } from "@rhea/proto";
-import { regionToProto, storeForAll } from "../cluster/index.js";
+import { regionToProto, storeToPublicProto } from "../cluster/index.js";
 import type { Survey } from "./survey.js";
 
 /** Regions in one answer at most: below the message limit by far. */
 const MAX_REGIONS = 1000;
 
-/** Writes a survey for the wire. */
+/** Converts the cluster state that was reconstructed from the stores' reports into the RebuildRecords response. */
 export function surveyToProto(survey: Survey, loss: PdLossInit): PdSurveyInit {
   return {
     loss,
     stores: survey.stores.map(({ store, isHeard, peers, leaders, problem }) => ({
-      store: storeForAll(store, 0),
+      store: storeToPublicProto(store, 0),
       heard: isHeard,
       peers,
       leaders,

@@ -3,7 +3,7 @@ import { StoreTable } from "../cluster/store-table.js";
 import type { RegionDescriptor, StoreIdentity } from "../cluster/index.js";
 import { sampleIdentity } from "../testing/samples.js";
 import { isIncomplete, makeSurvey } from "./survey.js";
-import type { Testimony } from "./store-reports.js";
+import type { StoreReport } from "./store-reports.js";
 
 const identity = (storeId: number, more: Partial<StoreIdentity> = {}) =>
   sampleIdentity(storeId, { incarnation: 3, ...more });
@@ -15,7 +15,11 @@ const region = (regionId: number, startKey: string, endKey: string, version = 2,
   confVer,
   peers: [1, 2, 3].map((storeId) => ({ peerId: regionId * 10 + storeId, storeId, role: 0 as const })),
 });
-const says = (store: StoreIdentity, led: readonly RegionDescriptor[], more: Partial<Testimony> = {}): Testimony => ({
+const says = (
+  store: StoreIdentity,
+  led: readonly RegionDescriptor[],
+  more: Partial<StoreReport> = {},
+): StoreReport => ({
   featureLevel: 1,
   hasHistory: true,
   store,
@@ -40,12 +44,12 @@ describe("survey of what stores know", () => {
     assert.equal(survey.nextId, 83 + 1_000_000);
   });
 
-  it("gives out ids above those of peers without state, but not above what nobody can have given out", () => {
+  it("allocates ids above those of peers without state, but not above what nobody can have allocated", () => {
     const held = [400, 2 ** 47].map((id) => ({ regionId: id, peerId: id + 1, confVer: 0 }));
     assert.equal(makeSurvey([says(identity(1), [region(7, "", "")], { held })], [], 2).nextId, 401 + 1_000_000);
   });
 
-  it("takes the newest word of a region, whoever says it first", () => {
+  it("takes the newest report of a region, whoever says it first", () => {
     const words = [
       says(identity(1), [region(7, "", "", 1)]),
       says(identity(2), [region(7, "", "m"), region(8, "m", "")]),
@@ -71,7 +75,7 @@ describe("survey of what stores know", () => {
     assert.equal(isIncomplete(survey), true);
   });
 
-  it("leaves out a store that one old address book has and no region names", () => {
+  it("leaves out a store that one old store list has and no region names", () => {
     const old = { knows: [identity(9)] };
     const words = [says(identity(1), [region(7, "", "")], old), says(identity(2), []), says(identity(3), [])];
     const survey = makeSurvey(words, [], 2);
@@ -105,7 +109,7 @@ describe("survey of what stores know", () => {
     assert.deepEqual(makeSurvey(words.slice(1), [], 2).conflicts, []);
   });
 
-  it("does not take an empty store whose id was given out twice, and lets a person decide between two with data", () => {
+  it("does not take an empty store whose id was allocated twice, and lets a person decide between two with data", () => {
     const twin = identity(1, { uuid: "new", name: "newcomer", address: "n:1" });
     const empty = makeSurvey([says(identity(1), [region(7, "", "")]), says(twin, [], { held: [] })], [], 2);
     assert.deepEqual(
@@ -137,7 +141,7 @@ describe("survey of what stores know", () => {
     assert.deepEqual(names(makeSurvey(words, table.all(), 2)), ["s1", "s2", "s3"]);
   });
 
-  it("gives out no id that the lost PD may have given out, however many the new one has given out itself", () => {
+  it("allocates no id that the lost PD may have allocated, however many the new one has allocated itself", () => {
     const words = [says(identity(1), [region(7, "", "")]), says(identity(2), []), says(identity(3), [])];
     assert.ok(makeSurvey(words, [], 1002).nextId > 1_000_000);
   });
@@ -161,7 +165,7 @@ describe("survey of what stores know", () => {
     assert.deepEqual(survey.regions, [region(7, "", "")]);
   });
 
-  it("keeps a store removed for good that PD still has a record of", () => {
+  it("keeps a store removed permanently that PD still has a record of", () => {
     const table = new StoreTable();
     table.putIdentity(identity(1), 0);
     table.setIntent(1, { lifecycle: "tombstone" });

@@ -1,4 +1,7 @@
-/** What follows from the testimonies: stores, regions by newest epoch, gaps, ids above all seen, and what only a person can decide. Pure. */
+/**
+ * Reconstructs PD's lost metadata from the stores' reports. The result (a survey) has the stores, the newest regions, gaps, a safe next id, and
+ * conflicts for an administrator to resolve. Pure.
+ */
 import {
   describeRegion,
   pinsFromProto,
@@ -10,11 +13,11 @@ import {
   type StoreView,
 } from "../cluster/index.js";
 import { RegionMap } from "../cluster/region-map.js";
-import type { Testimony } from "./store-reports.js";
+import type { StoreReport } from "./store-reports.js";
 
 /**
- * Ids are given out from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been given out
- * and not used yet. Also above those that PD has given out since it lost its records: they say nothing about those of before.
+ * Ids are allocated from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been allocated
+ * and not used yet. Also above those that PD has allocated since it lost its records: they say nothing about those of before.
  */
 export const ID_MARGIN = 1_000_000;
 
@@ -27,7 +30,7 @@ export interface SurveyedStore {
   readonly leaders: number;
   /** Why it is not taken as it is; empty if it is. */
   readonly problem: string;
-  /** Whether it is registered again. One with an older disk is too, so that it is refused from then on. */
+  /** Whether it is registered again. A store with a stale disk is too, so that it is refused from then on. */
   readonly isTaken: boolean;
 }
 
@@ -39,7 +42,7 @@ export interface Survey {
   readonly gaps: readonly { readonly startKey: string; readonly endKey: string }[];
   /** What contradicts itself: nothing can be rebuilt while there is any. */
   readonly conflicts: readonly string[];
-  /** The least id that may be given out afterwards. */
+  /** The least id that may be allocated afterwards. */
   readonly nextId: number;
   /** The cluster has had a region, though nobody may lead one now, or all that held one are away. */
   readonly hasBegun: boolean;
@@ -53,18 +56,22 @@ export interface Survey {
   readonly featureLevel: number;
 }
 
-/** Makes the survey. `recorded`: the stores that PD still has a record of; tombstones stay. `nextId`: the least id that it would give out itself. */
-export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly StoreView[], nextId: number): Survey {
-  const { stores, conflicts } = surveyStores(testimonies, recorded);
+/** `recorded`: the stores that PD still has a record of; tombstones stay. `nextId`: PD's own next id. */
+export function makeSurvey(
+  storeReports: readonly StoreReport[],
+  recorded: readonly StoreView[],
+  nextId: number,
+): Survey {
+  const { stores, conflicts } = surveyStores(storeReports, recorded);
   const trusted = new Set(
     stores.filter(({ problem, isHeard }) => problem === "" && isHeard).map((one) => one.store.uuid),
   );
-  const believed = testimonies.filter(({ store }) => trusted.has(store.uuid));
-  const chosen = chooseRegions(believed);
-  const told = believed.flatMap(({ store, learners }) => (learners?.storeId === store.storeId ? [learners] : []));
+  const trustedReports = storeReports.filter(({ store }) => trusted.has(store.uuid));
+  const chosen = chooseRegions(trustedReports);
+  const told = trustedReports.flatMap(({ store, learners }) => (learners?.storeId === store.storeId ? [learners] : []));
   const gaps = findGaps(chosen.regions);
   const used = new Set(chosen.regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
-  const hasBegun = testimonies.some(({ hasHistory }) => hasHistory) || knowAnother(testimonies);
+  const hasBegun = storeReports.some(({ hasHistory }) => hasHistory) || knowAnother(storeReports);
   return {
     stores: stores
       .filter(({ isTaken, isHeard, store }) => isHeard || isTaken || used.has(store.storeId))
@@ -74,15 +81,15 @@ export function makeSurvey(testimonies: readonly Testimony[], recorded: readonly
     conflicts: [
       ...conflicts,
       ...chosen.conflicts,
-      ...strangers(believed),
-      ...(gaps.length === 0 ? coveredRegions(believed) : []),
+      ...foreignStores(trustedReports),
+      ...(gaps.length === 0 ? coveredRegions(trustedReports) : []),
     ],
-    nextId: hasBegun ? Math.max(highestId(testimonies, stores), nextId) + ID_MARGIN : nextId,
+    nextId: hasBegun ? Math.max(highestId(storeReports, stores), nextId) + ID_MARGIN : nextId,
     hasBegun,
     replicas: usualReplicas(chosen.regions),
     learners: Math.max(0, ...told.map(({ perRegion }) => perRegion)),
     pins: new Map(told.map((learners) => [learners.storeId, pinsFromProto(learners)])),
-    featureLevel: Math.max(1, ...testimonies.map(({ featureLevel }) => featureLevel)),
+    featureLevel: Math.max(1, ...storeReports.map(({ featureLevel }) => featureLevel)),
   };
 }
 
@@ -99,16 +106,16 @@ interface Claimants {
   readonly conflicts: readonly string[];
 }
 
-function surveyStores(testimonies: readonly Testimony[], recorded: readonly StoreView[]): Claimants {
-  const newest = newestIncarnations(testimonies);
-  const bearers = bearersOfIds(testimonies);
+function surveyStores(storeReports: readonly StoreReport[], recorded: readonly StoreView[]): Claimants {
+  const newest = newestIncarnations(storeReports);
+  const uuidsById = groupUuidsById(storeReports);
   const tombstones = new Set(recorded.filter(({ lifecycle }) => lifecycle === "tombstone").map(({ uuid }) => uuid));
   const conflicts: string[] = [];
-  const heard = testimonies.map(({ store, held, led }): SurveyedStore => {
+  const heard = storeReports.map(({ store, held, led }): SurveyedStore => {
     const incarnation = Math.max(store.incarnation, newest.get(store.uuid) ?? 0);
-    const rivals = testimonies.filter((other) => other.store.storeId === store.storeId && other.store !== store);
+    const rivals = storeReports.filter((other) => other.store.storeId === store.storeId && other.store !== store);
     const isEmpty = held.length === 0;
-    const isTwin = [...(bearers.get(store.storeId) ?? [])].some((uuid) => uuid !== store.uuid);
+    const isTwin = [...(uuidsById.get(store.storeId) ?? [])].some((uuid) => uuid !== store.uuid);
     const isOld = incarnation > store.incarnation;
     let problem = isOld ? `its disk is stale: incarnation ${store.incarnation}, others have seen ${incarnation}` : "";
     if (tombstones.has(store.uuid)) problem = "it was removed from the cluster for good";
@@ -122,51 +129,51 @@ function surveyStores(testimonies: readonly Testimony[], recorded: readonly Stor
     return { store: { ...store, incarnation }, isHeard: true, ...counts, problem, isTaken: problem === "" || isOld };
   });
   const present = new Set(heard.filter(({ problem }) => problem !== GIVEN_TWICE).map(({ store }) => store.storeId));
-  const silent = silentStores(testimonies, recorded, tombstones).filter(({ store }) => !present.has(store.storeId));
+  const silent = silentStores(storeReports, recorded, tombstones).filter(({ store }) => !present.has(store.storeId));
   return { stores: [...heard, ...silent].sort(byId), conflicts };
 }
 
 const GIVEN_TWICE =
   "its id was allocated twice and it holds nothing: delete its directory, and it comes back as a new store";
 
-/** The stores that are, or are known, under each id: more than one where it was given out twice. */
-function bearersOfIds(testimonies: readonly Testimony[]): ReadonlyMap<number, ReadonlySet<string>> {
-  const bearers = new Map<number, Set<string>>();
-  for (const { storeId, uuid } of testimonies.flatMap(({ store, knows }) => [store, ...knows])) {
-    const uuids = bearers.get(storeId) ?? new Set();
-    bearers.set(storeId, uuids.add(uuid));
+/** The stores that are, or are known, under each id: more than one where it was allocated twice. */
+function groupUuidsById(storeReports: readonly StoreReport[]): ReadonlyMap<number, ReadonlySet<string>> {
+  const uuidsById = new Map<number, Set<string>>();
+  for (const { storeId, uuid } of storeReports.flatMap(({ store, knows }) => [store, ...knows])) {
+    const uuids = uuidsById.get(storeId) ?? new Set();
+    uuidsById.set(storeId, uuids.add(uuid));
   }
-  return bearers;
+  return uuidsById;
 }
 
 /** Whether a store knows one that is not here. */
-function knowAnother(testimonies: readonly Testimony[]): boolean {
-  const present = new Set(testimonies.map(({ store }) => store.uuid));
-  return testimonies.some(({ knows }) => knows.some(({ uuid }) => !present.has(uuid)));
+function knowAnother(storeReports: readonly StoreReport[]): boolean {
+  const present = new Set(storeReports.map(({ store }) => store.uuid));
+  return storeReports.some(({ knows }) => knows.some(({ uuid }) => !present.has(uuid)));
 }
 
 const byId = (a: SurveyedStore, b: SurveyedStore): number => a.store.storeId - b.store.storeId;
 
-function newestIncarnations(testimonies: readonly Testimony[]): ReadonlyMap<string, number> {
+function newestIncarnations(storeReports: readonly StoreReport[]): ReadonlyMap<string, number> {
   const newest = new Map<string, number>();
-  for (const { uuid, incarnation } of testimonies.flatMap(({ knows }) => knows)) {
+  for (const { uuid, incarnation } of storeReports.flatMap(({ knows }) => knows)) {
     newest.set(uuid, Math.max(incarnation, newest.get(uuid) ?? 0));
   }
   return newest;
 }
 
 /**
- * Stores that others know of. Who was away when a store was removed still has it in its book, so one that most do not know is taken only if a region
- * names it. What PD still has of them counts only where nobody has a book: it may be old, or of stores that came when it knew nothing.
+ * Disconnected stores that others know. A store that missed a removal still lists the removed store, so one that most do not know is accepted only if a
+ * region has a peer there. PD's own records may be stale, and count only if no store lists any.
  */
 function silentStores(
-  testimonies: readonly Testimony[],
+  storeReports: readonly StoreReport[],
   recorded: readonly StoreView[],
   tombstones: ReadonlySet<string>,
 ): readonly SurveyedStore[] {
-  const books = testimonies.map(({ knows }) => knows).filter((knows) => knows.length > 0);
+  const storeLists = storeReports.map(({ knows }) => knows).filter((knows) => knows.length > 0);
   const found = new Map<string, { store: StoreIdentity; count: number }>();
-  for (const store of books.length === 0 ? recorded : books.flat()) {
+  for (const store of storeLists.length === 0 ? recorded : storeLists.flat()) {
     if (tombstones.has(store.uuid)) continue;
     const before = found.get(store.uuid);
     const isNewer = before === undefined || store.incarnation > before.store.incarnation;
@@ -180,17 +187,16 @@ function silentStores(
     peers: 0,
     leaders: 0,
     problem: "",
-    isTaken: books.length === 0 || count * 2 > testimonies.length,
+    isTaken: storeLists.length === 0 || count * 2 > storeReports.length,
   }));
 }
 
 /**
- * Takes the newest word of each region. Regions cover each other's keys only where one of them does not belong here, or where the newest word of one
- * is missing: that nobody can decide from here.
+ * Picks each region's newest descriptor. An overlap is a conflict: either a region belongs to another cluster, or its newest report is missing.
  */
-function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDescriptor[]; conflicts: string[] } {
+function chooseRegions(storeReports: readonly StoreReport[]): { regions: RegionDescriptor[]; conflicts: string[] } {
   const newest = new Map<number, RegionDescriptor>();
-  for (const region of testimonies.flatMap(({ led }) => [...led.values()])) {
+  for (const region of storeReports.flatMap(({ led }) => [...led.values()])) {
     const before = newest.get(region.regionId);
     if (before === undefined || isNewer(region, before)) newest.set(region.regionId, region);
   }
@@ -198,7 +204,7 @@ function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDesc
   const conflicts: string[] = [];
   for (const region of [...newest.values()].sort((a, b) => b.version - a.version || a.regionId - b.regionId)) {
     const outcome = map.put(region);
-    if (outcome.kind !== "stale" || wasTakenIn(region, outcome.by, testimonies)) continue;
+    if (outcome.kind !== "stale" || wasMerged(region, outcome.by, storeReports)) continue;
     const [own, other] = [region, outcome.by].map((one) => `${describeRegion(one)} on store ${storesOf(one)}`);
     conflicts.push(
       `${own ?? ""} and ${other ?? ""} hold the same keys: stop the stores of the one that does not belong here`,
@@ -207,24 +213,24 @@ function chooseRegions(testimonies: readonly Testimony[]): { regions: RegionDesc
   return { regions: map.scan("", "", map.size).flatMap(({ regionId }) => newest.get(regionId) ?? []), conflicts };
 }
 
-/** Stores finish a merge without PD, and the last word of the source's leader stands until its next full round. */
-function wasTakenIn(source: RegionDescriptor, by: RegionDescriptor, testimonies: readonly Testimony[]): boolean {
-  const isPair = ({ merges }: Testimony) =>
+/** Stores finish a merge without PD, and the source's last report remains until its store's next full heartbeat. */
+function wasMerged(source: RegionDescriptor, by: RegionDescriptor, storeReports: readonly StoreReport[]): boolean {
+  const isPair = ({ merges }: StoreReport) =>
     merges?.get(source.regionId) === by.regionId || merges?.get(by.regionId) === source.regionId;
-  return by.version > source.version && rangeCovers(by, source) && testimonies.some(isPair);
+  return by.version > source.version && rangeCovers(by, source) && storeReports.some(isPair);
 }
 
 /**
- * Stores with data that nobody knows to be of one cluster. An empty PD gives the same ids again, so a store that began a cluster with it may have
- * the ids of a real store and of its region: only uuids tell them apart.
+ * Finds stores with data that no report places in the same cluster. An empty PD reuses ids, so a store that bootstrapped a new cluster with it may have
+ * a real store's ids; only uuids distinguish them.
  */
-function strangers(testimonies: readonly Testimony[]): string[] {
-  const holders = testimonies.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
-  const books = holders.map(({ store, knows }) => new Set([store, ...knows].map(({ uuid }) => uuid)));
+function foreignStores(storeReports: readonly StoreReport[]): string[] {
+  const holders = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
+  const storeLists = holders.map(({ store, knows }) => new Set([store, ...knows].map(({ uuid }) => uuid)));
   // A version that does not tell whom it knows proves nothing.
   const stores = holders.filter(({ knows }) => knows.length > 0).map(({ store }) => store);
   for (const one of stores) {
-    const others = stores.filter(({ uuid }) => !books.some((book) => book.has(uuid) && book.has(one.uuid)));
+    const others = stores.filter(({ uuid }) => !storeLists.some((list) => list.has(uuid) && list.has(one.uuid)));
     if (others.length === 0) continue;
     const names = others.map(({ name }) => name).join(", ");
     return [
@@ -235,9 +241,9 @@ function strangers(testimonies: readonly Testimony[]): string[] {
 }
 
 /** Where leaders cover all keys, a region that stores hold and nobody leads lies under one of theirs: it may be the one with the data. */
-function coveredRegions(testimonies: readonly Testimony[]): string[] {
-  const ledIds = new Set(testimonies.flatMap(({ led }) => [...led.keys()]));
-  return testimonies.flatMap(({ store, held }) => {
+function coveredRegions(storeReports: readonly StoreReport[]): string[] {
+  const ledIds = new Set(storeReports.flatMap(({ led }) => [...led.keys()]));
+  return storeReports.flatMap(({ store, held }) => {
     const unled = held.find(({ regionId, confVer }) => confVer > 0 && !ledIds.has(regionId));
     if (unled === undefined) return [];
     return `${store.name} holds region ${unled.regionId}, which has no leader now, and other regions claim all keys: ask again, or stop the stores that do not belong here`;
@@ -265,18 +271,18 @@ function findGaps(regions: readonly RegionDescriptor[]): { startKey: string; end
   return gaps;
 }
 
-function highestId(testimonies: readonly Testimony[], stores: readonly SurveyedStore[]): number {
+function highestId(storeReports: readonly StoreReport[], stores: readonly SurveyedStore[]): number {
   let highest = 0;
   const see = (id: number): void => void (highest = Math.max(highest, id));
   for (const { store } of stores) see(store.storeId);
-  for (const { held, led, knows } of testimonies) {
+  for (const { held, led, knows } of storeReports) {
     for (const { storeId } of knows) see(storeId);
     for (const { regionId, peerId, confVer } of held) if (confVer > 0) see(Math.max(regionId, peerId));
     for (const { regionId, peers } of led.values()) for (const { peerId } of peers) see(Math.max(regionId, peerId));
   }
-  // Any message makes a peer without state, under whatever id it names: those that PD cannot have given out must not use up the ids.
+  // Any message makes a peer without state, under whatever id it names: those that PD cannot have allocated must not use up the ids.
   const limit = highest + ID_MARGIN;
-  for (const { regionId, peerId } of testimonies.flatMap(({ held }) => held)) {
+  for (const { regionId, peerId } of storeReports.flatMap(({ held }) => held)) {
     const id = Math.max(regionId, peerId);
     if (id < limit) see(id);
   }

@@ -1,4 +1,4 @@
-/** How much may go on at once: concurrent operations per kind, and the rate at which peers are added to and removed from a store. */
+/** Scheduling limits: concurrent operations per kind, and a per-store rate limit on adding and removing peers. */
 import type { ClusterSettings } from "../cluster/index.js";
 import type { OperationKind, Proposal } from "../operations/index.js";
 import { SCHEDULERS } from "./schedulers/index.js";

@@ -59,7 +59,7 @@ describe("checkers", () => {
     const table = sampleTable(cluster);
     let nowMs = NOW;
     const next = () => {
-      for (const storeId of [1, 2, 3, 4]) cluster.stores.heard(storeId, null, nowMs);
+      for (const storeId of [1, 2, 3, 4]) cluster.stores.recordHeartbeat(storeId, null, nowMs);
       const proposal = checkRegion(cluster.regions.get(7)!, sampleContext(cluster, table, nowMs))!;
       table.add(proposal, nowMs);
       cluster.regions.report(7, { ...cluster.regions.get(7)!, reportedAtMs: nowMs });
@@ -77,7 +77,7 @@ describe("checkers", () => {
       confVer: 6,
       version: 4,
     });
-    for (const storeId of [1, 2, 3, 4]) cluster.stores.heard(storeId, null, nowMs);
+    for (const storeId of [1, 2, 3, 4]) cluster.stores.recordHeartbeat(storeId, null, nowMs);
     assert.equal(target(check(cluster, nowMs)), 3, "the emptiest");
     assert.equal(target(checkRegion(cluster.regions.get(7)!, sampleContext(cluster, table, nowMs))), 4);
   });
@@ -141,7 +141,7 @@ describe("checkers", () => {
     for (const repair of ["pd", "operator"] as const) {
       const cluster = sampleCluster(4, { repair });
       addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]));
-      for (const storeId of [1, 2, 4]) cluster.stores.heard(storeId, null, later);
+      for (const storeId of [1, 2, 4]) cluster.stores.recordHeartbeat(storeId, null, later);
       cluster.stores.setConnected(3, false);
       assert.equal(check(cluster, later - 2), undefined);
       const proposal = check(cluster, later);
@@ -164,7 +164,7 @@ describe("checkers", () => {
     assert.notDeepEqual(check(cluster)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
     cluster.stores.setIntent(4, { lifecycle: "up" });
     assert.equal(check(cluster), undefined);
-    for (const storeId of [1, 3, 4]) cluster.stores.heard(storeId, null, NOW + 20_001);
+    for (const storeId of [1, 3, 4]) cluster.stores.recordHeartbeat(storeId, null, NOW + 20_001);
     assert.deepEqual(check(cluster, NOW + 20_001)?.steps, [{ kind: "removePeer", storeId: 2, peerId: 702 }]);
   });
 
@@ -186,7 +186,7 @@ describe("checkers", () => {
     assert.equal(check(cluster), undefined);
   });
 
-  it("rebuild a broken peer where new ones failed of late only if there is no other place", () => {
+  it("rebuild a broken peer where new ones failed recently only if there is no other place", () => {
     const fault = { regionId: 7, peerId: 703, code: "CORRUPTION", message: "bad" };
     const proposalWith = (stores: number) => {
       const cluster = sampleCluster(stores);
@@ -194,7 +194,7 @@ describe("checkers", () => {
       addSampleRegion(cluster, sampleDescriptor(7, [1, 2, 3]));
       return checkRegion(cluster.regions.get(7)!, {
         ...sampleContext(cluster),
-        misfits: (_, id) => (id === 3 ? 1 : 0),
+        addFailures: (_, id) => (id === 3 ? 1 : 0),
       });
     };
     assert.deepEqual(kinds(proposalWith(3)), ["removePeer", "addLearner", "promote"]);

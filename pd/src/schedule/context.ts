@@ -1,10 +1,10 @@
-/** What checkers and schedulers see: a cluster that stands still while they look, the time, and what is already under way. */
+/** The interfaces of checkers and schedulers, and their input: the cluster view, the time and the running operations. */
 import type { ClusterSettings, ClusterView, RegionView } from "../cluster/index.js";
 import type { Influence, OperationKind, OperationTable, Proposal, SchedulerKind, Step } from "../operations/index.js";
-import { Rounds } from "./rounds.js";
+import { RegionCursors } from "./region-cursors.js";
 
-/** Regions of one store that a scheduler looks at in one go. */
-const LOOK_AT = 64;
+/** Regions per store that a scheduler examines in one run. */
+const BATCH_SIZE = 64;
 
 /** The input of every decision. Nothing here may be changed by who reads it. */
 export interface ScheduleContext {
@@ -24,18 +24,18 @@ export interface ScheduleContext {
   /** Up to 64 of a set of regions; the next call with this name gives the next ones. */
   someOf(name: string, regionIds: ReadonlySet<number>): Iterable<number>;
   /** Whether `operationLimit` allows one more of this kind: if not, the search for a store can be spared. */
-  hasRoom(kind: OperationKind): boolean;
+  hasCapacity(kind: OperationKind): boolean;
   /** Whether this kind failed on the region so recently that it should wait. */
-  isHeldBack(regionId: number, kind: OperationKind): boolean;
-  /** How often in a row a new peer of the region did not come to vote on the store, of late. */
-  misfits(regionId: number, storeId: number): number;
+  isInBackoff(regionId: number, kind: OperationKind): boolean;
+  /** Recent consecutive failures to add a peer of the region on the store. */
+  addFailures(regionId: number, storeId: number): number;
 }
 
 export function contextOf(
   view: ClusterView,
   operations: OperationTable,
   nowMs: number,
-  rounds?: Rounds,
+  cursors?: RegionCursors,
 ): ScheduleContext {
   return {
     view,
@@ -48,10 +48,10 @@ export function contextOf(
       const operation = operations.of(regionId);
       return operation?.steps.slice(operation.currentStep) ?? [];
     },
-    someOf: (name, regionIds) => (rounds ?? new Rounds()).next(name, regionIds, LOOK_AT),
-    hasRoom: (kind) => operations.countOf(kind) < view.settings.operationLimit,
-    isHeldBack: (regionId, kind) => operations.isHeldBack(regionId, kind, nowMs),
-    misfits: (regionId, storeId) => operations.misfits(regionId, storeId, nowMs),
+    someOf: (name, regionIds) => (cursors ?? new RegionCursors()).next(name, regionIds, BATCH_SIZE),
+    hasCapacity: (kind) => operations.countOf(kind) < view.settings.operationLimit,
+    isInBackoff: (regionId, kind) => operations.isInBackoff(regionId, kind, nowMs),
+    addFailures: (regionId, storeId) => operations.addFailures(regionId, storeId, nowMs),
   };
 }
 
@@ -67,10 +67,10 @@ export type Move = Omit<Proposal, "kind" | "origin">;
 /** Looks at the whole cluster. */
 export interface ClusterScheduler {
   readonly kind: SchedulerKind;
-  /** It makes things only more even: while it finds nothing to do it is asked less and less often. */
+  /** It only balances, so it runs with exponential backoff while it finds nothing to do. */
   readonly canWait: boolean;
   /** How many of its operations may run at once; 0 switches it off. `operationLimit` caps it. */
   limit(settings: ClusterSettings): number;
-  /** Yields moves, best first, for as long as there is room. A region that it has yielded is busy from then on. */
+  /** Yields moves, best first, until the caller stops at the limit. A yielded region is busy from then on. */
   propose(context: ScheduleContext): Iterable<Move>;
 }

@@ -1,4 +1,4 @@
-/** How far a drain is and what it waits for. Pure. */
+/** Computes the progress of a store's drain, and what blocks it from becoming a tombstone. Pure. */
 import {
   describeRegion,
   domainShortage,
@@ -17,22 +17,22 @@ export interface DrainStatus {
   readonly blocked: string;
 }
 
-/** Counts what is left and names the obstacle, if there is one. `doubt`: why the store may have peers that PD does not know of, see {@link emptinessDoubt}. */
-export function drainStatus(store: StoreView, view: ClusterView, doubt: () => string, nowMs: number): DrainStatus {
+/** Counts what is left and names the obstacle, if there is one. `blocker`: why the store may have peers that PD does not know of, see {@link unknownPeerRisk}. */
+export function drainStatus(store: StoreView, view: ClusterView, blocker: () => string, nowMs: number): DrainStatus {
   if (store.lifecycle !== "draining") return { drainedRatio: store.lifecycle === "tombstone" ? 1 : 0, blocked: "" };
   const left = view.regions.usage(store.storeId).regionIds.size;
   const drainedRatio = left === 0 ? 1 : Math.max(0, 1 - left / Math.max(store.drainTotal, left));
-  return { drainedRatio, blocked: left === 0 ? doubt() : obstacleOf(store, view, nowMs) };
+  return { drainedRatio, blocked: left === 0 ? blocker() : obstacleOf(store, view, nowMs) };
 }
 
 /**
- * Why a store on which PD knows no peer may have one all the same; empty if it cannot. What this PD leader has not heard from a region's leader
- * is only as new as what an earlier PD leader wrote down. `mayGainPeer`: a step that adds a peer there is or may be under way. `hasBegun`: the
- * cluster has regions, known or not. `hasWaited`: what nobody has reported by now may never have a leader again. Then `isForced` makes do with what was
- * written down of such regions. Of a range without any record only the store itself can tell: its peer there, or what it kept of one, may be the last copy, so no
- * force passes over it.
+ * Why a store without known peers may still have one; empty if it cannot. The record of a region that has not reported to this PD leader may be stale.
+ * - `mayGainPeer`: a step that adds a peer there may be in flight.
+ * - `hasBegun`: the cluster is bootstrapped.
+ * - `hasWaited`: regions that have not reported by now may never have a leader again. `isForced` then trusts their records.
+ * A key range without any record cannot be forced, because the store may have its last copy.
  */
-export function emptinessDoubt(
+export function unknownPeerRisk(
   storeId: number,
   { regions, stores }: ClusterView,
   options: {
@@ -60,7 +60,7 @@ export function emptinessDoubt(
  * (docs/internals/data-safety.md). Only its store knows when that is over, so a living one must say, after the last peer has left, that it holds none. An
  * earlier version says nothing of them, and keeps none. `isForced`: a store without a connection is taken to be dead at once.
  */
-export function voteDoubt(
+export function neededVoteRisk(
   store: StoreView,
   { regions, settings }: ClusterView,
   { isForced, nowMs }: { readonly isForced: boolean; readonly nowMs: number },
@@ -80,7 +80,7 @@ export function voteDoubt(
   return count === 0 ? "" : `${count} removed ${count === 1 ? "peer" : "peers"} here may still be needed for a vote`;
 }
 
-/** Whether the store itself says that it has nothing, not even data kept of former peers, or its disk is lost. */
+/** Whether the store reports no peers and no retained data, or its disk is lost. */
 function holdsNothing(store: StoreView | undefined): boolean {
   return store?.diskLost === true || store?.stats?.isEmpty === true;
 }

@@ -4,15 +4,15 @@
  */
 export { Admission, limitOf } from "./admission.js";
 export { contextOf, type ClusterScheduler, type ScheduleContext } from "./context.js";
-export { drainStatus, emptinessDoubt, voteDoubt } from "./drain-status.js";
-export { planKeyspaceSplit, standingOf } from "./keyspace-splits.js";
+export { drainStatus, unknownPeerRisk, neededVoteRisk } from "./drain-status.js";
+export { planKeyspaceSplit, placementOf } from "./keyspace-splits.js";
 export { planLoadSplit } from "./load-split.js";
-export { isWell } from "./move-steps.js";
+export { isHealthyRegion } from "./move-steps.js";
 export { pinChanges, type PinChange } from "./pin-changes.js";
 export { neighboursOf, sharedByPeer, sharedDomains } from "./placement.js";
 export { isSameRequest, planRequest, unknownRegion } from "./requests.js";
 export type { OperationRequest } from "./requests.js";
-export { Rounds } from "./rounds.js";
+export { RegionCursors } from "./region-cursors.js";
 export { checkRegion, proposeBalance } from "./schedule.js";
 export { SCHEDULERS } from "./schedulers/index.js";
 export { heapShortage } from "./keyspace-loads.js";

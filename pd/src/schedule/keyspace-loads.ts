@@ -1,4 +1,7 @@
-/** The index memory and load of keyspaces on each store, once the running operations are done. */
+/**
+ * The index memory and load of keyspaces (virtual etcd clusters, one region each) per store, once the running operations are done. Used for placement
+ * and balancing.
+ */
 import type { KeyspaceUsage } from "@rhea/proto";
 import { isLiveStore, keyspaceOf, peerOnStore, type RegionView, type StoreView } from "../cluster/index.js";
 import type { ScheduleContext } from "./context.js";
@@ -81,7 +84,7 @@ export class KeyspaceLoads {
     this.leaderLoad = new Distribution(threads, led, settings.hotRegionLoad / 4);
   }
 
-  /** Whether the store's heap has room for the region's index. True if either size is unknown. */
+  /** Whether the store's heap can hold the region's index. True if either size is unknown. */
   fits({ regionId }: RegionView, storeId: number, purpose: "balance" | "repair" = "balance"): boolean {
     const bytes = this.#usage.get(regionId)?.indexBytes ?? 0;
     const limit = limitOf(this.#context.view.stores.get(storeId));
@@ -92,8 +95,8 @@ export class KeyspaceLoads {
   /** Negative if the first store is the better place for a new replica, 0 if neither is. */
   compare(region: RegionView, oneId: number, otherId: number): number {
     const by = (spread: Distribution) => spread.rank(region.regionId, oneId) - spread.rank(region.regionId, otherId);
-    const byRoom = Number(this.fits(region, otherId)) - Number(this.fits(region, oneId));
-    return byRoom || by(this.memory) || by(this.replicaLoad);
+    const byFreeHeap = Number(this.fits(region, otherId)) - Number(this.fits(region, oneId));
+    return byFreeHeap || by(this.memory) || by(this.replicaLoad);
   }
 
   /** Whether moving the leader (`lead`) or a replica (`write`) keeps keyspaces balanced and within the target's heap. */
@@ -103,7 +106,7 @@ export class KeyspaceLoads {
     return this.#affectedBy(kind).every((spread) => spread.allows(region.regionId, fromId, toId));
   }
 
-  book(kind: "lead" | "write", { regionId }: RegionView, fromId: number, toId: number): void {
+  recordMove(kind: "lead" | "write", { regionId }: RegionView, fromId: number, toId: number): void {
     const usage = this.#usage.get(regionId);
     if (usage === undefined) return;
     for (const spread of this.#affectedBy(kind)) spread.move(regionId, fromId, toId);

@@ -1,4 +1,4 @@
-/** Where a keyspace's range stands among the regions, and the split that makes regions of such ranges. Pure. */
+/** A keyspace (a virtual etcd cluster) needs a region with exactly its key range. This file checks for that, and plans the split that creates it. Pure. */
 import { MAX_SPLIT_CHILDREN, keyspaceRange } from "@rhea/proto";
 import { describeRegion, type ClusterView, type RegionView } from "../cluster/index.js";
 import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
@@ -6,7 +6,7 @@ import { PRIORITY, splitStep, type Proposal } from "../operations/index.js";
 /** Each has two bounds. */
 const NAMES_PER_SPLIT = MAX_SPLIT_CHILDREN / 2;
 
-export type Standing =
+export type KeyspacePlacement =
   /** The region has exactly its range. */
   | { readonly kind: "placed"; readonly region: RegionView }
   /** The region has its range and more. */
@@ -16,7 +16,7 @@ export type Standing =
   /** No leader has reported the range, as for a moment after a split. */
   | { readonly kind: "unknown" };
 
-export function standingOf(name: string, { regions }: ClusterView): Standing {
+export function placementOf(name: string, { regions }: ClusterView): KeyspacePlacement {
   const { start, end } = keyspaceRange(name);
   const region = regions.find(start);
   if (region === undefined) return { kind: "unknown" };

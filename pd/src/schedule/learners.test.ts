@@ -41,7 +41,7 @@ const inZones = (cluster: Cluster, zones: string) =>
 describe("checkers with learners", () => {
   it("add a missing voter before a missing learner, and no learner while one is missing", () => {
     assert.equal(next(setUp(3, [1, 2], [])), "addLearner 3, promote 3");
-    assert.equal(next(setUp(3, [1, 2], []), { isHeldBack: (_, kind) => kind === "make-up" }), undefined);
+    assert.equal(next(setUp(3, [1, 2], []), { isInBackoff: (_, kind) => kind === "make-up" }), undefined);
     assert.equal(next(setUp(4, [1, 2, 3], [])), "addLearner 4");
     assert.equal(next(setUp(5, [1, 2, 3], [4])), undefined);
   });
@@ -117,7 +117,7 @@ describe("checkers with learners", () => {
     const table = sampleTable(cluster);
     let [nowMs, confVer] = [NOW, 5];
     const run = (learners: number[], caughtUpPeerIds: number[]) => {
-      for (const storeId of [1, 2, 3, 4]) cluster.stores.heard(storeId, null, nowMs);
+      for (const storeId of [1, 2, 3, 4]) cluster.stores.recordHeartbeat(storeId, null, nowMs);
       const proposal = checkRegion(cluster.regions.get(7)!, sampleContext(cluster, table, nowMs));
       if (proposal !== undefined) table.add(proposal, nowMs);
       const [step] = table.of(7)?.steps ?? [];

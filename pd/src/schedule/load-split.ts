@@ -1,4 +1,4 @@
-/** Judges a store's word that one of its replicas stays hot (docs/internals/regions.md). Pure. */
+/** Load-based splitting: decides whether to split a region that a store reports as hot (docs/internals/regions.md). Pure. */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, loadOf, type HotRange } from "@rhea/proto";
 import { describeRegion, isAmongKeyspaces, isJoint, isLiveStore, peerOnStore } from "../cluster/index.js";
@@ -9,7 +9,7 @@ import type { ScheduleContext } from "./context.js";
 /** A region below this share of both limits is small: no split by size leaves one. */
 const SMALL_RATIO = 1 / 4;
 
-/** The split, or why there is none. The store says it again for as long as it is so. */
+/** The split, or the reason against it. The store repeats its report while the region stays hot. */
 export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleContext): Proposal | string {
   const { view } = context;
   const { loadSplitKeysPerSecond, loadSplitAfterMs, loadSplitMaxRegions } = view.settings;
@@ -20,7 +20,12 @@ export function planLoadSplit(hot: HotRange, storeId: number, context: ScheduleC
   if (region?.version !== hot.version || !divides(key, region) || peerOnStore(region, storeId) === undefined)
     return "it has changed since";
   if (isAmongKeyspaces(key)) return "its key is in the range of the keyspaces";
-  if (region.leaderPeerId === 0 || isJoint(region) || context.isBusy(regionId) || context.isHeldBack(regionId, "split"))
+  if (
+    region.leaderPeerId === 0 ||
+    isJoint(region) ||
+    context.isBusy(regionId) ||
+    context.isInBackoff(regionId, "split")
+  )
     return "it is busy";
 
   // Two regions cost more than one. That pays only if a part can go to a store which then still has less to do than this one has now.

@@ -1,4 +1,4 @@
-/** Plans a merge: the region that ends moves to the stores of the one that stays, which then takes it in. Pure. */
+/** Plans a merge: the source region's peers move to the target's stores, and the target then absorbs it. Pure. */
 import { MERGE_LEVEL } from "@rhea/proto";
 import {
   borderOf,
@@ -66,16 +66,16 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
     mergeObstacle(source, target.regionId, view, nowMs) ?? mergeObstacle(target, source.regionId, view, nowMs);
   if (obstacle !== undefined) return none(obstacle);
   if (isJoint(source) || isJoint(target)) return none("a change of members is under way");
-  // Else a learner that was added by hand would be removed, or get keys that nobody wanted there.
+  // Else a learner that was added manually would be removed, or get keys that nobody wanted there.
   const pinned = [...view.pins.storesOf(source), ...view.pins.storesOf(target)];
-  const odd = pinned.find((storeId) => view.pins.has(storeId, source) !== view.pins.has(storeId, target));
-  if (odd !== undefined)
+  const mismatched = pinned.find((storeId) => view.pins.has(storeId, source) !== view.pins.has(storeId, target));
+  if (mismatched !== undefined)
     return none(
-      `only one of it and region ${target.regionId} has a pinned learner on store ${odd}: pin both or neither`,
+      `only one of it and region ${target.regionId} has a pinned learner on store ${mismatched}: pin both or neither`,
     );
   const steps = alignmentSteps(source, target, context);
   for (const step of steps) {
-    // In the end its voters stand as the target's do.
+    // Its voters end up on the same stores as the target's.
     const barred = step.kind === "promote" ? isolationRefusal(target, step.storeId, [], view) : undefined;
     if (step.kind === "promote" && barred !== undefined) return none(`store ${step.storeId} is ${barred}`);
     const store = step.kind === "addLearner" && step.peerId === 0 ? view.stores.get(step.storeId) : undefined;
@@ -86,7 +86,7 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
   return { kind: "steps", steps: [...steps, mergeStep(source, target)], fact };
 }
 
-/** Each voter that goes has its successor first. No voter becomes a learner: it goes, and a learner comes. */
+/** Adds each voter's replacement before removing it. A voter is never demoted: it is removed, and a learner is added. */
 function alignmentSteps(source: RegionView, target: RegionView, context: ScheduleContext): readonly Step[] {
   const votesOn = (region: RegionView, storeId: number) =>
     region.peers.some((peer) => peer.storeId === storeId && isVoter(peer));
@@ -112,7 +112,10 @@ function alignmentSteps(source: RegionView, target: RegionView, context: Schedul
   return [...steps, ...spare.map(removePeerStep)];
 }
 
-/** The index of the first peer that shares most failure domains with a store. It makes way: else two votes stand in one zone while the next peer is copied. */
+/**
+ * The index of the peer that shares most failure domains with the store. It is removed first, so that one zone does not have two voters while the next
+ * peer is copied.
+ */
 function nearestTo(storeId: number, peers: readonly RegionPeer[], context: ScheduleContext): number {
   const store = context.view.stores.get(storeId);
   const shared = peers.map((peer) => (store === undefined ? 0 : sharedDomains(store, [peer.storeId], context)));

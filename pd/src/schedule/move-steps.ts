@@ -1,4 +1,7 @@
-/** The steps by which peers come and go: a new one is a learner first, and only a caught-up voter replaces another. */
+/**
+ * Builds the steps that add and replace peers, for checkers, schedulers and API requests. A new peer starts as a learner, and only a caught-up voter
+ * replaces another.
+ */
 import {
   isLiveStore,
   isolationRefusal,
@@ -31,12 +34,12 @@ export function removePeerStep(peer: RegionPeer): Step {
   return { kind: "removePeer", storeId: peer.storeId, peerId: peer.peerId };
 }
 
-/** A learner that did not come to vote this often gives its place to another: waiting for it longer would leave the voter missing for ever. */
-const HOPELESS_FAILURES = 2;
+/** A learner is replaced after this many failures to catch up or be promoted. */
+const MAX_ADD_FAILURES = 2;
 
 /** Whether a peer is a learner that did not catch up, or become a voter, again and again. */
-export function isHopeless(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
-  return !isVoter(peer) && context.misfits(region.regionId, peer.storeId) >= HOPELESS_FAILURES;
+export function isStuckLearner(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
+  return !isVoter(peer) && context.addFailures(region.regionId, peer.storeId) >= MAX_ADD_FAILURES;
 }
 
 /**
@@ -54,7 +57,7 @@ export function usableLearner(
   const usable = learnersOf(region).filter((peer) => {
     if (!isAllowed(peer.storeId)) return false;
     const store = view.stores.get(peer.storeId);
-    if (store?.lifecycle !== "up" || store.diskLost || isHopeless(region, peer, context)) return false;
+    if (store?.lifecycle !== "up" || store.diskLost || isStuckLearner(region, peer, context)) return false;
     return isLiveStore(store, nowMs, view.settings) && store.faults.get(region.regionId)?.peerId !== peer.peerId;
   });
   if (usable.length === 0) return undefined;
@@ -66,13 +69,13 @@ export function usableLearner(
   return unpinned ?? (hasFreeStore(region, context, isAllowed) ? undefined : usable[0]);
 }
 
-/** Whether a region may be moved for the sake of order: as many voters as wanted, no learner too many, all peers live. */
-export function isWell(region: RegionView, { view, nowMs }: ScheduleContext): boolean {
+/** Whether balancing may move the region: it has the desired voters, no surplus learner, and only live peers. */
+export function isHealthyRegion(region: RegionView, { view, nowMs }: ScheduleContext): boolean {
   if (votersOf(region).length !== view.settings.replicas || spareLearners(region, view) > 0) return false;
   return region.peers.every((peer) => isLivePeer(region, peer, view, nowMs));
 }
 
-/** Whether a live voter is alone in its domain while two others share one, as after a move that was cut short: then one of those is the surplus. */
+/** Whether a live voter is alone in its domain while two others share one, as after a move that was interrupted: then one of those is the surplus. */
 export function isKeptForIsolation(region: RegionView, voter: RegionPeer, { view, nowMs }: ScheduleContext): boolean {
   const isDoubled = ({ storeId }: RegionPeer): boolean => {
     const store = view.stores.get(storeId);
@@ -112,7 +115,7 @@ export function planReplacement(region: RegionView, leaving: RegionPeer, context
   return planMove(region, leaving, context);
 }
 
-/** While the voter that leaves still works there is no hurry: a read replica stays what it is if a new voter would stand better. */
+/** While the leaving voter is live, copying a new voter to a better location is preferred to promoting a read replica. */
 function isWorthACopy(region: RegionView, leaving: RegionPeer, learner: RegionPeer, context: ScheduleContext): boolean {
   const { view, nowMs } = context;
   if (spareLearners(region, view) > 0 || !isLivePeer(region, leaving, view, nowMs)) return false;

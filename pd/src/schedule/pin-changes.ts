@@ -1,4 +1,7 @@
-/** What a request does to pinned learners once it has succeeded. Until then nothing is pinned, so what a cancelled one leaves is cleaned up. Pure. */
+/**
+ * How a succeeded operation changes the pins: the key ranges in which a store keeps a manually added learner. Nothing is pinned earlier, so the learner
+ * of a cancelled operation is cleaned up. Pure.
+ */
 import { withPin, type ClusterView, type KeyRange } from "../cluster/index.js";
 import type { Proposal, Step } from "../operations/index.js";
 

@@ -1,4 +1,4 @@
-/** Where a new peer may stand and where it stands best. Pure. */
+/** Replica placement: filters and ranks the stores for a new peer. Pure. */
 import {
   isBusyStore,
   isEvictingLeaders,
@@ -22,8 +22,8 @@ const INCOMING_LIMIT = 4;
 /** A store is full below 5 % free, or 1 GiB if that is less. */
 const FULL_RATIO = 0.05;
 const FULL_BYTES = 1024 ** 3;
-/** Up to this share of its disk a store counts by its bytes alone. */
-export const ROOMY_RATIO = 0.7;
+/** Below this disk usage, stores are ranked by data size alone. */
+export const AMPLE_SPACE_RATIO = 0.7;
 /** Stores named in a reason. */
 const SHOWN_REFUSALS = 8;
 
@@ -48,7 +48,7 @@ export function placementRefusal(store: StoreView, context: ScheduleContext): st
   return incoming >= INCOMING_LIMIT ? `${incoming} peers being added` : undefined;
 }
 
-/** Whether leaders may be sent to the store for the sake of order. */
+/** Whether balancing may transfer leaders to the store. */
 export function acceptsLeaders(store: StoreView, context: ScheduleContext): boolean {
   const { view, nowMs } = context;
   return isLiveStore(store, nowMs, view.settings) && !isBusyStore(store) && !isEvictingLeaders(store, nowMs);
@@ -66,7 +66,7 @@ export function hasFreeStore(
     const { storeId, lifecycle, stats } = store;
     if (lifecycle !== "up" || peerOnStore(region, storeId) !== undefined || view.pins.has(storeId, region))
       return false;
-    if (!isLiveStore(store, nowMs, view.settings) || context.misfits(region.regionId, storeId) > 0) return false;
+    if (!isLiveStore(store, nowMs, view.settings) || context.addFailures(region.regionId, storeId) > 0) return false;
     if (keyspace.refusal(storeId) !== undefined) return false;
     return isAllowed(storeId) && (stats === undefined || !isFull(stats.capacity, stats.available));
   });
@@ -76,7 +76,7 @@ export type Role = "voter" | "learner";
 
 export const roleOf = (peer: RegionPeer): Role => (isVoter(peer) ? "voter" : "learner");
 
-/** The stores that a peer keeps its distance from. A voter minds only voters: a learner in its zone takes no quorum down with it. */
+/** The stores that a peer should be isolated from. For a voter only other voters count, since learners do not affect the quorum. */
 export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: readonly number[]): readonly number[] {
   return region.peers
     .filter((peer) => !leavingPeerIds.includes(peer.peerId) && (role === "learner" || isVoter(peer)))
@@ -84,7 +84,7 @@ export function neighboursOf(region: RegionView, role: Role, leavingPeerIds: rea
 }
 
 /**
- * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail of late,
+ * Chooses the store for one more peer of `region`: among those that may have it and have none, one where new peers of it did not fail recently,
  * of these the one that shares the fewest failure domains with the peers that stay (all but those in `leavingPeerIds`), then one whose disk is not filling,
  * then one that is not busy, then for a keyspace one with less index memory and load, then the smallest. A voter goes only where the isolation level allows. One on which the region is pinned is the last resort.
  */
@@ -101,7 +101,7 @@ export function chooseStore(
   const keyspace = keyspacePlacement(region, context);
   const refusals: string[] = [];
   let best:
-    { store: StoreView; misfits: number; shared: number; filling: number; busy: number; score: number } | undefined;
+    { store: StoreView; addFailures: number; shared: number; filling: number; busy: number; score: number } | undefined;
   let candidates = 0;
   for (const store of context.view.stores.all()) {
     if (store.lifecycle === "tombstone" || region.peers.some((peer) => peer.storeId === store.storeId)) continue;
@@ -116,18 +116,18 @@ export function chooseStore(
     candidates++;
     const shared = sharedDomains(store, staying, context);
     const score = storeScore(store.storeId, context);
-    const misfits = context.misfits(region.regionId, store.storeId);
-    const filling = Math.max(0, Math.ceil((usedRatio(store, context) - ROOMY_RATIO) * 10));
+    const addFailures = context.addFailures(region.regionId, store.storeId);
+    const filling = Math.max(0, Math.ceil((usedRatio(store, context) - AMPLE_SPACE_RATIO) * 10));
     const busy = Number(isBusyStore(store));
     const order =
       best &&
-      (misfits - best.misfits ||
+      (addFailures - best.addFailures ||
         shared - best.shared ||
         filling - best.filling ||
         busy - best.busy ||
         keyspace.compare(store.storeId, best.store.storeId) ||
         score - best.score);
-    if (order === undefined || order < 0) best = { store, misfits, shared, filling, busy, score };
+    if (order === undefined || order < 0) best = { store, addFailures, shared, filling, busy, score };
   }
   if (best === undefined) {
     const more = refusals.length > SHOWN_REFUSALS ? `, and ${refusals.length - SHOWN_REFUSALS} more` : "";
@@ -171,7 +171,7 @@ export function sharedDomains(store: StoreView, otherStoreIds: readonly number[]
   return shared;
 }
 
-/** Whether any two peers share a failure domain. Asked of every region at every look, so it allocates nothing. */
+/** Whether any two peers share a failure domain. It runs for every region on every check, so it does not allocate. */
 export function sharesAnyDomain({ peers }: RegionView, { view }: ScheduleContext): boolean {
   const labels = locationLabelsOf(view.settings);
   for (let at = 1; at < peers.length; at++) {

@@ -1,4 +1,4 @@
-/** Turns a request through the API (CliService through PD) into a proposal, finds it done already, or refuses it with the arithmetic. Pure. */
+/** Plans an AddOperation request: returns a proposal, finds it already done, or refuses it with the reason. Pure. */
 import { RheaError } from "@rhea/common";
 import { SEVERAL_CHILDREN_LEVEL } from "@rhea/proto";
 import {
@@ -58,13 +58,13 @@ export type RequestOutcome =
   /** `pins`: all that is left to do. */
   | { readonly kind: "done"; readonly fact: string; readonly pins?: readonly PinChange[] };
 
-/** Judges a request against the region as it is. Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
+/** Throws OPERATION_REFUSED, NOT_FOUND, INVALID_ARGUMENT or KEY_NOT_IN_REGION. */
 export function planRequest(request: OperationRequest, context: ScheduleContext): RequestOutcome {
   const region = context.view.regions.get(request.regionId);
   if (region === undefined) {
-    const heir = context.view.regions.history.mergedInto(request.regionId);
-    if (request.kind === "merge" && heir !== undefined && [0, heir].includes(request.targetRegionId ?? 0))
-      return { kind: "done", fact: `it was merged into region ${heir}` };
+    const successor = context.view.regions.history.mergedInto(request.regionId);
+    if (request.kind === "merge" && successor !== undefined && [0, successor].includes(request.targetRegionId ?? 0))
+      return { kind: "done", fact: `it was merged into region ${successor}` };
     throw unknownRegion(request.regionId, context.view);
   }
   const outcome = planKind(request, region, context);
@@ -79,8 +79,9 @@ export function planRequest(request: OperationRequest, context: ScheduleContext)
 
 /** The error for an id that PD has no region of. */
 export function unknownRegion(regionId: number, { regions }: ClusterView): RheaError {
-  const heir = regions.history.mergedInto(regionId);
-  const what = heir === undefined ? "is unknown to PD: see rheactl regions" : `was merged into region ${heir}`;
+  const successor = regions.history.mergedInto(regionId);
+  const what =
+    successor === undefined ? "is unknown to PD: see rheactl regions" : `was merged into region ${successor}`;
   return new RheaError("NOT_FOUND", `region ${regionId} ${what}`, { details: { regionId } });
 }
 
@@ -155,7 +156,7 @@ function planAddLearner(request: OperationRequest, region: RegionView, context: 
 
 function learnerSteps(region: RegionView, storeId: number, context: ScheduleContext): readonly Step[] {
   const present = peerOnStore(region, storeId);
-  if (present === undefined) requireRoom(region, storeId, context);
+  if (present === undefined) requireCapacity(region, storeId, context);
   else if (isVoter(present))
     refuse(
       region,
@@ -164,7 +165,7 @@ function learnerSteps(region: RegionView, storeId: number, context: ScheduleCont
   return addPeerSteps("learner", storeId, present?.peerId);
 }
 
-function requireRoom(region: RegionView, storeId: number, context: ScheduleContext): void {
+function requireCapacity(region: RegionView, storeId: number, context: ScheduleContext): void {
   const store = context.view.stores.get(storeId);
   if (store === undefined) throw new RheaError("NOT_FOUND", `store ${storeId} is unknown to PD`);
   const refusal = placementRefusal(store, context);
@@ -205,7 +206,7 @@ function proposeOn(
   if (barred !== undefined) refuse(region, `store ${request.storeId} is ${barred}`);
   if (present !== undefined)
     return propose(request, [...addVoterSteps(present.storeId, present.peerId), ...after], fact);
-  requireRoom(region, request.storeId, context);
+  requireCapacity(region, request.storeId, context);
   return propose(request, [...addVoterSteps(request.storeId), ...after], fact);
 }
 

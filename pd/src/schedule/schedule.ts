@@ -1,4 +1,4 @@
-/** The two questions of scheduling: what does this region need, and what would make the cluster more even. */
+/** The planner's two entry points: run the checkers on one region, and run one scheduler on the cluster. */
 import { isLiveStore, type RegionView } from "../cluster/index.js";
 import type { Proposal } from "../operations/index.js";
 import { CHECKERS } from "./checkers/index.js";
@@ -12,24 +12,24 @@ export function checkRegion(region: RegionView, context: ScheduleContext): Propo
   if (!isLiveStore(view.stores.get(region.leaderStoreId), nowMs, view.settings)) return undefined;
   for (const check of CHECKERS) {
     const found = check(region, context);
-    if (found !== undefined && !context.isHeldBack(regionId, found.kind))
+    if (found !== undefined && !context.isInBackoff(regionId, found.kind))
       return { ...found, regionId, origin: "checker" };
   }
   return undefined;
 }
 
-/** Asks one scheduler for up to `room` proposals of operations, none of them on a busy region. */
+/** Asks one scheduler for up to `capacity` proposals of operations, none of them on a busy region. */
 export function proposeBalance(
   scheduler: ClusterScheduler,
   context: ScheduleContext,
-  room: number,
+  capacity: number,
 ): readonly Proposal[] {
-  if (room <= 0) return [];
+  if (capacity <= 0) return [];
   const proposals = new Map<number, Proposal>();
   const isBusy = (regionId: number) => proposals.has(regionId) || context.isBusy(regionId);
   for (const move of scheduler.propose({ ...context, isBusy })) {
     if (!isBusy(move.regionId)) proposals.set(move.regionId, { ...move, kind: scheduler.kind, origin: "scheduler" });
-    if (proposals.size === room) break;
+    if (proposals.size === capacity) break;
   }
   return [...proposals.values()];
 }

@@ -10,7 +10,7 @@ import {
   sampleDescriptor,
 } from "../testing/samples.js";
 import { MIB } from "../testing/virtual-cluster.js";
-import { Rounds } from "./rounds.js";
+import { RegionCursors } from "./region-cursors.js";
 import { checkRegion, proposeBalance } from "./schedule.js";
 import { balanceLeadersScheduler } from "./schedulers/balance-leaders.js";
 import { balanceRegionsScheduler } from "./schedulers/balance-regions.js";
@@ -48,24 +48,28 @@ describe("balance-leaders", () => {
   it("ends as even as any choice of leaders, even one transfer at a time", () => {
     const voters = fc.shuffledSubarray([1, 2, 3, 4, 5, 6], { minLength: 1, maxLength: 3 });
     fc.assert(
-      fc.property(fc.array(voters, { maxLength: 9, size: "max" }), fc.integer({ min: 1, max: 4 }), (regions, room) => {
-        const cluster = withRegions(sampleCluster(6), regions);
-        for (let round = 0; ; round++) {
-          const proposals = proposeBalance(balanceLeadersScheduler, sampleContext(cluster), room);
-          if (proposals.length === 0) break;
-          assert.ok(round < 40, "it swings");
-          for (const {
-            regionId,
-            steps: [step],
-          } of proposals) {
-            assert.ok(step?.kind === "transferLeader");
-            const region = cluster.regions.get(regionId)!;
-            cluster.regions.report(regionId, { ...region, leaderPeerId: step.peerId, leaderStoreId: step.storeId });
+      fc.property(
+        fc.array(voters, { maxLength: 9, size: "max" }),
+        fc.integer({ min: 1, max: 4 }),
+        (regions, capacity) => {
+          const cluster = withRegions(sampleCluster(6), regions);
+          for (let round = 0; ; round++) {
+            const proposals = proposeBalance(balanceLeadersScheduler, sampleContext(cluster), capacity);
+            if (proposals.length === 0) break;
+            assert.ok(round < 40, "it swings");
+            for (const {
+              regionId,
+              steps: [step],
+            } of proposals) {
+              assert.ok(step?.kind === "transferLeader");
+              const region = cluster.regions.get(regionId)!;
+              cluster.regions.report(regionId, { ...region, leaderPeerId: step.peerId, leaderStoreId: step.storeId });
+            }
           }
-        }
-        const counts = cluster.stores.all().map(({ storeId }) => cluster.regions.usage(storeId).leaderRegionIds.size);
-        assert.equal(squares(counts), evenest(regions, [0, 0, 0, 0, 0, 0, 0]));
-      }),
+          const counts = cluster.stores.all().map(({ storeId }) => cluster.regions.usage(storeId).leaderRegionIds.size);
+          assert.equal(squares(counts), evenest(regions, [0, 0, 0, 0, 0, 0, 0]));
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -107,11 +111,11 @@ describe("disks that fill", () => {
 
 describe("rounds", () => {
   it("give every region its turn, also as regions come and go", () => {
-    const [rounds, ids] = [new Rounds(), new Set([1, 2, 3, 4, 5])];
-    assert.deepEqual([...rounds.next("a", ids, 2)], [1, 2]);
+    const [cursors, ids] = [new RegionCursors(), new Set([1, 2, 3, 4, 5])];
+    assert.deepEqual([...cursors.next("a", ids, 2)], [1, 2]);
     ids.delete(3);
     ids.add(6);
-    assert.deepEqual([...rounds.next("a", ids, 4)], [4, 5, 6, 1]);
-    assert.deepEqual([...rounds.next("b", ids, 2)], [1, 2]);
+    assert.deepEqual([...cursors.next("a", ids, 4)], [4, 5, 6, 1]);
+    assert.deepEqual([...cursors.next("b", ids, 2)], [1, 2]);
   });
 });

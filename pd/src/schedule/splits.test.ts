@@ -42,7 +42,7 @@ describe("a split by load", () => {
   };
   const refusal = (outcome: Proposal | string) => (typeof outcome === "string" ? outcome : "none");
 
-  it("follows the word of a follower, and gives the numbers", () => {
+  it("follows the report of a follower, and gives the numbers", () => {
     const proposal = plan(setUp([300, 20_000, 500]));
     assert.ok(typeof proposal !== "string");
     assert.deepEqual(keysOf(proposal), ["k"]);
@@ -66,7 +66,7 @@ describe("a split by load", () => {
     assert.match(refusal(plan(cluster)), /store 3 has the 2 small regions/);
   });
 
-  it("is not made when switched off, nor on a word that is out of date", () => {
+  it("is not made when switched off, nor on a report that is out of date", () => {
     assert.match(refusal(plan(setUp([0, 0, 0], { loadSplitKeysPerSecond: 0 }))), /not hot/);
     const cluster = setUp([0, 0, 0, 0]);
     for (const more of [

@@ -9,7 +9,7 @@ import { placesAfter } from "./places-after.js";
 /** `lead`: the reads and writes of the regions that a store leads. `write`: the writes of all its peers. */
 export type LoadKind = "lead" | "write";
 
-/** Made for one look of one scheduler, which books its own moves in it. */
+/** Valid for one run of one scheduler, which records its proposed moves in it. */
 export class StoreLoads {
   readonly keyspaces: KeyspaceLoads;
   readonly #context: ScheduleContext;
@@ -59,7 +59,7 @@ export class StoreLoads {
     return this.of(kind, toId) + this.ofRegion(kind, region) <= Math.max(this.of(kind, fromId), this.#means[kind]);
   }
 
-  /** As {@link StoreLoads.allows}, of a peer. A warm leader's stays: nobody would choose where its load goes. */
+  /** As {@link StoreLoads.allows}, for a peer. A warm leader's peer stays, because its next leader would not be chosen by load. */
   allowsPeer(region: RegionView, fromId: number, toId: number): boolean {
     return this.keyspaces.allows("write", region, fromId, toId) && this.allowsRelief(region, fromId, toId);
   }
@@ -70,8 +70,8 @@ export class StoreLoads {
     return this.keyspaces.fits(region, toId) && this.#allowsHeat("write", region, fromId, toId);
   }
 
-  book(kind: LoadKind, region: RegionView, fromId: number, toId: number): void {
-    this.keyspaces.book(kind, region, fromId, toId);
+  recordMove(kind: LoadKind, region: RegionView, fromId: number, toId: number): void {
+    this.keyspaces.recordMove(kind, region, fromId, toId);
     const load = this.ofRegion(kind, region);
     this.#add(kind, fromId, -load);
     this.#add(kind, toId, load);

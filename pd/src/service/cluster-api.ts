@@ -1,4 +1,4 @@
-/** Cluster, bootstrap, ids and configuration through the API. */
+/** Handlers of the PutStore, AllocId, Bootstrap and SetClusterConfig RPCs. */
 import { RheaError } from "@rhea/common";
 import {
   weightProblem,
@@ -32,7 +32,7 @@ export async function putStore(coordinator: Coordinator, request: PutStoreReques
   return { featureLevel: coordinator.featureLevel() };
 }
 
-/** Gives out consecutive ids, never given out before. */
+/** Allocates consecutive ids, never allocated before. */
 export async function allocId(coordinator: Coordinator, request: AllocIdRequest): Promise<AllocIdResponseInit> {
   const count = request.count === 0 ? 1 : request.count;
   if (count > MAX_IDS) throw new RheaError("INVALID_ARGUMENT", `AllocId: ${count} ids requested, ${MAX_IDS} allowed`);
@@ -60,7 +60,7 @@ export async function bootstrap(
   requireFirstRegion(region, coordinator);
   const restore = awaitRestore ? { backup: "", since: Math.floor(wallMs), atBootstrap: true } : null;
   const hasWon = await records.bootstrap({ clusterId, firstRegion, createdAt: wallMs, restore });
-  // It was found out meanwhile that there is a cluster already.
+  // A store may have shown meanwhile that the cluster exists and PD's metadata is lost.
   coordinator.loss.requireRecords();
   if (hasWon) {
     coordinator.isBootstrapped = true;
@@ -96,7 +96,7 @@ function requireFirstRegion(region: RegionDescriptor, { cluster, ids }: Coordina
       `Bootstrap: region ${region.regionId} must hold the whole keyspace and have one peer`,
     );
   }
-  if (!ids.wasGivenOut(region.regionId) || !ids.wasGivenOut(peer.peerId) || region.regionId === peer.peerId) {
+  if (!ids.wasAllocated(region.regionId) || !ids.wasAllocated(peer.peerId) || region.regionId === peer.peerId) {
     throw new RheaError(
       "INVALID_ARGUMENT",
       `Bootstrap: region ${region.regionId} and peer ${peer.peerId} need ids from AllocId`,

@@ -1,4 +1,7 @@
-/** PD answers its own cluster and its guests, each about itself alone: checked before anything else, so that no stranger hears even where the leader is. */
+/**
+ * Checks the cluster id of every request. PD serves its own (host) cluster and the guest clusters that share it, each only about itself. The check runs
+ * first, so that other callers do not even learn the leader's address.
+ */
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
 import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 
@@ -44,7 +47,7 @@ export async function requireCluster(
   throw certified === 0 ? refuse(`cluster ${named} is served only to callers whose certificate names it`) : notOwn();
 }
 
-/** Throws PERMISSION_DENIED where a store or a member speaks for another one. */
+/** Throws PERMISSION_DENIED if a store or member acts under another's name. */
 function requireOwn(request: object, caller: Caller | undefined): void {
   const { store, name } = request as { readonly store?: { readonly name: string } | null; readonly name?: string };
   if (caller?.role === "store" && store) requireOwnName(caller, store);
@@ -63,18 +66,18 @@ function requireShortTexts(path: string, request: Partial<Record<"origin" | "rea
 }
 
 /**
- * Has every unary call of a server checked. Who does not know the cluster yet may ask for it: ClusterInfo alone takes an id of 0, which then stands for the
- * cluster of the caller's certificate, or else the host.
+ * Wraps a server so that every unary call is checked. Only ClusterInfo accepts cluster id 0, for discovery: it means the cluster of the caller's
+ * certificate, or else the host.
  */
 export function guardCluster(server: RpcServer, served: Served): Pick<RpcServer, "unary"> {
   return {
     unary: (method, handler) => {
-      server.unary(method, async (asked, context) => {
+      server.unary(method, async (received, context) => {
         const { caller } = context;
-        const isQuestion = method.path === PdMethods.ClusterInfo.path && !(asked as Addressed).header?.clusterId;
-        const request = isQuestion
-          ? { ...asked, header: { clusterId: (caller?.clusterId ?? 0) || served.hostId } }
-          : asked;
+        const isDiscovery = method.path === PdMethods.ClusterInfo.path && !(received as Addressed).header?.clusterId;
+        const request = isDiscovery
+          ? { ...received, header: { clusterId: (caller?.clusterId ?? 0) || served.hostId } }
+          : received;
         const clusterId = await requireCluster(request as Addressed, caller, served);
         if (clusterId !== served.hostId && method.isForGuests !== true) {
           const why = `cluster ${clusterId} is a guest: only cluster ${served.hostId}, to which PD belongs, may call it`;

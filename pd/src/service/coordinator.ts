@@ -4,8 +4,8 @@
  */
 import { RheaError, seldomLogger, type Logger, type TimerHandle } from "@rhea/common";
 import type { ErrorInit } from "@rhea/proto";
-import { createCluster, fitWritten, mergeSettings, regionFromProto, type Cluster } from "../cluster/index.js";
-import { MemberKeeper } from "../members/index.js";
+import { createCluster, sanitizeOverrides, mergeSettings, regionFromProto, type Cluster } from "../cluster/index.js";
+import { MemberReconciler } from "../members/index.js";
 import { IdSource, WriteBehind, type PersistedState, type Records } from "../metadata/index.js";
 import { childrenOf, OperationTable, type OperationView } from "../operations/index.js";
 import { PluginRunner } from "../plugins/index.js";
@@ -25,9 +25,9 @@ import { StoreManager } from "./store-manager.js";
 const TICK_MS = 500;
 
 /** Only the host cluster's coordinator manages PD's members. */
-function createMemberReconciler(host: Coordinator, options: CoordinatorOptions): MemberKeeper {
+function createMemberReconciler(host: Coordinator, options: CoordinatorOptions): MemberReconciler {
   const { persisted, records, guests } = options;
-  return new MemberKeeper({
+  return new MemberReconciler({
     ...options,
     records: persisted.members,
     save: (record) => records.saveMember(record),
@@ -55,7 +55,7 @@ export class Coordinator {
   readonly timestamps: TimestampOracle;
   readonly records: Records;
   readonly writeBehind: WriteBehind;
-  readonly members: MemberKeeper;
+  readonly members: MemberReconciler;
   readonly loss: RecordsLoss;
   readonly restoreGate: RestoreGate;
   readonly clusterId: number;
@@ -75,7 +75,7 @@ export class Coordinator {
     this.records = records;
     this.logger = logger;
     const reportLogger = seldomLogger(logger, options.clock); // for what a store's reports can cause
-    const overrides = fitWritten(options.settings, persisted.config);
+    const overrides = sanitizeOverrides(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
     const nowMs = (this.leadingSinceMs = this.nowMs());
     this.cluster = createCluster(mergeSettings(options.settings, overrides), persisted.featureLevel);
@@ -107,7 +107,7 @@ export class Coordinator {
       isBootstrapped: () => this.isBootstrapped,
       wallMs: () => options.clock.wallMs(),
       featureLevel: () => this.featureLevel(),
-      keepCopies: (survey) => this.config.raiseReplicaCounts(survey),
+      raiseReplicaCounts: (survey) => this.config.raiseReplicaCounts(survey),
       wasRebuilt: persisted.bootstrap?.firstRegion === null,
       onChanged: options.onRecordsReplaced,
     });
@@ -140,7 +140,7 @@ export class Coordinator {
 
   /** The active feature level, which all stores and members support. It never decreases. */
   featureLevel(): number {
-    return this.#level.inForce;
+    return this.#level.activeLevel;
   }
 
   /** The level that a joining store or member must support, including a raise in progress. */
@@ -155,7 +155,7 @@ export class Coordinator {
 
   /** Sends the region's leader the step that is due. */
   dispatch(regionId: number): void {
-    const region = this.operations.addressee(regionId);
+    const region = this.operations.stepRecipient(regionId);
     if (region === undefined || region.leaderStoreId === 0) return;
     const step = this.operations.command(region, this.nowMs());
     if (step !== undefined) this.sessions.sendStep(region.leaderStoreId, step);
@@ -176,7 +176,7 @@ export class Coordinator {
     this.keyspaces.close();
     if (this.#options.hostMembers === undefined) this.members.close();
     this.sessions.closeAll(error);
-    this.loss.testimonies.closeAll(error);
+    this.loss.storeReports.closeAll(error);
   }
 
   #restore({ stores, regions, pins, operations, bootstrap }: PersistedState, nowMs: number): void {
@@ -202,7 +202,7 @@ export class Coordinator {
     const { regions } = this.cluster;
     if (isRequested && kind === "split" && state === "succeeded") {
       for (const { splitKey } of operation.steps.flatMap(childrenOf))
-        regions.history.noteSplitByHand(splitKey || (regions.get(regionId)?.endKey ?? ""), operation.finishedAtMs);
+        regions.history.noteManualSplit(splitKey || (regions.get(regionId)?.endKey ?? ""), operation.finishedAtMs);
     }
     this.logger.log("info", `operation ${state}`, { operationId, regionId, kind, origin, message: operation.message });
     this.requestPlanning();
@@ -216,7 +216,7 @@ export class Coordinator {
     this.#options.scheduler.nextTurn(() => {
       this.#isPlanningScheduled = false;
       if (this.#isClosed) return;
-      this.planner.useRoom(this.nowMs());
+      this.planner.useCapacity(this.nowMs());
     });
   }
 

@@ -14,11 +14,11 @@ async function register({ leading }: VirtualCluster, featureLevel: number) {
 describe("a new cluster's feature level", () => {
   for (const level of [FEATURE_LEVEL, FEATURE_LEVEL - 1]) {
     it(`is ${level} as soon as stores of that level have registered, before PD's first tick`, async () => {
-      const world = new VirtualCluster();
-      await world.time.settle();
-      assert.deepEqual(await Promise.all([register(world, level), register(world, level)]), [level, level]);
-      await world.restartPd();
-      assert.equal(world.leading.featureLevel(), level);
+      const sim = new VirtualCluster();
+      await sim.time.settle();
+      assert.deepEqual(await Promise.all([register(sim, level), register(sim, level)]), [level, level]);
+      await sim.restartPd();
+      assert.equal(sim.leading.featureLevel(), level);
     });
   }
 });

@@ -1,8 +1,11 @@
-/** The cluster's feature level: what every store and member speaks. Raised durably before it is told, never lowered. */
+/**
+ * The cluster's feature level, like etcd's cluster version: the highest that all stores and PD members support. It is persisted before it is announced,
+ * and never lowered.
+ */
 import { RheaError, type Logger } from "@rhea/common";
 
 export class FeatureLevel {
-  #inForce: number;
+  #activeLevel: number;
   /** The level that is being made durable. */
   #raisingTo = 0;
   #raising: Promise<void> = Promise.resolve();
@@ -12,25 +15,25 @@ export class FeatureLevel {
 
   /** `persisted`: the level so far. `onRaised`: a higher one is in force. */
   constructor(persisted: number, save: (level: number) => Promise<void>, onRaised: () => void, logger: Logger) {
-    this.#inForce = persisted;
+    this.#activeLevel = persisted;
     this.#save = save;
     this.#onRaised = onRaised;
     this.#logger = logger;
   }
 
-  get inForce(): number {
-    return this.#inForce;
+  get activeLevel(): number {
+    return this.#activeLevel;
   }
 
-  /** What a newcomer must speak: also the level that is about to be in force. */
+  /** The level that a joining store or member must support, including a raise in progress. */
   get required(): number {
-    return Math.max(this.#inForce, this.#raisingTo);
+    return Math.max(this.#activeLevel, this.#raisingTo);
   }
 
-  /** Raises the level to the least of `spoken` if that is higher; none: nothing. Resolves when the raise in progress has succeeded or failed. */
-  consider(spoken: readonly number[]): Promise<void> {
-    const least = Math.max(1, Math.min(...spoken));
-    if (spoken.length > 0 && least > this.#inForce && this.#raisingTo === 0) this.#raising = this.#raise(least);
+  /** Raises the level to the least of `supported` if that is higher; none: nothing. Resolves when the raise in progress has succeeded or failed. */
+  consider(supported: readonly number[]): Promise<void> {
+    const least = Math.max(1, Math.min(...supported));
+    if (supported.length > 0 && least > this.#activeLevel && this.#raisingTo === 0) this.#raising = this.#raise(least);
     return this.#raising;
   }
 
@@ -38,7 +41,7 @@ export class FeatureLevel {
     this.#raisingTo = least;
     try {
       await this.#save(least);
-      this.#inForce = least;
+      this.#activeLevel = least;
       this.#logger.log("info", "raising the cluster's feature level", { level: least });
       this.#onRaised();
     } catch (thrown) {

@@ -1,11 +1,14 @@
-/** One guest while this member leads. Whatever its coordinator throws ends that coordinator alone, and another takes over from the records. */
+/**
+ * Supervises the coordinator of a guest cluster: one that shares the PD of another, the host. An exception stops only that coordinator, and a new one is
+ * loaded from the metadata.
+ */
 import { RheaError, type Logger, type Scheduler, type TimerHandle } from "@rhea/common";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
 import { GuestMetadata, Records, type MetadataStore } from "../metadata/index.js";
 import type { CoordinatorOptions } from "./coordinator-options.js";
 import { Coordinator } from "./coordinator.js";
 
-/** After a failure it is tried again after so long, ms: doubled with each one that follows soon. */
+/** Exponential backoff between restarts. */
 const RETRY = { firstMs: 100, maxMs: 30_000 } as const;
 
 /** What all guests of one leadership share. */
@@ -27,7 +30,7 @@ export class Guest {
   #level = 0;
   readonly #options: GuestOptions;
   readonly #logger: Logger;
-  /** Of the present attempt: an earlier one can write no more. */
+  /** Of the current attempt: an earlier one can write no more. */
   #metadata: GuestMetadata | undefined;
   #written: Promise<unknown> = Promise.resolve();
   #retry: TimerHandle | undefined;
@@ -40,12 +43,12 @@ export class Guest {
     this.#logger = options.logger.child({ guest: clusterId });
   }
 
-  /** What a member of PD must speak to serve it. */
+  /** What a member of PD must support to serve it. */
   get requiredLevel(): number {
     return this.coordinator?.requiredLevel() ?? this.#level;
   }
 
-  /** Takes over from the records, anew if it is served. Never rejects. */
+  /** Loads the metadata and starts a coordinator, replacing any current one. Never rejects. */
   async start(): Promise<void> {
     const { clusterId } = this;
     const { host, clock } = this.#options;
@@ -79,7 +82,7 @@ export class Guest {
     }
   }
 
-  /** Ends its sessions with these words. Resolves when the writes that it has begun have ended. */
+  /** Closes its sessions with this message. Resolves when its pending writes have ended. */
   async stop(message: string): Promise<void> {
     const { coordinator } = this;
     this.#level = this.requiredLevel;
@@ -91,7 +94,7 @@ export class Guest {
     await this.#written;
   }
 
-  /** Its coordinator has thrown, so nothing in its memory is believed any more. */
+  /** Discards a coordinator that has thrown, and schedules a restart. */
   fail(thrown: unknown): void {
     const { clock, scheduler } = this.#options;
     const { code, message } = RheaError.from(thrown);
@@ -105,7 +108,7 @@ export class Guest {
     this.#retry = scheduler.setTimer(this.#retryMs, () => void this.start());
   }
 
-  /** Timers of one attempt: what they throw stays here. */
+  /** A scheduler whose callbacks' exceptions fail only this guest. */
   #contained(attempt: GuestMetadata): Scheduler {
     const { scheduler } = this.#options;
     const contain = (run: () => void) => (): void => {

@@ -11,7 +11,7 @@ import {
 } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
-import { MemberBook } from "../members/index.js";
+import { MemberRegistry } from "../members/index.js";
 import { MemoryMetadata } from "../metadata/index.js";
 import { overWire } from "../testing/requests.js";
 import { createPd, type PdOptions } from "./pd.js";
@@ -30,7 +30,7 @@ async function start(records = new Map<string, Uint8Array>(), more: Partial<PdOp
   const pd = createPd({
     clusterId: HOST,
     self: () => ({ ...SELF, featureLevel: FEATURE_LEVEL }),
-    book: new MemberBook(silentLogger),
+    registry: new MemberRegistry(silentLogger),
     settings: { ...DEFAULT_SETTINGS, replicas: 5 },
     metadata,
     clock: time.clock,
@@ -231,7 +231,7 @@ describe("a PD with guests", () => {
     assert.equal((await call(0, m.ClusterInfo)).clusterId, A);
   });
 
-  it("tells a guest where the leader is while it does not lead, and a stranger nothing", async () => {
+  it("tells a guest where the leader is while it does not lead, and an unknown cluster nothing", async () => {
     const { call, metadata, a, time } = await startShared();
     metadata.setLeader(false);
     await time.advance(100);
@@ -278,7 +278,7 @@ describe("a guest that is removed", () => {
     assert.deepEqual(await states(), ["serving"]);
   });
 
-  it("is cleared away by the next leader if that was cut short", async () => {
+  it("is cleared away by the next leader if that was interrupted", async () => {
     const { call, metadata, records, pd } = await startShared();
     metadata.delete = () => Promise.reject(new Error("crash"));
     await assert.rejects(call(HOST, m.RemoveGuest, { guestId: A, force: true }));
@@ -309,7 +309,7 @@ describe("lost records of a shared PD", () => {
     await listen(A, store, FEATURE_LEVEL);
     await call(A, m.RebuildRecords, { incomplete: true });
     const late = await listen(A, store, FEATURE_LEVEL);
-    assert.deepEqual([late.heard[0]?.error?.message, late.isOpen], ["PD has its records again: register anew", false]);
+    assert.deepEqual([late.heard[0]?.error?.message, late.isOpen], ["PD has its records again: re-register", false]);
     assert.equal((await listen(A, store)).isOpen, true);
   });
 
@@ -322,7 +322,7 @@ describe("lost records of a shared PD", () => {
     await call(HOST, m.AddMember, { name: "b", address: "b:1", uuid: new Uint8Array(16), featureLevel: FEATURE_LEVEL });
   });
 
-  it("let no forgotten guest begin anew over its data", async () => {
+  it("let no forgotten guest reinitialize over its data", async () => {
     const { call, admit, register, records, pd } = await start(undefined, { beginsWithoutRecords: true });
     await assert.rejects(call(A, m.AllocId), { code: "CLUSTER_MISMATCH" });
     await assert.rejects(admit(A), { code: "OPERATION_REFUSED", message: /say whether its stores hold data/ });

@@ -1,4 +1,7 @@
-/** The clusters that PD serves beside its own, during one leadership: who is admitted, and who is gone for good (docs/internals/pd.md). */
+/**
+ * Admits, lists and removes guests: the other clusters that share this PD with its own (host) cluster. Lives for one term of leadership
+ * (docs/internals/pd.md).
+ */
 import { RheaError, type Caller } from "@rhea/common";
 import {
   GUESTS_LEVEL,
@@ -25,7 +28,7 @@ export class Guests {
   readonly #options: GuestsOptions;
   readonly #admitted = new Map<number, { readonly record: PdGuestRecord; readonly guest: Guest }>();
   #tail: Promise<unknown> = Promise.resolve();
-  /** One is being written down: from then on members must be able to serve it. */
+  /** A guest's record is being written, so members must already support guests. */
   #isAdmitting = false;
   #isClosed = false;
 
@@ -36,7 +39,7 @@ export class Guests {
       const { clusterId } = record;
       if (!record.removed) void this.#admit(record);
       else
-        this.#inLine(() => options.host.records.purgeGuest(clusterId)).catch((thrown: unknown) => {
+        this.#serialize(() => options.host.records.purgeGuest(clusterId)).catch((thrown: unknown) => {
           const { message: error } = RheaError.from(thrown);
           options.logger.log("warn", "a removed guest's records are left to the next leader", { clusterId, error });
         });
@@ -61,7 +64,7 @@ export class Guests {
     return this.all().flatMap(({ coordinator }) => coordinator ?? []);
   }
 
-  /** The feature level that a member of PD must speak for the guests' sake. */
+  /** The feature level that a member of PD must support for the guests' sake. */
   requiredLevel(): number {
     const least = this.#isAdmitting || this.#admitted.size > 0 ? GUESTS_LEVEL : 0;
     return Math.max(least, ...this.all().map(({ requiredLevel }) => requiredLevel));
@@ -84,7 +87,7 @@ export class Guests {
     const { host, logger, clock } = this.#options;
     const { guestId: clusterId, name, authorities, origin } = request;
     this.#check(request, caller);
-    return this.#inLine(async () => {
+    return this.#serialize(async () => {
       const known = this.#admitted.get(clusterId);
       if (authorities !== "" && authorities !== known?.record.authorities)
         this.#checkAuthorities(clusterId, authorities);
@@ -100,7 +103,7 @@ export class Guests {
         const why = `cluster ${clusterId} was removed from this PD for good`;
         throw new RheaError("OPERATION_REFUSED", `${why}: give its stores a new clusterId, and copyOf ${clusterId}`);
       }
-      this.#requireRoom();
+      this.#requireCapacity();
       const admittedAt = Math.floor(clock.wallMs());
       const record = { clusterId, name, authorities, origin, admittedAt, removed: false };
       const loss = lossAtAdmission(request, host, admittedAt);
@@ -115,10 +118,10 @@ export class Guests {
     });
   }
 
-  /** Ends a guest for good, and deletes its records. Repeating it changes nothing. */
+  /** Ends a guest permanently, and deletes its records. Repeating it changes nothing. */
   remove({ guestId: clusterId, force, origin }: RemoveGuestRequest): Promise<void> {
     const { host, logger } = this.#options;
-    return this.#inLine(async () => {
+    return this.#serialize(async () => {
       const known = this.#admitted.get(clusterId);
       if (known === undefined && !(await host.records.wasGuest(clusterId)))
         throw new RheaError(
@@ -137,7 +140,7 @@ export class Guests {
     });
   }
 
-  /** Ends all sessions with these words. Resolves when the writes that guests have begun have ended. */
+  /** Closes all sessions with this message. Resolves when the guests' pending writes have ended. */
   async close(message: string): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.all().map((guest) => guest.stop(message)));
@@ -169,7 +172,7 @@ export class Guests {
     this.#options.checkAuthorities?.(authorities, others);
   }
 
-  #requireRoom(): void {
+  #requireCapacity(): void {
     const { host, self } = this.#options;
     const old = [...host.members.present(), self()].find(({ featureLevel }) => featureLevel < GUESTS_LEVEL);
     if (old !== undefined) {
@@ -180,8 +183,8 @@ export class Guests {
       throw new RheaError("OPERATION_REFUSED", `PD has ${MAX_GUESTS} guests, and takes no more: use another PD`);
   }
 
-  /** One change after the other. */
-  #inLine<T>(work: () => Promise<T>): Promise<T> {
+  /** Serializes changes. */
+  #serialize<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#tail.then(work);
     this.#tail = result.catch(() => undefined);
     return result;
@@ -211,7 +214,7 @@ function awaitsStores(coordinator: Coordinator): boolean {
 }
 
 function connectedStores({ loss, sessions }: Coordinator): number {
-  return loss.isOpen ? loss.testimonies.stores().length : sessions.size;
+  return loss.isOpen ? loss.storeReports.stores().length : sessions.size;
 }
 
 /** A guest that has data begins with lost records: else an empty store that comes first would begin a second cluster over it. */

@@ -10,7 +10,7 @@ import {
   type RegionView,
   type StoreIdentity,
 } from "../cluster/index.js";
-import type { MemberKeeper } from "../members/index.js";
+import type { MemberReconciler } from "../members/index.js";
 import type { WriteBehind } from "../metadata/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { builtInHandlers, HeartbeatPipeline } from "../pipeline/index.js";
@@ -32,7 +32,7 @@ interface Dependencies {
   readonly keyspaces: KeyspacePlacer;
   readonly plugins: PluginRunner;
   readonly writeBehind: WriteBehind;
-  readonly members: MemberKeeper;
+  readonly members: MemberReconciler;
   readonly loss: RecordsLoss;
   readonly logger: Logger;
   readonly storeManager: StoreManager;
@@ -68,21 +68,21 @@ export class HeartbeatProcessor {
       : undefined;
     this.#pd.sessions.open({ storeId, incarnation, bootNonce, stream }, closeError);
     this.#pd.cluster.stores.setConnected(storeId, true);
-    this.#pd.cluster.stores.heard(storeId, null, this.#pd.nowMs());
-    this.#pd.sessions.sendStores(storeId, this.#pd.storeManager.addressBook());
+    this.#pd.cluster.stores.recordHeartbeat(storeId, null, this.#pd.nowMs());
+    this.#pd.sessions.sendStores(storeId, this.#pd.storeManager.storeList());
     this.#pd.sessions.sendConfig(storeId, settingsToProto(this.#pd.cluster.settings));
     this.#pd.sessions.sendMembers(storeId, this.#pd.members.list());
     this.#pd.requestPlanning();
   }
 
   /** Collects a store's reports while PD's metadata is lost. The store is sent only addresses. */
-  listenTo(identity: StoreIdentity, stream: SessionStream): Listener {
-    const { testimonies } = this.#pd.loss;
-    const speaker = testimonies.open(identity, stream);
+  collectReports(identity: StoreIdentity, stream: SessionStream): Listener {
+    const { storeReports } = this.#pd.loss;
+    const reporter = storeReports.open(identity, stream);
     stream.send({ members: this.#pd.members.list() });
     return {
-      onMessage: (message) => testimonies.hear(speaker, message),
-      onClose: () => testimonies.close(speaker),
+      onMessage: (message) => storeReports.onMessage(reporter, message),
+      onClose: () => storeReports.close(reporter),
     };
   }
 
@@ -100,7 +100,12 @@ export class HeartbeatProcessor {
     const store = this.#pd.cluster.stores.get(storeId);
     if (store === undefined || this.#pd.loss.isShownBy(storeId, message)) return;
     const hadStats = store.stats !== undefined;
-    this.#pd.cluster.stores.heard(storeId, message.stats, nowMs, this.#pd.cluster.regions.departures(storeId));
+    this.#pd.cluster.stores.recordHeartbeat(
+      storeId,
+      message.stats,
+      nowMs,
+      this.#pd.cluster.regions.departures(storeId),
+    );
     if (store.lifecycle === "tombstone") return;
     for (const result of message.stepResults) this.#pd.operations.hold(result, nowMs);
     for (const stats of message.regions) this.onRegionReport(storeId, stats, nowMs);

@@ -23,7 +23,7 @@ export function serveHeartbeats(
 
   const mayBegin = (coordinator: Coordinator): boolean => {
     if (isClosed) return false;
-    // The leadership may have ended and begun anew meanwhile: a session with an old reign would be heard by nobody.
+    // Leadership may have been lost and regained meanwhile, and the old coordinator ignores messages.
     if (leading(coordinator.clusterId) !== coordinator)
       throw new RheaError("PD_NOT_LEADER", "PD's leadership changed, reconnect");
     return true;
@@ -33,16 +33,16 @@ export function serveHeartbeats(
     if (!isOpen()) return;
     requireOwnName(stream.caller, identityOf(first));
     const coordinator = (serving = leading(clusterId));
-    // Before it counts as heard, so that a rebuild cannot end without it. The records may also be old without anybody knowing.
+    // Before the store counts as connected, so that a rebuild includes its timestamp floor. The metadata may also be stale undetected.
     if (first.timestampsEndMs > 0) await coordinator.timestamps.raiseTo(first.timestampsEndMs);
     if (coordinator.loss.isOpen) {
       if (!mayBegin(coordinator)) return;
-      // It registered before the loss was known, so it does not say what it remembers: it comes again.
+      // It registered before the loss was detected, so it sent no rebuild report: make it reconnect.
       if (first.featureLevel === 0) coordinator.loss.requireRecords();
-      admitted = coordinator.heartbeats.listenTo(identityOf(first), sender);
+      admitted = coordinator.heartbeats.collectReports(identityOf(first), sender);
     } else {
       // The other way round: it was not registered because the records were lost, and would never know that it may take part.
-      if (first.featureLevel !== 0) throw new RheaError("UNAVAILABLE", "PD has its records again: register anew");
+      if (first.featureLevel !== 0) throw new RheaError("UNAVAILABLE", "PD has its records again: re-register");
       const identity = requireRegistered(identityOf(first), coordinator);
       await coordinator.storeManager.putStore(identity);
       if (!mayBegin(coordinator)) return;

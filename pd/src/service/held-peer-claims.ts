@@ -1,6 +1,6 @@
-/** Peers that stores said to hold though the region, as PD knows it, does not have them. Settled by the region's next report. */
+/** Suspected orphan peers: a store claims to have them, but their region does not list them. A later region report decides whether they are destroyed. */
 
-/** Claims remembered at most; beyond that new ones wait for the store's next full round. */
+/** Claims beyond this limit are dropped until the store's next full heartbeat. */
 const MAX_CLAIMS = 100_000;
 
 /**

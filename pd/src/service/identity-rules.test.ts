@@ -43,7 +43,7 @@ describe("requireAdmissible", () => {
   it("refuses an image that was taken while the store ran: a later boot with a log that ends before what was durable", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity(known, NOW);
-    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 70 }), NOW);
+    cluster.stores.recordHeartbeat(1, overWire(StoreStats, { logFrame: 70 }), NOW);
     const start = (bootNonce: string, logEnd: number) => () =>
       requireAdmissible({ ...known, incarnation: bootNonce === "b" ? 1 : 2, bootNonce }, cluster, NOW, logEnd);
     assert.throws(start("c", 70), /its log ends before frame 70 after 70 was durable/);
@@ -52,10 +52,10 @@ describe("requireAdmissible", () => {
     assert.doesNotThrow(start("b", 20)); // the same process registers again
   });
 
-  it("judges a store that took part in only some regions meanwhile by the boots and log ends of then", () => {
+  it("checks a store that took part in only some regions meanwhile by the boots and log ends of then", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity({ ...known, bootNonce: "b".repeat(32) }, NOW);
-    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 70 }), NOW);
+    cluster.stores.recordHeartbeat(1, overWire(StoreStats, { logFrame: 70 }), NOW);
     const after = (incarnation: number, logEnd: number, boot: string) => () => {
       const heading = [incarnation, logEnd].map((each) => each.toString(16).padStart(16, "0")).join("");
       const bootNonce = "c".repeat(32) + heading + boot.repeat(16);
@@ -70,7 +70,7 @@ describe("requireAdmissible", () => {
   it("believes no length that a log cannot have: the store would be refused for ever", () => {
     const cluster = sampleCluster(2);
     cluster.stores.putIdentity(known, NOW);
-    cluster.stores.heard(1, overWire(StoreStats, { logFrame: 2 ** 53 - 1 }), NOW);
+    cluster.stores.recordHeartbeat(1, overWire(StoreStats, { logFrame: 2 ** 53 - 1 }), NOW);
     requireAdmissible({ ...known, incarnation: 2, bootNonce: "c" }, cluster, NOW, 71);
   });
 

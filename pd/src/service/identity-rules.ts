@@ -1,11 +1,14 @@
-/** Who may be a store: the rules of identity, incarnation, name and address. Pure. */
+/** Validates a registering store: its identity, incarnation (start count), name, address and feature level. Pure. */
 import { RheaError } from "@rhea/common";
 import { bootMark, isOfAnotherDisk, logEndAfter, type Life } from "@rhea/raft";
 import { storeHealth, type ClusterView, type StoreIdentity, type StoreView } from "../cluster/index.js";
 
 /**
- * Throws unless the process may act as this store: STALE_IDENTITY for a tombstone, another uuid, an older incarnation or another boot
- * of the same one that this one does not name, or a log that ends (`logEnd`, 0: not said) before a frame that an earlier boot had made durable; DISK_LOST for a known name under a new id; ALREADY_EXISTS for the address of another live store.
+ * Throws unless the process may act as this store:
+ * - STALE_IDENTITY: a tombstone, another uuid, an older incarnation, a copy of the disk, or a log whose end (`logEnd`, 0 if not sent) is before a
+ * position that an earlier process had made durable.
+ * - DISK_LOST: a known name under a new id.
+ * - ALREADY_EXISTS: the address of another live store.
  */
 export function requireAdmissible(identity: StoreIdentity, view: ClusterView, nowMs: number, logEnd = 0): void {
   const { storeId, name } = identity;
@@ -27,13 +30,13 @@ export function requireAdmissible(identity: StoreIdentity, view: ClusterView, no
   }
 }
 
-/** Throws VERSION_UNSUPPORTED for a store that does not speak the feature level in force. */
-export function requireLevel({ storeId, name, featureLevel, version }: StoreIdentity, inForce: number): void {
+/** Throws VERSION_UNSUPPORTED for a store that does not support the active feature level. */
+export function requireLevel({ storeId, name, featureLevel, version }: StoreIdentity, activeLevel: number): void {
   // Stores that do not say their level are of the first one.
-  if (Math.max(1, featureLevel) >= inForce) return;
+  if (Math.max(1, featureLevel) >= activeLevel) return;
   throw new RheaError(
     "VERSION_UNSUPPORTED",
-    `store ${storeId} (${name}, version ${version}) speaks feature level ${featureLevel}, the cluster is at ${inForce}: start a newer version`,
+    `store ${storeId} (${name}, version ${version}) speaks feature level ${featureLevel}, the cluster is at ${activeLevel}: start a newer version`,
   );
 }
 
@@ -49,19 +52,19 @@ function requireSameIdentity(identity: StoreIdentity, known: StoreView, ownLogEn
       `incarnation ${identity.incarnation} is older than ${known.incarnation}: a newer process of this store has started`,
     );
   }
-  if (isOfAnotherDisk(lifeOf(identity), lifeOf(known))) {
+  if (isOfAnotherDisk(incarnationOf(identity), incarnationOf(known))) {
     throw stale(`another process with incarnation ${known.incarnation} exists: is the data directory a copy?`);
   }
   const { logFrame } = known;
-  const heard = { incarnation: known.incarnation, boot: bootMark(lifeOf(known).bootNonce) };
-  const logEnd = logEndAfter({ ...lifeOf(identity), logEnd: ownLogEnd }, heard);
+  const heard = { incarnation: known.incarnation, boot: bootMark(incarnationOf(known).bootNonce) };
+  const logEnd = logEndAfter({ ...incarnationOf(identity), logEnd: ownLogEnd }, heard);
   if (identity.bootNonce !== known.bootNonce && logEnd > 0 && logEnd <= logFrame) {
     const log = `its log ends before frame ${logEnd} after ${logFrame} was durable`;
     throw stale(`${log}: its disk is stale; restore its latest disk, or replace the store under a new name`);
   }
 }
 
-function lifeOf({ incarnation, bootNonce }: StoreIdentity): Life {
+function incarnationOf({ incarnation, bootNonce }: StoreIdentity): Life {
   return { incarnation, bootNonce: Buffer.from(bootNonce, "hex") };
 }
 

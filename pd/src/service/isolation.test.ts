@@ -9,148 +9,148 @@ import { drainStore, setStoreLabels } from "./stores-api.js";
 
 /** Four regions on a store in each of these zones; "" has no label. */
 async function inZones(zones: readonly string[], settings: Partial<ClusterSettings> = {}) {
-  const world = new VirtualCluster({ isolationLevel: "zone", maxDownTimeMs: 30_000, ...settings });
+  const sim = new VirtualCluster({ isolationLevel: "zone", maxDownTimeMs: 30_000, ...settings });
   for (const zone of zones) {
-    const store = await world.addStore(zone === "" ? {} : { zone });
-    if (world.regions.size === 0) await world.bootstrap(store);
+    const store = await sim.addStore(zone === "" ? {} : { zone });
+    if (sim.regions.size === 0) await sim.bootstrap(store);
   }
-  await world.time.advance(3000);
-  await world.presplit(4, 20 * MIB);
-  await world.time.advance(30_000);
-  return { world, stores: [...world.stores.values()], regionId: [...world.regions.keys()][0]! };
+  await sim.time.advance(3000);
+  await sim.presplit(4, 20 * MIB);
+  await sim.time.advance(30_000);
+  return { sim, stores: [...sim.stores.values()], regionId: [...sim.regions.keys()][0]! };
 }
 
 /** The zones of the voters, each pattern once. */
-function zonesOf(world: VirtualCluster): string[] {
-  const patterns = [...world.regions.values()].map(({ peers }) =>
+function zonesOf(sim: VirtualCluster): string[] {
+  const patterns = [...sim.regions.values()].map(({ peers }) =>
     peers
       .filter(isVoter)
-      .map(({ storeId }) => world.stores.get(storeId)!.labels["zone"] ?? "-")
+      .map(({ storeId }) => sim.stores.get(storeId)!.labels["zone"] ?? "-")
       .sort()
       .join(""),
   );
   return [...new Set(patterns)];
 }
 
-function problemOf(world: VirtualCluster, regionId: number): string {
-  const { cluster } = world.leading;
-  return regionHealth(cluster.regions.get(regionId)!, cluster, world.time.nowMs).isolationProblem!;
+function problemOf(sim: VirtualCluster, regionId: number): string {
+  const { cluster } = sim.leading;
+  return regionHealth(cluster.regions.get(regionId)!, cluster, sim.time.nowMs).isolationProblem!;
 }
 
-const set = (world: VirtualCluster, config: ClusterConfigInit) =>
-  world.leading.config.update(overWire(ClusterConfig, config));
+const set = (sim: VirtualCluster, config: ClusterConfigInit) =>
+  sim.leading.config.update(overWire(ClusterConfig, config));
 
 describe("an isolation level", () => {
   it("leaves a voter missing rather than beside another or on a store without the label, and says so", async () => {
-    const { world, regionId } = await inZones(["a", "a", "b", "b", ""]);
-    assert.deepEqual(zonesOf(world), ["ab"]);
+    const { sim, regionId } = await inZones(["a", "a", "b", "b", ""]);
+    assert.deepEqual(zonesOf(sim), ["ab"]);
     assert.match(
-      problemOf(world, regionId),
+      problemOf(sim, regionId),
       /3 voters need a zone each, live stores are in 2 \(a, b\), and 1 lack the label: label them \(--labels zone=NAME\), add a store/,
     );
-    await world.addStore({ zone: "c" });
-    await world.time.advance(30_000);
-    assert.deepEqual([zonesOf(world), problemOf(world, regionId)], [["abc"], ""]);
+    await sim.addStore({ zone: "c" });
+    await sim.time.advance(30_000);
+    assert.deepEqual([zonesOf(sim), problemOf(sim, regionId)], [["abc"], ""]);
   });
 
   it("neither replaces a dead zone nor promotes a learner in another, until it is lifted", async () => {
-    const { world, stores, regionId } = await inZones(["a", "b", "c", "a"], { learners: 1 });
-    world.kill(stores[2]!);
-    await world.time.advance(120_000);
-    assert.deepEqual(zonesOf(world), ["abc"]);
-    assert.match(problemOf(world, regionId), /live stores are in 2/);
-    await set(world, { isolationLevel: "" });
-    await world.time.advance(30_000);
-    assert.deepEqual(zonesOf(world), ["aab"]);
+    const { sim, stores, regionId } = await inZones(["a", "b", "c", "a"], { learners: 1 });
+    sim.kill(stores[2]!);
+    await sim.time.advance(120_000);
+    assert.deepEqual(zonesOf(sim), ["abc"]);
+    assert.match(problemOf(sim, regionId), /live stores are in 2/);
+    await set(sim, { isolationLevel: "" });
+    await sim.time.advance(30_000);
+    assert.deepEqual(zonesOf(sim), ["aab"]);
   });
 
   it("refuses a request, and tells a drain what it waits for", async () => {
-    const { world, stores, regionId } = await inZones(["a", "b", "c", "a"]);
+    const { sim, stores, regionId } = await inZones(["a", "b", "c", "a"]);
     const { storeId } = stores.find(
-      (one) => !world.regions.get(regionId)!.peers.some((peer) => peer.storeId === one.storeId),
+      (one) => !sim.regions.get(regionId)!.peers.some((peer) => peer.storeId === one.storeId),
     )!;
     const request = operationRequest({ kind: "replace-peer", regionId, fromStoreId: stores[1]!.storeId, storeId });
     await assert.rejects(
-      addOperation(world.leading, request),
+      addOperation(sim.leading, request),
       /is in zone a with the voter on store \d+, which the isolation/,
     );
-    await drainStore(world.leading, storeRequest(stores[1]!));
-    await world.time.advance(30_000);
-    assert.match(world.infoOf(stores[1]!).drainBlocked!, /live stores are in 2 \(a, c\)/);
+    await drainStore(sim.leading, storeRequest(stores[1]!));
+    await sim.time.advance(30_000);
+    assert.match(sim.infoOf(stores[1]!).drainBlocked!, /live stores are in 2 \(a, c\)/);
   });
 
   it("lets no drain take the last voter of a zone while another zone has two for a move", async () => {
-    const { world, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
-    const { storeId } = await world.addStore({ zone: "a" });
+    const { sim, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
+    const { storeId } = await sim.addStore({ zone: "a" });
     // As a move within zone a leaves it when it is cut short.
-    await set(world, { schedulingPaused: true });
-    await addOperation(world.leading, operationRequest({ kind: "add-peer", regionId, storeId }));
-    await world.time.advance(3000);
-    assert.deepEqual(zonesOf(world).sort(), ["aabc", "abc"]);
-    await drainStore(world.leading, storeRequest(stores[2]!));
-    await set(world, { schedulingPaused: false, isolationLevel: "zone" });
-    await world.time.advance(30_000);
-    assert.deepEqual(zonesOf(world), ["abc"]);
+    await set(sim, { schedulingPaused: true });
+    await addOperation(sim.leading, operationRequest({ kind: "add-peer", regionId, storeId }));
+    await sim.time.advance(3000);
+    assert.deepEqual(zonesOf(sim).sort(), ["aabc", "abc"]);
+    await drainStore(sim.leading, storeRequest(stores[2]!));
+    await set(sim, { schedulingPaused: false, isolationLevel: "zone" });
+    await sim.time.advance(30_000);
+    assert.deepEqual(zonesOf(sim), ["abc"]);
   });
 
   it("is checked again before a new peer gets its vote", async () => {
-    const { world, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
-    const { storeId } = await world.addStore({ zone: "d" });
+    const { sim, stores, regionId } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
+    const { storeId } = await sim.addStore({ zone: "d" });
     await addOperation(
-      world.leading,
+      sim.leading,
       operationRequest({ kind: "replace-peer", regionId, fromStoreId: stores[2]!.storeId, storeId }),
     );
-    await setStoreLabels(world.leading, { header, storeId, labels: { zone: "a" }, origin: "user" });
-    await world.time.advance(5000);
-    assert.deepEqual(zonesOf(world), ["abc"]);
-    assert.match(world.leading.operations.of(regionId)!.message, /is in zone a with the voter/);
+    await setStoreLabels(sim.leading, { header, storeId, labels: { zone: "a" }, origin: "user" });
+    await sim.time.advance(5000);
+    assert.deepEqual(zonesOf(sim), ["abc"]);
+    assert.match(sim.leading.operations.of(regionId)!.message, /is in zone a with the voter/);
   });
 
   it("holds after every removal on the way to a merge", async () => {
-    const { world, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
-    const [source, target] = [...world.regions.values()];
+    const { sim, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0 });
+    const [source, target] = [...sim.regions.values()];
     for (const at of [1, 2, 0]) {
-      const { storeId } = await world.addStore({ ...stores[at]!.labels });
+      const { storeId } = await sim.addStore({ ...stores[at]!.labels });
       const move = { kind: "replace-peer", regionId: target!.regionId, fromStoreId: stores[at]!.storeId, storeId };
-      await addOperation(world.leading, operationRequest(move));
-      await world.time.advance(3000);
+      await addOperation(sim.leading, operationRequest(move));
+      await sim.time.advance(3000);
     }
     const seen = new Set<string>();
-    world.onStep = (_, { kind }) => kind === StepKind.REMOVE_PEER && zonesOf(world).map((zones) => seen.add(zones));
+    sim.onStep = (_, { kind }) => kind === StepKind.REMOVE_PEER && zonesOf(sim).map((zones) => seen.add(zones));
     const merge = { kind: "merge", regionId: source!.regionId, targetRegionId: target!.regionId };
-    await addOperation(world.leading, operationRequest(merge));
-    await world.time.advance(5000);
-    assert.deepEqual([world.regions.size, [...seen]], [3, ["abc"]]);
+    await addOperation(sim.leading, operationRequest(merge));
+    await sim.time.advance(5000);
+    assert.deepEqual([sim.regions.size, [...seen]], [3, ["abc"]]);
   });
 
   it("refuses a merge that would need a vote where it allows none", async () => {
-    const { world, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
-    const [source, target] = [...world.regions.values()];
-    const { storeId } = await world.addStore();
+    const { sim, stores } = await inZones(["a", "b", "c"], { regionBalanceLimit: 0, isolationLevel: "" });
+    const [source, target] = [...sim.regions.values()];
+    const { storeId } = await sim.addStore();
     const move = { kind: "replace-peer", regionId: target!.regionId, fromStoreId: stores[0]!.storeId, storeId };
-    await addOperation(world.leading, operationRequest(move));
-    await world.time.advance(3000);
-    await set(world, { isolationLevel: "zone" });
+    await addOperation(sim.leading, operationRequest(move));
+    await sim.time.advance(3000);
+    await set(sim, { isolationLevel: "zone" });
     const merge = { kind: "merge", regionId: source!.regionId, targetRegionId: target!.regionId };
-    await assert.rejects(addOperation(world.leading, operationRequest(merge)), /without the label zone/);
+    await assert.rejects(addOperation(sim.leading, operationRequest(merge)), /without the label zone/);
   });
 
   it("parts voters that stood together before it was set, also while balancing is off", async () => {
-    const { world, regionId } = await inZones(["a", "a", "b"], { isolationLevel: "", regionBalanceLimit: 0 });
-    await set(world, { isolationLevel: "zone" });
-    assert.match(problemOf(world, regionId), /the voters on stores \d+ and \d+ share zone a; isolation level zone/);
-    await world.addStore({ zone: "c" });
-    await world.time.advance(30_000);
-    assert.deepEqual(zonesOf(world), ["abc"]);
+    const { sim, regionId } = await inZones(["a", "a", "b"], { isolationLevel: "", regionBalanceLimit: 0 });
+    await set(sim, { isolationLevel: "zone" });
+    assert.match(problemOf(sim, regionId), /the voters on stores \d+ and \d+ share zone a; isolation level zone/);
+    await sim.addStore({ zone: "c" });
+    await sim.time.advance(30_000);
+    assert.deepEqual(zonesOf(sim), ["abc"]);
   });
 
   it("must be a location label, and stays in force when PD starts with other labels", async () => {
-    const { world } = await inZones(["a"]);
-    await assert.rejects(set(world, { isolationLevel: "row" }), /isolationLevel is row, allowed: "" or one of/);
+    const { sim } = await inZones(["a"]);
+    await assert.rejects(set(sim, { isolationLevel: "row" }), /isolationLevel is row, allowed: "" or one of/);
     for (const locationLabels of ["zone, rack", "zone,zone", "zone,", "zone,a,b,c,d,e,f", "zone,constructor"])
-      await assert.rejects(set(world, { locationLabels }), /locationLabels is/);
-    world.metadata.set("config", ClusterConfig.encode({ isolationLevel: "row" }).finish());
-    await world.restartPd();
-    assert.equal(world.leading.cluster.settings.isolationLevel, "row");
+      await assert.rejects(set(sim, { locationLabels }), /locationLabels is/);
+    sim.metadata.set("config", ClusterConfig.encode({ isolationLevel: "row" }).finish());
+    await sim.restartPd();
+    assert.equal(sim.leading.cluster.settings.isolationLevel, "row");
   });
 });

@@ -1,11 +1,14 @@
-/** Serves PlaceKeyspace. It knows only the calls that it holds: callers repeat theirs, also to PD's next leader. */
+/**
+ * Serves PlaceKeyspace, a long poll that splits off a region for a new keyspace (a virtual etcd cluster). Nothing is persisted: callers retry, also at
+ * PD's next leader.
+ */
 import { RheaError, type Scheduler } from "@rhea/common";
 import { KEYSPACES_LEVEL, flawOfKeyspaceName } from "@rhea/proto";
 import { isJoint, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
-import { planKeyspaceSplit, standingOf } from "../schedule/index.js";
+import { planKeyspaceSplit, placementOf } from "../schedule/index.js";
 
-/** A call is answered at the first look after this long, ms. With a look at every tick, that is within a second. */
+/** A call returns at the first check after this long. Checks run on every tick, so that is within a second. */
 const HOLD_MS = 500;
 /** More calls than this are answered at once, and come again. */
 const MAX_HELD = 4096;
@@ -13,7 +16,7 @@ const MAX_HELD = 4096;
 const REFUSED_MS = 5000;
 
 /** What it needs of the coordinator. */
-interface Host {
+interface Dependencies {
   readonly cluster: Cluster;
   readonly operations: OperationTable;
   readonly loss: { readonly holdsScheduling: boolean };
@@ -28,13 +31,13 @@ interface HeldCall {
 }
 
 export class KeyspacePlacer {
-  readonly #host: Host;
+  readonly #pd: Dependencies;
   readonly #scheduler: Scheduler;
   readonly #held = new Set<HeldCall>();
-  #isLookDue = false;
+  #isCheckScheduled = false;
 
-  constructor(host: Host, scheduler: Scheduler) {
-    this.#host = host;
+  constructor(pd: Dependencies, scheduler: Scheduler) {
+    this.#pd = pd;
     this.#scheduler = scheduler;
   }
 
@@ -43,68 +46,68 @@ export class KeyspacePlacer {
     this.#requirePlaceable(name);
     if (this.#held.size >= MAX_HELD) return 0;
     return new Promise((resolve) => {
-      this.#held.add({ name, untilMs: this.#host.nowMs() + HOLD_MS, resolve });
+      this.#held.add({ name, untilMs: this.#pd.nowMs() + HOLD_MS, resolve });
       this.wake();
     });
   }
 
   /** Regions may have changed, or time has passed. */
   wake(): void {
-    if (this.#held.size === 0 || this.#isLookDue) return;
-    this.#isLookDue = true;
+    if (this.#held.size === 0 || this.#isCheckScheduled) return;
+    this.#isCheckScheduled = true;
     this.#scheduler.nextTurn(() => {
-      this.#isLookDue = false;
-      this.#look();
+      this.#isCheckScheduled = false;
+      this.#check();
     });
   }
 
   close(): void {
-    for (const call of this.#held) this.#answer(call, 0);
+    for (const call of this.#held) this.#respond(call, 0);
   }
 
   #requirePlaceable(name: string): void {
-    const { cluster, loss } = this.#host;
-    const flaw = flawOfKeyspaceName(name);
-    if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+    const { cluster, loss } = this.#pd;
+    const problem = flawOfKeyspaceName(name);
+    if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
     if (cluster.featureLevel < KEYSPACES_LEVEL) {
       const levels = `keyspaces need feature level ${KEYSPACES_LEVEL}, the cluster is at ${cluster.featureLevel}`;
       throw new RheaError("VERSION_UNSUPPORTED", `${levels}: upgrade all stores and PD members first`);
     }
     const refuse = (why: string) => new RheaError("OPERATION_REFUSED", `keyspace ${name} cannot be placed: ${why}`);
-    const standing = standingOf(name, cluster);
-    if (standing.kind !== "placed" && loss.holdsScheduling)
+    const placement = placementOf(name, cluster);
+    if (placement.kind !== "placed" && loss.holdsScheduling)
       throw refuse(
         "PD's records were rebuilt and some regions have not been reported yet: bring their stores back first",
       );
-    if (standing.kind !== "cut") return;
-    const { regionId } = standing.region;
+    if (placement.kind !== "cut") return;
+    const { regionId } = placement.region;
     throw refuse(
       `region ${regionId} ends inside its range: merge that region with the next one (rheactl merge), or choose another name`,
     );
   }
 
-  #look(): void {
-    const { cluster, operations } = this.#host;
-    const nowMs = this.#host.nowMs();
+  #check(): void {
+    const { cluster, operations } = this.#pd;
+    const nowMs = this.#pd.nowMs();
     const wanted = new Map<RegionView, Set<string>>();
     for (const call of this.#held) {
-      const standing = standingOf(call.name, cluster);
-      if (standing.kind === "within" && isSteady(standing.region))
-        wanted.set(standing.region, (wanted.get(standing.region) ?? new Set<string>()).add(call.name));
-      if (standing.kind === "placed") {
+      const placement = placementOf(call.name, cluster);
+      if (placement.kind === "within" && isSteady(placement.region))
+        wanted.set(placement.region, (wanted.get(placement.region) ?? new Set<string>()).add(call.name));
+      if (placement.kind === "placed") {
         // It may be left from a deleted keyspace: no merge begins now, and one that the stores have not begun ends.
-        cluster.regions.noteWanted(standing.region.regionId, nowMs);
-        operations.advance(standing.region, nowMs);
+        cluster.regions.noteWanted(placement.region.regionId, nowMs);
+        operations.advance(placement.region, nowMs);
       }
-      if (standing.kind === "placed" && isSteady(standing.region)) this.#answer(call, standing.region.regionId);
-      else if (nowMs >= call.untilMs) this.#answer(call, 0);
+      if (placement.kind === "placed" && isSteady(placement.region)) this.#respond(call, placement.region.regionId);
+      else if (nowMs >= call.untilMs) this.#respond(call, 0);
     }
-    if (wanted.size > 0 && !this.#host.loss.holdsScheduling) this.#split(wanted, nowMs);
+    if (wanted.size > 0 && !this.#pd.loss.holdsScheduling) this.#split(wanted, nowMs);
   }
 
-  /** Like a request, it passes no limit and replaces what PD has begun itself. */
+  /** Like an API request, the split bypasses the scheduling limits and replaces PD's own operations. */
   #split(wanted: ReadonlyMap<RegionView, ReadonlySet<string>>, nowMs: number): void {
-    const { operations } = this.#host;
+    const { operations } = this.#pd;
     const refused = operations
       .finished()
       .filter(({ kind, state }) => kind === "place-keyspace" && state === "failed")
@@ -113,11 +116,11 @@ export class KeyspacePlacer {
       const { regionId } = region;
       if (operations.of(regionId)?.kind === "place-keyspace" || refused.some((one) => one.regionId === regionId))
         continue;
-      if (operations.add(planKeyspaceSplit(region, [...names]), nowMs).kind === "added") this.#host.dispatch(regionId);
+      if (operations.add(planKeyspaceSplit(region, [...names]), nowMs).kind === "added") this.#pd.dispatch(regionId);
     }
   }
 
-  #answer(call: HeldCall, regionId: number): void {
+  #respond(call: HeldCall, regionId: number): void {
     this.#held.delete(call);
     call.resolve(regionId);
   }

@@ -8,10 +8,10 @@ import { rebuildRecords } from "./rebuild-api.js";
 import { regionHealth } from "./region-health.js";
 import { drainStore } from "./stores-api.js";
 
-const want = (world: VirtualCluster, learners: number) =>
-  world.leading.config.update(overWire(ClusterConfig, { learners }));
-const ask = (world: VirtualCluster, request: AddOperationRequestInit) =>
-  addOperation(world.leading, operationRequest(request));
+const want = (sim: VirtualCluster, learners: number) =>
+  sim.leading.config.update(overWire(ClusterConfig, { learners }));
+const ask = (sim: VirtualCluster, request: AddOperationRequestInit) =>
+  addOperation(sim.leading, operationRequest(request));
 
 /** The stores of each region's learners, in key order. */
 const learnerStores = ({ regions }: VirtualCluster) =>
@@ -19,138 +19,138 @@ const learnerStores = ({ regions }: VirtualCluster) =>
     .sort((a, b) => (a.startKey < b.startKey ? -1 : 1))
     .map((region) => learnersOf(region).map(({ storeId }) => storeId));
 
-async function assertSettles(world: VirtualCluster, learners?: number): Promise<void> {
-  await world.time.advance(120_000);
-  if (learners !== undefined) assert.ok(world.isHealthy(3, learners), JSON.stringify(learnerStores(world)));
-  const before = world.stepCount;
-  await world.time.advance(120_000);
-  assert.deepEqual([world.stepCount - before, world.leading.operations.runningCount], [0, 0], "steps at rest");
+async function assertSettles(sim: VirtualCluster, learners?: number): Promise<void> {
+  await sim.time.advance(120_000);
+  if (learners !== undefined) assert.ok(sim.isHealthy(3, learners), JSON.stringify(learnerStores(sim)));
+  const before = sim.stepCount;
+  await sim.time.advance(120_000);
+  assert.deepEqual([sim.stepCount - before, sim.leading.operations.runningCount], [0, 0], "steps at rest");
 }
 
 /** One region, and a store without a peer of it. */
 async function withFreeStore(count = 4) {
-  const { world, stores } = await VirtualCluster.settled(count, 1, { maxDownTimeMs: 30_000 });
-  const region = [...world.regions.values()][0]!;
-  const free = stores.find(({ storeId }) => world.peersOn(storeId) === 0)!;
-  return { world, region, free, target: { regionId: region.regionId, storeId: free.storeId } };
+  const { sim, stores } = await VirtualCluster.settled(count, 1, { maxDownTimeMs: 30_000 });
+  const region = [...sim.regions.values()][0]!;
+  const free = stores.find(({ storeId }) => sim.peersOn(storeId) === 0)!;
+  return { sim, region, free, target: { regionId: region.regionId, storeId: free.storeId } };
 }
 
 describe("the setting learners", () => {
   it("is followed up and down, through splits, and onto new stores", async () => {
-    const { world, stores } = await VirtualCluster.settled(5, 12, { learners: 1 });
-    await assertSettles(world, 1);
-    for (const region of world.regions.values()) region.size = 100 * MIB;
-    await want(world, 2);
-    stores.push(await world.addStore(), await world.addStore());
-    await assertSettles(world, 2);
-    assert.equal(world.regions.size, 24);
-    const peers = stores.map(({ storeId }) => world.peersOn(storeId));
+    const { sim, stores } = await VirtualCluster.settled(5, 12, { learners: 1 });
+    await assertSettles(sim, 1);
+    for (const region of sim.regions.values()) region.size = 100 * MIB;
+    await want(sim, 2);
+    stores.push(await sim.addStore(), await sim.addStore());
+    await assertSettles(sim, 2);
+    assert.equal(sim.regions.size, 24);
+    const peers = stores.map(({ storeId }) => sim.peersOn(storeId));
     assert.ok(Math.max(...peers) - Math.min(...peers) <= 2, peers.join());
-    await want(world, 0);
-    await assertSettles(world, 0);
+    await want(sim, 0);
+    await assertSettles(sim, 0);
   });
 
-  it("gives way to voters when stores die or drain, rests while there are too few, and says what is missing", async () => {
-    const { world, stores } = await VirtualCluster.settled(5, 6, { learners: 2, maxDownTimeMs: 30_000 });
-    world.kill(stores[0]!);
-    await assertSettles(world, 1);
-    await drainStore(world.leading, storeRequest(stores[1]!));
-    await assertSettles(world, 0);
-    assert.equal(world.lifecycleOf(stores[1]!), "tombstone");
-    const { cluster } = world.leading;
-    const health = regionHealth(cluster.regions.find("")!, cluster, world.leading.nowMs());
+  it("gives way to voters when stores die or drain, waits while there are too few, and says what is missing", async () => {
+    const { sim, stores } = await VirtualCluster.settled(5, 6, { learners: 2, maxDownTimeMs: 30_000 });
+    sim.kill(stores[0]!);
+    await assertSettles(sim, 1);
+    await drainStore(sim.leading, storeRequest(stores[1]!));
+    await assertSettles(sim, 0);
+    assert.equal(sim.lifecycleOf(stores[1]!), "tombstone");
+    const { cluster } = sim.leading;
+    const health = regionHealth(cluster.regions.find("")!, cluster, sim.leading.nowMs());
     assert.deepEqual([health.fullyReplicated, health.wantedLearners], [true, 2]);
-    await world.addStore();
-    await assertSettles(world, 1);
+    await sim.addStore();
+    await assertSettles(sim, 1);
   });
 
   it("waits until every store is upgraded", async () => {
-    const world = new VirtualCluster({ learners: 1 });
-    const old = await world.addStore({}, 4);
-    await world.bootstrap(old);
-    for (let i = 0; i < 3; i++) await world.addStore();
-    await assertSettles(world, 0);
-    world.kill(old);
+    const sim = new VirtualCluster({ learners: 1 });
+    const old = await sim.addStore({}, 4);
+    await sim.bootstrap(old);
+    for (let i = 0; i < 3; i++) await sim.addStore();
+    await assertSettles(sim, 0);
+    sim.kill(old);
     old.featureLevel = 5;
-    await world.restart(old);
-    await assertSettles(world, 1);
+    await sim.restart(old);
+    await assertSettles(sim, 1);
   });
 });
 
-describe("a learner that was added by hand", () => {
+describe("a learner that was added manually", () => {
   const on = ({ storeId }: VirtualStore, ...regions: boolean[]) => regions.map((has) => (has ? [storeId] : []));
 
   it("stays through restarts of PD, splits and its store's absence, until it is removed", async () => {
-    const { world, region, free, target } = await withFreeStore();
-    await ask(world, { kind: "add-learner", ...target });
-    await world.restartPd();
-    await assertSettles(world, 1);
-    assert.equal((await ask(world, { kind: "add-learner", ...target })).alreadyDone, true);
-    await world.restartPd();
+    const { sim, region, free, target } = await withFreeStore();
+    await ask(sim, { kind: "add-learner", ...target });
+    await sim.restartPd();
+    await assertSettles(sim, 1);
+    assert.equal((await ask(sim, { kind: "add-learner", ...target })).alreadyDone, true);
+    await sim.restartPd();
     region.size = 100 * MIB;
-    await assertSettles(world, 1);
-    assert.deepEqual(learnerStores(world), on(free, true, true));
-    world.kill(free);
-    await assertSettles(world, 0);
-    await world.restart(free);
-    await assertSettles(world, 1);
-    await ask(world, { kind: "remove-peer", ...target });
-    await world.time.advance(5_000);
-    await world.restartPd();
-    await assertSettles(world);
-    assert.deepEqual(learnerStores(world), on(free, false, true));
+    await assertSettles(sim, 1);
+    assert.deepEqual(learnerStores(sim), on(free, true, true));
+    sim.kill(free);
+    await assertSettles(sim, 0);
+    await sim.restart(free);
+    await assertSettles(sim, 1);
+    await ask(sim, { kind: "remove-peer", ...target });
+    await sim.time.advance(5_000);
+    await sim.restartPd();
+    await assertSettles(sim);
+    assert.deepEqual(learnerStores(sim), on(free, false, true));
   });
 
   it("does not come back if it was removed while its store was away", async () => {
-    const { world, free, target } = await withFreeStore();
-    await ask(world, { kind: "add-learner", ...target });
-    await world.time.advance(5_000);
-    world.kill(free);
-    await assertSettles(world, 0);
-    await ask(world, { kind: "remove-peer", ...target });
-    await world.restartPd();
-    await world.restart(free);
-    await assertSettles(world, 0);
+    const { sim, free, target } = await withFreeStore();
+    await ask(sim, { kind: "add-learner", ...target });
+    await sim.time.advance(5_000);
+    sim.kill(free);
+    await assertSettles(sim, 0);
+    await ask(sim, { kind: "remove-peer", ...target });
+    await sim.restartPd();
+    await sim.restart(free);
+    await assertSettles(sim, 0);
   });
 
   it("is cleaned up if its operation was cancelled", async () => {
-    const { world, free, target } = await withFreeStore();
-    const { operation } = await ask(world, { kind: "add-learner", ...target });
-    await world.time.advance(100);
-    assert.deepEqual(learnerStores(world), on(free, true));
-    await cancelOperation(world.leading, { header, operationId: operation?.operationId ?? 0, origin: "user" });
-    await assertSettles(world, 0);
+    const { sim, free, target } = await withFreeStore();
+    const { operation } = await ask(sim, { kind: "add-learner", ...target });
+    await sim.time.advance(100);
+    assert.deepEqual(learnerStores(sim), on(free, true));
+    await cancelOperation(sim.leading, { header, operationId: operation?.operationId ?? 0, origin: "user" });
+    await assertSettles(sim, 0);
   });
 
   it("takes the place of one of PD's own, and may be one of them", async () => {
-    const { world, region } = await withFreeStore(5);
-    await want(world, 1);
-    await assertSettles(world, 1);
-    const other = [...world.stores.values()].find(({ storeId }) => world.peersOn(storeId) === 0)!;
-    await ask(world, { kind: "add-learner", regionId: region.regionId, storeId: other.storeId });
-    await assertSettles(world, 1);
-    assert.deepEqual(learnerStores(world), on(other, true));
-    await want(world, 2);
-    await assertSettles(world, 2);
+    const { sim, region } = await withFreeStore(5);
+    await want(sim, 1);
+    await assertSettles(sim, 1);
+    const other = [...sim.stores.values()].find(({ storeId }) => sim.peersOn(storeId) === 0)!;
+    await ask(sim, { kind: "add-learner", regionId: region.regionId, storeId: other.storeId });
+    await assertSettles(sim, 1);
+    assert.deepEqual(learnerStores(sim), on(other, true));
+    await want(sim, 2);
+    await assertSettles(sim, 2);
     const storeId = learnersOf(region).find((peer) => peer.storeId !== other.storeId)!.storeId;
-    const { operation } = await ask(world, { kind: "add-learner", regionId: region.regionId, storeId });
+    const { operation } = await ask(sim, { kind: "add-learner", regionId: region.regionId, storeId });
     assert.equal(operation?.state, "succeeded");
-    await want(world, 0);
-    await assertSettles(world, 2);
+    await want(sim, 0);
+    await assertSettles(sim, 2);
   });
 
   it("comes back from the stores with the setting when PD has lost its records", async () => {
-    const { world, free, target } = await withFreeStore(5);
-    await ask(world, { kind: "add-learner", ...target });
-    await want(world, 2);
-    await assertSettles(world, 2);
-    await world.wipePd();
-    await world.reconnect();
-    await rebuildRecords(world.leading, overWire(RebuildRecordsRequest, { header, origin: "user" }));
-    await world.reconnect();
-    await assertSettles(world, 2);
-    await want(world, 0);
-    await assertSettles(world, 1);
-    assert.deepEqual(learnerStores(world), on(free, true));
+    const { sim, free, target } = await withFreeStore(5);
+    await ask(sim, { kind: "add-learner", ...target });
+    await want(sim, 2);
+    await assertSettles(sim, 2);
+    await sim.wipePd();
+    await sim.reconnect();
+    await rebuildRecords(sim.leading, overWire(RebuildRecordsRequest, { header, origin: "user" }));
+    await sim.reconnect();
+    await assertSettles(sim, 2);
+    await want(sim, 0);
+    await assertSettles(sim, 1);
+    assert.deepEqual(learnerStores(sim), on(free, true));
   });
 });

@@ -1,4 +1,4 @@
-/** PD's members through the API. */
+/** Handlers of the RPCs on PD's own members: add, announce, list, remove and leader transfer. */
 import { RheaError } from "@rhea/common";
 import type {
   AddMemberRequest,
@@ -9,7 +9,7 @@ import type {
   MemberRequest,
   MemberResponseInit,
 } from "@rhea/proto";
-import { memberToProto, type MemberBook, type ProvenMember } from "../members/index.js";
+import { memberToProto, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import type { Coordinator } from "./coordinator.js";
 
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
@@ -25,50 +25,55 @@ export async function addMember(coordinator: Coordinator, request: AddMemberRequ
 }
 
 /** What {@link announceMember} works on. */
-export interface AnnouncementPlace {
-  readonly book: MemberBook;
+export interface AnnouncementContext {
+  readonly registry: MemberRegistry;
   readonly leading: Coordinator | undefined;
-  /** Told where a member is of whose PD this one may be a part that began anew. */
-  readonly onElder: (address: string) => void;
+  /** Called with the address of an unknown member, which may belong to the PD that this member was in before it lost its disk. */
+  readonly onUnknownMember: (address: string) => void;
 }
 
 /**
- * Takes in where a member is: in this process's book, and, where this member leads, in the records. Throws STALE_IDENTITY for a member that
- * was removed, as far as is known here; CLUSTER_MISMATCH, which condemns nobody, where nothing is known here.
+ * Records a member's address in the local registry and, on the leader, in the metadata. Throws STALE_IDENTITY, which stops the member, if it was
+ * removed; CLUSTER_MISMATCH, which does not, if this PD has no metadata.
  */
 export function announceMember(
-  { book, leading, onElder }: AnnouncementPlace,
+  { registry, leading, onUnknownMember }: AnnouncementContext,
   request: AnnounceMemberRequest,
 ): AnnounceMemberResponseInit {
   const { memberId, name, address, raftAddress, incarnation, version, featureLevel } = request;
-  const known = book.get(memberId);
+  const known = registry.get(memberId);
   if (known?.state === "removed") {
     throw new RheaError(
       "STALE_IDENTITY",
       `PD member ${memberId} (${name}) was removed from the cluster for good: delete its data directory`,
     );
   }
-  const told = { memberId, name, address, raftAddress, incarnation, version, featureLevel };
+  const announcement = { memberId, name, address, raftAddress, incarnation, version, featureLevel };
   if (leading !== undefined) {
-    const proven = { ...told, uuid: toHex(request.uuid) };
-    requireJudge(leading, proven, onElder);
+    const proven = { ...announcement, uuid: toHex(request.uuid) };
+    requireAuthority(leading, proven, onUnknownMember);
     leading.members.announce(proven);
   }
-  // A member that nobody here knows yet is the leader's to judge.
-  if (known !== undefined || leading !== undefined) book.learn([{ ...told, state: known?.state ?? "joining" }]);
-  return { members: book.all().map(memberToProto) };
+  // Only the leader can accept an unknown member.
+  if (known !== undefined || leading !== undefined)
+    registry.learn([{ ...announcement, state: known?.state ?? "joining" }]);
+  return { members: registry.all().map(memberToProto) };
 }
 
 /** A PD that has no records cannot say that a member does not belong to it: it may be the one that lost its disk while the others have theirs. */
-function requireJudge(leading: Coordinator, told: ProvenMember, onElder: (address: string) => void): void {
+function requireAuthority(
+  leading: Coordinator,
+  announcement: MemberWithUuid,
+  onUnknownMember: (address: string) => void,
+): void {
   const { members, loss, isBootstrapped } = leading;
-  if (members.knows(told)) return;
+  if (members.knows(announcement)) return;
   const isBeginner = members.present().length <= 1 && (loss.isOpen || !isBootstrapped);
-  if (isBeginner) onElder(told.address);
+  if (isBeginner) onUnknownMember(announcement.address);
   if (!isBeginner && !loss.isOpen) return;
   throw new RheaError(
     "CLUSTER_MISMATCH",
-    `PD has no records here and cannot tell whether member ${told.memberId} (${told.name}) belongs to it`,
+    `PD has no records here and cannot tell whether member ${announcement.memberId} (${announcement.name}) belongs to it`,
   );
 }
 
@@ -77,7 +82,7 @@ export function getMembers(coordinator: Coordinator): GetMembersResponseInit {
   return { members: coordinator.members.list() };
 }
 
-/** Takes a member out for good. Repeating it changes nothing. */
+/** Takes a member out permanently. Repeating it changes nothing. */
 export async function removeMember(coordinator: Coordinator, request: MemberRequest): Promise<MemberResponseInit> {
   await coordinator.members.remove(request.name, request.origin);
   return { members: coordinator.members.list() };

@@ -1,4 +1,4 @@
-/** Operations through the API: the CliService that goes by PD. */
+/** Handlers of the RPCs that add, list and cancel operations on regions (peer changes, leader transfers, splits and merges). */
 import { RheaError, toLatin1 } from "@rhea/common";
 import { LIMITS, MAX_SPLIT_CHILDREN } from "@rhea/proto";
 import type {
@@ -20,7 +20,7 @@ import type { Coordinator } from "./coordinator.js";
 
 const DEFAULT_LIST = 1000;
 /** Ids that one operation needs at most: itself, and each child region with up to 14 peers. */
-const IDS_AT_HAND = 1 + MAX_SPLIT_CHILDREN * 15;
+const MAX_IDS_PER_OPERATION = 1 + MAX_SPLIT_CHILDREN * 15;
 
 /** Makes an operation. Idempotent: the same request while it runs answers with it, and what is done already with `alreadyDone`. */
 export async function addOperation(
@@ -34,7 +34,7 @@ export async function addOperation(
       `region ${request.regionId}: PD's records were rebuilt and some regions have not been reported yet: bring their stores back first`,
     );
   }
-  await coordinator.ids.ensure(IDS_AT_HAND);
+  await coordinator.ids.ensure(MAX_IDS_PER_OPERATION);
   const nowMs = coordinator.nowMs();
   const { operations, planner } = coordinator;
   const running = operations.of(request.regionId);
@@ -119,8 +119,7 @@ export function listOperations(coordinator: Coordinator, request: ListOperations
 }
 
 /**
- * Cancels a running operation, for PD's next leader too; what it has changed stays and is judged by the checkers. A finished one is answered as
- * it ended.
+ * Durably cancels a running operation. Its finished steps remain, and the checkers clean up. A finished operation is returned as it ended.
  */
 export async function cancelOperation(
   coordinator: Coordinator,

@@ -3,7 +3,7 @@ import { silentLogger, type RpcChannel } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { TestNet, VirtualTime } from "@rhea/testkit";
 import { DEFAULT_SETTINGS } from "../cluster/index.js";
-import { MemberBook } from "../members/index.js";
+import { MemberRegistry } from "../members/index.js";
 import { MemoryMetadata, Records, type MetadataEntry } from "../metadata/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { createPd } from "./pd.js";
@@ -24,7 +24,7 @@ async function startLeader() {
   const pd = createPd({
     clusterId: 1,
     self: () => SELF,
-    book: new MemberBook(silentLogger),
+    registry: new MemberRegistry(silentLogger),
     settings: DEFAULT_SETTINGS,
     metadata,
     clock: time.clock,
@@ -55,7 +55,7 @@ describe("a PD leader", () => {
     ["a store's namesake", "DISK_LOST", (to) => to.unary(PdMethods.PutStore, { header, store: store(2) }, LIMIT)],
   ];
   for (const [whom, code, ask] of refusals) {
-    it(`condemns ${whom} only when it is sure that it still leads`, async () => {
+    it(`rejects ${whom} only when it is sure that it still leads`, async () => {
       const { pd, time, metadata, join } = await startLeader();
       await time.finish(join());
       const net = new TestNet(time, 0);

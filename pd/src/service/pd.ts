@@ -1,4 +1,7 @@
-/** One PD member: follows the leadership of its metadata region, and serves the API while it leads. */
+/**
+ * One PD member: registers the RPC handlers, and runs the coordinators while it leads PD's raft group. It serves its own (host) cluster, and guest
+ * clusters that share this PD.
+ */
 import { RheaError, type Environment, type RpcServer, type TimerHandle } from "@rhea/common";
 import {
   PdMethods,
@@ -8,12 +11,12 @@ import {
   type PdLoss,
 } from "@rhea/proto";
 import { settingsToProto, type ClusterSettings } from "../cluster/index.js";
-import { hasNews, type MemberBook, type ProvenMember } from "../members/index.js";
+import { isOutdated, type MemberRegistry, type MemberWithUuid } from "../members/index.js";
 import { Records, type MetadataStore, type PersistedState } from "../metadata/index.js";
 import type { HeartbeatHandler } from "../pipeline/index.js";
 import type { Plugins } from "../plugins/index.js";
 import { serveTimestamps } from "../timestamps/index.js";
-import { beginAnew } from "./reinitialize.js";
+import { reinitializeStore } from "./reinitialize.js";
 import { allocId, bootstrap, putStore, setClusterConfig } from "./cluster-api.js";
 import { guardCluster, requireCluster, type Addressed } from "./cluster-guard.js";
 import { Coordinator } from "./coordinator.js";
@@ -41,25 +44,25 @@ export interface PdOptions extends Pick<Environment, "clock" | "scheduler" | "lo
   readonly clusterId: number;
   /** Clusters of which the metadata may be a copy: they go over to this one. Default none. */
   readonly copyOf?: readonly number[];
-  /** This member as it is now; asked whenever it is told. */
-  readonly self: () => ProvenMember;
-  readonly book: MemberBook;
-  /** The process's settings; what SetClusterConfig persisted lies over them. */
+  /** This member's current identity and address. */
+  readonly self: () => MemberWithUuid;
+  readonly registry: MemberRegistry;
+  /** The process's settings, which SetClusterConfig overrides. */
   readonly settings: ClusterSettings;
   readonly metadata: MetadataStore;
   /** Default none. */
   readonly plugins?: Plugins | undefined;
-  /** Told the level that SetClusterConfig wrote, "" for the process's own, when it changes. */
+  /** Called when the cluster's log level changes; "" means the process's own. */
   readonly onLogLevel?: (level: string) => void;
-  /** Without any records they count as lost. Default false: then this is a first start. */
+  /** Treat empty metadata as lost instead of as a first start. Default false. */
   readonly beginsWithoutRecords?: boolean;
   /** A cluster that this member bootstraps refuses clients until a restore has finished. Default false. */
   readonly awaitRestore?: boolean | undefined;
-  /** Asks for a round of announcements: this member hears no leader, or the records have it elsewhere. */
+  /** Announces this member's address, because it has no leader or its record is outdated. */
   readonly announce?: () => void;
-  /** Asks a member that is not in the records whether PD is where it is: then this one has to stop. */
-  readonly askElder?: (address: string) => void;
-  /** Told again and again the CAs of all guests that have any, by cluster id. */
+  /** Asks an unknown member whether it belongs to an existing PD, in which case this member must stop. */
+  readonly probeMember?: (address: string) => void;
+  /** Called periodically with the guests' CAs, by cluster id. */
   readonly trustGuests?: (authorities: ReadonlyMap<number, string>) => void;
   /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
   readonly checkAuthorities?: ((pem: string, ofGuests: readonly string[]) => void) | undefined;
@@ -73,7 +76,7 @@ export interface Pd {
   serve(server: RpcServer): void;
   /** Adds a heartbeat handler, before the one named or at the end. Takes effect when this member next begins to lead, and now if it leads. */
   registerHandler(handler: HeartbeatHandler, before?: string): void;
-  /** The leader's engine, or undefined while this member does not lead. */
+  /** The host cluster's coordinator; undefined while this member does not lead. */
   readonly leading: Coordinator | undefined;
   /** The other clusters that it serves; none while it does not lead. */
   readonly guests: readonly Pick<Guest, "clusterId" | "coordinator">[];
@@ -81,7 +84,7 @@ export interface Pd {
   readonly readiness: Readiness;
   /** Resolves when this member is ready for the first time, or rejects when it is closed first. */
   untilReady(): Promise<void>;
-  /** Looks again at leader and configuration: something changed. */
+  /** Rechecks readiness after a change of the leader or configuration. */
   noteChange(): void;
   /** Stops leading and writes what is queued. The metadata store stays open: it is the caller's. */
   close(): Promise<void>;
@@ -89,10 +92,10 @@ export interface Pd {
 
 /** After a failed take-over it is tried again after this long, ms. */
 const RETRY_MS = 100;
-/** How often a member looks at the records that it has applied. */
-const LOOK_MS = 500;
-/** A leader calls members that it does not hear at every so many looks. */
-const LOOKS_PER_CALL = 6;
+/** How often a member polls its applied metadata. */
+const POLL_MS = 500;
+/** A leader announces itself to unreachable members once in this many polls. */
+const POLLS_PER_ANNOUNCEMENT = 6;
 
 /** Makes a PD member and begins to follow its metadata region's leadership. */
 export function createPd(options: PdOptions): Pd {
@@ -106,21 +109,21 @@ class PdMember implements Pd {
   #leading: Coordinator | undefined;
   /** Present with {@link PdMember.#leading}. */
   #guests: Guests | undefined;
-  /** Those of the present reign, from its take-over on. */
+  /** The metadata accessor of the current leadership. */
   #records: Records | undefined;
-  /** Rises with every change of leadership: a take-over that it passes by is dropped. */
-  #reign = 0;
+  /** Incremented on every leadership change, which invalidates a takeover in progress. */
+  #leaderEpoch = 0;
   #retry: TimerHandle | undefined;
-  #look: TimerHandle | undefined;
+  #pollTimer: TimerHandle | undefined;
   #logLevel = "";
-  /** Where a member is that is to be asked at the next look; empty: none. */
-  #elder = "";
-  #looks = 0;
+  /** The address of an unknown member to probe at the next poll; empty if none. */
+  #unknownMember = "";
+  #polls = 0;
   #isClosed = false;
 
   constructor(options: PdOptions) {
     this.#options = options;
-    this.#lookLater();
+    this.#schedulePoll();
     options.metadata.onLeadership((isLeader) => this.#onLeadership(isLeader));
   }
 
@@ -162,9 +165,9 @@ class PdMember implements Pd {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#reign++;
+    this.#leaderEpoch++;
     this.#retry?.cancel();
-    this.#look?.cancel();
+    this.#pollTimer?.cancel();
     const closing = new RheaError("SHUTTING_DOWN", `PD ${this.#options.self().name} is shutting down`);
     for (const { reject } of this.#waiting.splice(0)) reject(closing);
     const [coordinator, guests] = [this.#leading, this.#guests];
@@ -181,63 +184,67 @@ class PdMember implements Pd {
   }
 
   serve(bare: RpcServer): void {
-    const { book, clock, clusterId, awaitRestore } = this.#options;
+    const { registry, clock, clusterId, awaitRestore } = this.#options;
     const served = { hostId: clusterId, guest: (id: number) => this.#guestRecord(id) };
     const server = guardCluster(bare, served);
     const m = PdMethods;
     const leading = (id: number) => this.#requireLeading(id);
     const onThrown = (coordinator: Coordinator, thrown: unknown) => this.#contain(coordinator, thrown);
     server.unary(m.ClusterInfo, (request, { caller }) =>
-      this.#answerAlways(request, (pd) => this.#clusterInfo(pd, caller?.role)),
+      this.#handleAlways(request, (pd) => this.#clusterInfo(pd, caller?.role)),
     );
     server.unary(m.AddGuest, (request, { caller }) => this.#onGuests(request, (all) => all.add(request, caller)));
     server.unary(m.RemoveGuest, (request) => this.#onGuests(request, (all) => all.remove(request)));
     server.unary(m.ListGuests, (request) => this.#onGuests(request));
-    server.unary(m.SetClusterConfig, (request) => this.#answer(request, (pd) => setClusterConfig(pd, request)));
+    server.unary(m.SetClusterConfig, (request) => this.#handle(request, (pd) => setClusterConfig(pd, request)));
     server.unary(m.Bootstrap, (request) =>
-      this.#answer(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
+      this.#handle(request, (pd) => bootstrap(pd, request, clock.wallMs(), pd.clusterId === clusterId && awaitRestore)),
     );
     server.unary(m.SetRestore, (request) =>
-      this.#answer(request, (pd) => pd.restoreGate.change(request, clock.wallMs()).then(() => ({}))),
+      this.#handle(request, (pd) => pd.restoreGate.change(request, clock.wallMs()).then(() => ({}))),
     );
-    server.unary(m.RaiseTimestamps, (request) => this.#answer(request, (pd) => raiseTimestamps(pd, request)));
-    server.unary(m.AllocId, (request) => this.#answer(request, (pd) => allocId(pd, request)));
+    server.unary(m.RaiseTimestamps, (request) => this.#handle(request, (pd) => raiseTimestamps(pd, request)));
+    server.unary(m.AllocId, (request) => this.#handle(request, (pd) => allocId(pd, request)));
     server.unary(m.PutStore, (request) =>
-      this.#withConfirmedRefusal(request, () => this.#answer(request, (pd) => putStore(pd, request))),
+      this.#withConfirmedRefusal(request, () => this.#handle(request, (pd) => putStore(pd, request))),
     );
     bare.stream(m.Heartbeats, (stream) => serveHeartbeats(stream, served, leading, onThrown));
     bare.stream(m.Timestamps, (stream) =>
       serveTimestamps(stream, async (request, isWanted) => {
         await requireCluster(request, stream.caller, served);
-        return this.#answer(request, (pd) => takeTimestamps(pd, request.count, isWanted));
+        return this.#handle(request, (pd) => takeTimestamps(pd, request.count, isWanted));
       }),
     );
-    server.unary(m.GetRegion, (request) => this.#answer(request, (pd) => getRegion(pd, request)));
-    server.unary(m.ScanRegions, (request) => this.#answer(request, (pd) => scanRegions(pd, request)));
-    server.unary(m.PlaceKeyspace, (request) => this.#answer(request, (pd) => placeKeyspace(pd, request)));
-    server.unary(m.GetStores, (request) => this.#answerAlways(request, (pd) => getStores(pd, request)));
-    server.unary(m.DrainStore, (request) => this.#answer(request, (pd) => drainStore(pd, request)));
-    server.unary(m.CancelDrain, (request) => this.#answer(request, (pd) => cancelDrain(pd, request)));
-    server.unary(m.RemoveStore, (request) => this.#answer(request, (pd) => removeStore(pd, request)));
-    server.unary(m.ReportDiskLost, (request) => this.#answer(request, (pd) => reportDiskLost(pd, request)));
-    server.unary(m.BeginAnew, (request) => this.#answer(request, (pd) => beginAnew(pd, request)));
-    server.unary(m.AnnounceStore, (request) => this.#answerAlways(request, (pd) => announceStore(pd, request)));
-    server.unary(m.LocateStores, (request) => this.#answerAlways(request, locateStores));
-    server.unary(m.CommitRecovery, (request) => this.#answerAlways(request, (pd) => commitRecovery(pd, request)));
-    server.unary(m.EvictLeaders, (request) => this.#answer(request, (pd) => evictLeaders(pd, request)));
-    server.unary(m.SetStoreLabels, (request) => this.#answer(request, (pd) => setStoreLabels(pd, request)));
-    server.unary(m.AddOperation, (request) => this.#answer(request, (pd) => addOperation(pd, request)));
-    server.unary(m.ListOperations, (request) => this.#answer(request, (pd) => listOperations(pd, request)));
-    server.unary(m.CancelOperation, (request) => this.#answer(request, (pd) => cancelOperation(pd, request)));
-    server.unary(m.RebuildRecords, (request) => this.#answerAlways(request, (pd) => rebuildRecords(pd, request)));
+    server.unary(m.GetRegion, (request) => this.#handle(request, (pd) => getRegion(pd, request)));
+    server.unary(m.ScanRegions, (request) => this.#handle(request, (pd) => scanRegions(pd, request)));
+    server.unary(m.PlaceKeyspace, (request) => this.#handle(request, (pd) => placeKeyspace(pd, request)));
+    server.unary(m.GetStores, (request) => this.#handleAlways(request, (pd) => getStores(pd, request)));
+    server.unary(m.DrainStore, (request) => this.#handle(request, (pd) => drainStore(pd, request)));
+    server.unary(m.CancelDrain, (request) => this.#handle(request, (pd) => cancelDrain(pd, request)));
+    server.unary(m.RemoveStore, (request) => this.#handle(request, (pd) => removeStore(pd, request)));
+    server.unary(m.ReportDiskLost, (request) => this.#handle(request, (pd) => reportDiskLost(pd, request)));
+    server.unary(m.BeginAnew, (request) => this.#handle(request, (pd) => reinitializeStore(pd, request)));
+    server.unary(m.AnnounceStore, (request) => this.#handleAlways(request, (pd) => announceStore(pd, request)));
+    server.unary(m.LocateStores, (request) => this.#handleAlways(request, locateStores));
+    server.unary(m.CommitRecovery, (request) => this.#handleAlways(request, (pd) => commitRecovery(pd, request)));
+    server.unary(m.EvictLeaders, (request) => this.#handle(request, (pd) => evictLeaders(pd, request)));
+    server.unary(m.SetStoreLabels, (request) => this.#handle(request, (pd) => setStoreLabels(pd, request)));
+    server.unary(m.AddOperation, (request) => this.#handle(request, (pd) => addOperation(pd, request)));
+    server.unary(m.ListOperations, (request) => this.#handle(request, (pd) => listOperations(pd, request)));
+    server.unary(m.CancelOperation, (request) => this.#handle(request, (pd) => cancelOperation(pd, request)));
+    server.unary(m.RebuildRecords, (request) => this.#handleAlways(request, (pd) => rebuildRecords(pd, request)));
     server.unary(m.AddMember, (request) =>
-      this.#withConfirmedRefusal(request, () => this.#answerAlways(request, (pd) => addMember(pd, request))),
+      this.#withConfirmedRefusal(request, () => this.#handleAlways(request, (pd) => addMember(pd, request))),
     );
-    server.unary(m.GetMembers, (request) => this.#answerAlways(request, (pd) => getMembers(pd)));
-    server.unary(m.RemoveMember, (request) => this.#answerAlways(request, (pd) => removeMember(pd, request)));
-    server.unary(m.TransferPdLeader, (request) => this.#answerAlways(request, (pd) => transferPdLeader(pd, request)));
+    server.unary(m.GetMembers, (request) => this.#handleAlways(request, (pd) => getMembers(pd)));
+    server.unary(m.RemoveMember, (request) => this.#handleAlways(request, (pd) => removeMember(pd, request)));
+    server.unary(m.TransferPdLeader, (request) => this.#handleAlways(request, (pd) => transferPdLeader(pd, request)));
     server.unary(m.AnnounceMember, (request) => {
-      const place = { book, leading: this.#leading, onElder: (address: string) => (this.#elder = address) };
+      const place = {
+        registry,
+        leading: this.#leading,
+        onUnknownMember: (address: string) => (this.#unknownMember = address),
+      };
       return this.#withConfirmedRefusal(request, () => announceMember(place, request));
     });
   }
@@ -251,7 +258,7 @@ class PdMember implements Pd {
 
   /** Answers with the guests, after a change of them. */
   #onGuests(request: Addressed, change?: (guests: Guests) => Promise<void>): Promise<GuestsResponseInit> {
-    return this.#answerAlways(request, async () => {
+    return this.#handleAlways(request, async () => {
       const guests = this.#guests;
       if (guests === undefined) throw this.#notLeader();
       if (change !== undefined) await change(guests).then(() => this.#trustGuests());
@@ -271,7 +278,7 @@ class PdMember implements Pd {
     if (guest?.coordinator === coordinator) guest.fail(thrown);
   }
 
-  /** Refusing an identity ends its process. A leader that was deposed unawares does not know who came and went since, so it checks that it still leads. */
+  /** Refusing an identity stops that process, and a deposed leader may have stale records. So leadership is confirmed before refusing. */
   async #withConfirmedRefusal<T>(request: Addressed, admit: () => T | Promise<T>): Promise<T> {
     const { metadata } = this.#options;
     const serving = () => this.#coordinatorOf(request.header?.clusterId ?? 0);
@@ -281,23 +288,23 @@ class PdMember implements Pd {
     } catch (refusal) {
       const { code } = RheaError.from(refusal);
       if (leading === undefined || (code !== "STALE_IDENTITY" && code !== "DISK_LOST")) throw refusal;
-      await this.#answerAlways(request, () => metadata.confirmLeadership());
+      await this.#handleAlways(request, () => metadata.confirmLeadership());
       throw metadata.isLeader && serving() === leading ? refusal : this.#notLeader();
     }
   }
 
-  /** As {@link PdMember.#answerAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
-  #answer<T>(request: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
-    return this.#answerAlways(request, async (coordinator) => {
+  /** As {@link PdMember.#handleAlways}, by a PD that has its records; else PD_RECORDS_LOST. */
+  #handle<T>(request: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+    return this.#handleAlways(request, async (coordinator) => {
       coordinator.loss.requireRecords();
-      const answer = await work(coordinator);
-      coordinator.loss.requireRecords(); // it may have been found out meanwhile: no id may leave then
-      return answer;
+      const response = await work(coordinator);
+      coordinator.loss.requireRecords(); // a loss may have been detected meanwhile, and then no id may be returned
+      return response;
     });
   }
 
-  /** Answers from the leader's engine for the cluster that the guard has checked; losing the metadata region's leadership on the way reads as PD_NOT_LEADER. */
-  async #answerAlways<T>({ header }: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
+  /** Runs a handler on the request's coordinator, even if the metadata is lost. Losing leadership meanwhile gives PD_NOT_LEADER. */
+  async #handleAlways<T>({ header }: Addressed, work: (coordinator: Coordinator) => T | Promise<T>): Promise<T> {
     try {
       return await work(this.#requireLeading(header?.clusterId ?? 0));
     } catch (thrown) {
@@ -350,22 +357,23 @@ class PdMember implements Pd {
   }
 
   #onLeadership(isLeader: boolean): void {
-    // No need to wait: raft puts what is under way before the first entry of a later term, or drops it.
-    void this.#endReign();
-    if (isLeader && !this.#isClosed) void this.#takeOver(this.#reign);
+    // No need to wait: raft puts what is in progress before the first entry of a later term, or drops it.
+    void this.#stepDown();
+    if (isLeader && !this.#isClosed) void this.#takeOver(this.#leaderEpoch);
   }
 
-  /** Takes over from the records anew, within one term of raft. */
+  /** Reloads the metadata into a new coordinator, within the same raft term. */
   async #reload(): Promise<void> {
-    const written = this.#endReign();
-    const reign = this.#reign;
+    const written = this.#stepDown();
+    const leaderEpoch = this.#leaderEpoch;
     await written;
-    if (reign === this.#reign && this.#options.metadata.isLeader && !this.#isClosed) await this.#takeOver(reign);
+    if (leaderEpoch === this.#leaderEpoch && this.#options.metadata.isLeader && !this.#isClosed)
+      await this.#takeOver(leaderEpoch);
   }
 
   /** Resolves when the writes that it has begun have ended. */
-  async #endReign(): Promise<void> {
-    this.#reign++;
+  async #stepDown(): Promise<void> {
+    this.#leaderEpoch++;
     this.#retry?.cancel();
     let guestsWritten: Promise<void> | undefined;
     if (this.#leading !== undefined) {
@@ -378,7 +386,7 @@ class PdMember implements Pd {
     await Promise.all([this.#records?.close(), guestsWritten]);
   }
 
-  async #takeOver(reign: number): Promise<void> {
+  async #takeOver(leaderEpoch: number): Promise<void> {
     const { metadata, self, clusterId, copyOf = [], settings, clock, scheduler, logger } = this.#options;
     const records = (this.#records = new Records(metadata));
     try {
@@ -388,7 +396,7 @@ class PdMember implements Pd {
       const loss = this.#lossAtFirst(loaded);
       if (loss !== undefined) await records.saveLoss(loss);
       const persisted = loss === undefined ? loaded : { ...loaded, loss };
-      if (reign !== this.#reign) return;
+      if (leaderEpoch !== this.#leaderEpoch) return;
       const recorded = persisted.bootstrap?.clusterId ?? clusterId;
       if (persisted.bootstrap !== undefined && copyOf.includes(recorded)) {
         await records.saveBootstrap({ ...persisted.bootstrap, clusterId });
@@ -421,10 +429,10 @@ class PdMember implements Pd {
       this.#leading.members.step();
       this.noteChange();
     } catch (thrown) {
-      if (reign !== this.#reign) return;
+      if (leaderEpoch !== this.#leaderEpoch) return;
       const error = RheaError.from(thrown);
       logger.log("warn", "taking over PD leadership failed, retrying", { code: error.code, error: error.message });
-      this.#retry = scheduler.setTimer(RETRY_MS, () => void this.#takeOver(reign));
+      this.#retry = scheduler.setTimer(RETRY_MS, () => void this.#takeOver(leaderEpoch));
     }
   }
 
@@ -439,33 +447,33 @@ class PdMember implements Pd {
     };
   }
 
-  #lookLater(): void {
-    this.#look = this.#options.scheduler.setTimer(LOOK_MS, () => {
-      this.#lookAtRecords().catch((thrown: unknown) => {
+  #schedulePoll(): void {
+    this.#pollTimer = this.#options.scheduler.setTimer(POLL_MS, () => {
+      this.#pollRecords().catch((thrown: unknown) => {
         this.#options.logger.log("warn", "PD's records could not be read", { error: RheaError.from(thrown).message });
       });
-      if (!this.#isClosed) this.#lookLater();
+      if (!this.#isClosed) this.#schedulePoll();
     });
   }
 
   /** What every member takes from the records as applied here: where the others are, the guests' CAs, and the log level. */
-  async #lookAtRecords(): Promise<void> {
-    const { metadata, book, self, onLogLevel, announce, askElder } = this.#options;
+  async #pollRecords(): Promise<void> {
+    const { metadata, registry, self, onLogLevel, announce, probeMember } = this.#options;
     this.noteChange();
-    if (this.#elder !== "") askElder?.(this.#elder);
-    this.#elder = "";
-    // A member that is not heard may have lost its disk and begun anew: it learns by this that PD is here.
+    if (this.#unknownMember !== "") probeMember?.(this.#unknownMember);
+    this.#unknownMember = "";
+    // An unreachable member may have lost its disk and founded a second PD. The announcement tells it that this one exists.
     const isOneUnheard = this.#leading?.members.list().some(({ healthy }) => !healthy) === true;
-    if (metadata.group.leaderId === 0 || (isOneUnheard && this.#looks++ % LOOKS_PER_CALL === 0)) announce?.();
+    if (metadata.group.leaderId === 0 || (isOneUnheard && this.#polls++ % POLLS_PER_ANNOUNCEMENT === 0)) announce?.();
     if (!metadata.group.isLoaded) return;
     const records = new Records(metadata);
     const members = await records.members();
     const { logLevel } = await records.config();
-    book.learn(members);
+    registry.learn(members);
     await this.#trustGuests();
     const own = self();
     const recorded = members.find(({ memberId }) => memberId === own.memberId);
-    const isCurrent = recorded !== undefined && !hasNews(recorded, own);
+    const isCurrent = recorded !== undefined && !isOutdated(recorded, own);
     if (!isCurrent && this.#leading === undefined) announce?.();
     if ((logLevel ?? "") === this.#logLevel) return;
     this.#logLevel = logLevel ?? "";

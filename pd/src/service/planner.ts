@@ -11,7 +11,7 @@ import {
   limitOf,
   planLoadSplit,
   proposeBalance,
-  Rounds,
+  RegionCursors,
   SCHEDULERS,
   type ClusterScheduler,
   type ScheduleContext,
@@ -19,14 +19,14 @@ import {
 
 /** Regions asked about per tick, beside those that report. */
 const PATROL = 1000;
-/** And between ticks, each time that there may be room again. */
+/** Regions checked between ticks, whenever capacity may have become free. */
 const PATROL_BETWEEN = 64;
 /** Balancing waits until this share of regions has reported to a new PD leader, or this long (ms). */
 const WARM_RATIO = 0.9;
 const WARM_AFTER_MS = 60_000;
-/** A scheduler that can wait and proposed nothing is asked again after this long, doubling up to the maximum, ms: it may have looked at every region. */
-const REST_BASE_MS = 1000;
-const REST_MAX_MS = 10_000;
+/** Exponential backoff for a balancing scheduler that proposed nothing, since a run may scan every region. */
+const BACKOFF_BASE_MS = 1000;
+const BACKOFF_MAX_MS = 10_000;
 
 export interface PlannerOptions {
   readonly cluster: Cluster;
@@ -41,13 +41,13 @@ export interface PlannerOptions {
   readonly dispatch: (regionId: number) => void;
 }
 
-/** Decides when to ask. */
+/** Driven by the coordinator's tick and by region heartbeats. */
 export class Planner {
   readonly #options: PlannerOptions;
   readonly #admission = new Admission();
-  readonly #rounds = new Rounds();
+  readonly #cursors = new RegionCursors();
   /** Schedulers that found nothing to do, and when they are asked again. */
-  readonly #resting = new Map<ClusterScheduler, { readonly untilMs: number; readonly restMs: number }>();
+  readonly #backoffs = new Map<ClusterScheduler, { readonly untilMs: number; readonly delayMs: number }>();
   /** Where the patrol goes on. */
   #patrolKey = "";
   #context: ScheduleContext | undefined;
@@ -59,7 +59,7 @@ export class Planner {
   /** The view that decisions see. */
   context(nowMs: number): ScheduleContext {
     if (this.#context?.nowMs !== nowMs)
-      this.#context = contextOf(this.#options.cluster, this.#options.operations, nowMs, this.#rounds);
+      this.#context = contextOf(this.#options.cluster, this.#options.operations, nowMs, this.#cursors);
     return this.#context;
   }
 
@@ -69,7 +69,7 @@ export class Planner {
     const context = this.context(nowMs);
     const proposal = checkRegion(region, context);
     if (proposal !== undefined) return this.#start(proposal, nowMs);
-    return this.#options.plugins.check(region, context, (wished) => this.#start(wished, nowMs));
+    return this.#options.plugins.check(region, context, (proposed) => this.#start(proposed, nowMs));
   }
 
   /** Splits a region that a store finds hot, if that helps and is allowed. */
@@ -82,8 +82,8 @@ export class Planner {
     else if (this.#start(plan, nowMs) !== undefined) this.#options.dispatch(regionId);
   }
 
-  /** An operation has ended or a store has come, so there may be room. It happens with every operation, so it looks at little. */
-  useRoom(nowMs: number): void {
+  /** Uses capacity that an ended operation or a new store has freed. It runs after every operation, so it checks few regions. */
+  useCapacity(nowMs: number): void {
     this.#checkUrgent(nowMs);
     this.#patrol(PATROL_BETWEEN, nowMs);
   }
@@ -101,7 +101,7 @@ export class Planner {
         `urgent/${store.storeId}`,
         cluster.regions.usage(store.storeId).regionIds,
       )) {
-        if (isLost && !context.hasRoom("replace-down-peer")) break;
+        if (isLost && !context.hasCapacity("replace-down-peer")) break;
         const region = cluster.regions.get(regionId);
         const proposal = region && checkRegion(region, context);
         if (proposal === undefined) continue;
@@ -113,7 +113,7 @@ export class Planner {
 
   /** Stores or regions have changed: all schedulers are asked with the next tick. */
   wake(): void {
-    this.#resting.clear();
+    this.#backoffs.clear();
   }
 
   /** Goes on with the round over all regions, then asks the schedulers. */
@@ -127,7 +127,7 @@ export class Planner {
     if (this.#isWarm(nowMs)) this.#askPlugins(nowMs);
   }
 
-  /** Asks the checkers about the next regions in key order, beginning anew at the end. */
+  /** Checks the next regions in key order, wrapping around at the end. */
   #patrol(count: number, nowMs: number): void {
     const regions = this.#options.cluster.regions.scan(this.#patrolKey, "", count);
     for (const region of regions) this.#checkAndDispatch(region, nowMs);
@@ -146,13 +146,13 @@ export class Planner {
   #balance(nowMs: number): void {
     const { cluster, operations } = this.#options;
     for (const scheduler of SCHEDULERS) {
-      const rest = this.#resting.get(scheduler);
-      const room = limitOf(scheduler.kind, cluster.settings) - operations.countOf(scheduler.kind);
-      if (room <= 0 || (rest !== undefined && nowMs < rest.untilMs)) continue;
-      const proposals = proposeBalance(scheduler, this.context(nowMs), room);
+      const backoff = this.#backoffs.get(scheduler);
+      const capacity = limitOf(scheduler.kind, cluster.settings) - operations.countOf(scheduler.kind);
+      if (capacity <= 0 || (backoff !== undefined && nowMs < backoff.untilMs)) continue;
+      const proposals = proposeBalance(scheduler, this.context(nowMs), capacity);
       if (proposals.length === 0 && scheduler.canWait) {
-        const restMs = rest === undefined ? REST_BASE_MS : Math.min(rest.restMs * 2, REST_MAX_MS);
-        this.#resting.set(scheduler, { untilMs: nowMs + restMs, restMs });
+        const delayMs = backoff === undefined ? BACKOFF_BASE_MS : Math.min(backoff.delayMs * 2, BACKOFF_MAX_MS);
+        this.#backoffs.set(scheduler, { untilMs: nowMs + delayMs, delayMs });
       }
       for (const proposal of proposals) {
         const operation = this.#start(proposal, nowMs);
@@ -163,7 +163,7 @@ export class Planner {
 
   #askPlugins(nowMs: number): void {
     const { plugins, dispatch } = this.#options;
-    const started = plugins.schedule(this.context(nowMs), (wished) => this.#start(wished, nowMs));
+    const started = plugins.schedule(this.context(nowMs), (proposed) => this.#start(proposed, nowMs));
     for (const { regionId } of started) dispatch(regionId);
   }
 

@@ -1,12 +1,12 @@
-/** Rebuilding PD's records through the API. */
+/** Handler of the RebuildRecords RPC, which restores PD's lost metadata from the stores' reports. */
 import { RheaError } from "@rhea/common";
 import type { RebuildRecordsRequest, RebuildRecordsResponseInit } from "@rhea/proto";
 import { isIncomplete, surveyToProto, type Survey } from "../rebuild/index.js";
 import type { Coordinator } from "./coordinator.js";
 
 /**
- * Says what the stores know, and makes it PD's records unless only a preview is asked for. Refused by a PD that has its records, so it may be called
- * twice or by two people; whoever names the loss that was mended meanwhile is told so.
+ * Returns the reconstructed state, and persists it unless `preview` is set. A PD that has its metadata refuses, so repeated calls are safe; a request
+ * that names an already repaired loss gets `alreadyDone`.
  */
 export async function rebuildRecords(
   coordinator: Coordinator,
@@ -22,19 +22,19 @@ export async function rebuildRecords(
   const survey = loss.survey();
   if (!request.preview) {
     requireDecided(survey, request.incomplete);
-    requireSpoken(survey, coordinator.membersLevel());
+    requireSupported(survey, coordinator.membersLevel());
     logger.log("warn", "rebuilding PD's records", { origin: request.origin, incomplete: request.incomplete });
     await loss.rebuild(survey);
   }
   return { survey: surveyToProto(survey, state) };
 }
 
-/** The level is the stores' word, also a guest's. Once it is recorded, members below it are refused and stop. */
-function requireSpoken({ featureLevel }: Survey, spoken: number): void {
-  if (featureLevel <= spoken) return;
+/** The level comes from the stores. Once it is recorded, PD members below it are refused and stop. */
+function requireSupported({ featureLevel }: Survey, supported: number): void {
+  if (featureLevel <= supported) return;
   throw new RheaError(
     "OPERATION_REFUSED",
-    `a store says that the cluster is at feature level ${featureLevel}, and a member of PD speaks only ${spoken}: upgrade PD first, or stop that store`,
+    `a store says that the cluster is at feature level ${featureLevel}, and a member of PD speaks only ${supported}: upgrade PD first, or stop that store`,
   );
 }
 

@@ -1,14 +1,14 @@
 /**
- * What a PD leader does about records that are lost or old: notes it durably, hears the stores without serving them, rebuilds when a person asks,
- * and holds scheduling back until every range has been reported, or is as good as lost. Each change of state begins a new coordinator, so nothing of before is left in
- * memory.
+ * Handles lost or rolled-back metadata (records) on PD's leader: persists that state, collects the stores' reports without serving them, and rebuilds
+ * on an administrator's request. Scheduling stays paused until every range has reported or timed out. Each state change starts a new coordinator, so
+ * nothing stale stays in memory.
  */
 import { RheaError, type Logger } from "@rhea/common";
 import type { PdLoss, StoreToPd } from "@rhea/proto";
 import type { Cluster, StoreIdentity } from "../cluster/index.js";
 import type { IdSource, Records } from "../metadata/index.js";
-import { judgeReport, judgeStore, makeSurvey, Testimonies, type Survey } from "../rebuild/index.js";
-import { leftBehind } from "./left-behind.js";
+import { findLossEvidence, classifyStore, makeSurvey, StoreReports, type Survey } from "../rebuild/index.js";
+import { retireStaleStore } from "./stale-store.js";
 
 export interface RecordsLossOptions {
   readonly clusterId: number;
@@ -17,19 +17,19 @@ export interface RecordsLossOptions {
   readonly ids: IdSource;
   /** In force by PD's own records. */
   readonly featureLevel: () => number;
-  /** Has every region have at least so many voters and learners from now on. */
-  readonly keepCopies: (counts: Pick<Survey, "replicas" | "learners">) => Promise<void>;
+  /** Raises the configured numbers of voters and learners to at least these. */
+  readonly raiseReplicaCounts: (counts: Pick<Survey, "replicas" | "learners">) => Promise<void>;
   readonly isBootstrapped: () => boolean;
-  /** The records are those that stores with data gave back. */
+  /** The metadata was rebuilt from the stores. */
   readonly wasRebuilt: boolean;
   readonly persisted: PdLoss | undefined;
   readonly wallMs: () => number;
   readonly logger: Logger;
-  /** The records say something else now: this coordinator must end and another begin. */
+  /** The persisted metadata was replaced, so a new coordinator must load it. */
   readonly onChanged: () => void;
 }
 
-/** Whether a store is silent, and a later one speaks under its name and at its address. */
+/** Whether a newer store is connected under this disconnected store's name and address. */
 function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: Survey["stores"]): boolean {
   const there = stores.filter(
     ({ isHeard, isTaken, store }) => isHeard && isTaken && store.name === name && store.address === address,
@@ -39,11 +39,11 @@ function hasSuccessor({ storeId, name, address }: StoreIdentity, stores: Survey[
 
 /** The state of the loss, if there was one. */
 export class RecordsLoss {
-  readonly testimonies = new Testimonies();
+  readonly storeReports = new StoreReports();
   /** By id: stores that cannot register because they were rejected or are in recovery mode. */
   readonly announced = new Map<number, { readonly store: StoreIdentity; readonly atMs: number }>();
   readonly #options: RecordsLossOptions;
-  readonly #strangers = new Set<string>();
+  readonly #foreignStores = new Set<string>();
   #state: PdLoss | undefined;
   #rebuilding: Promise<void> | undefined;
   #isSaving = false;
@@ -58,14 +58,14 @@ export class RecordsLoss {
     return this.#state;
   }
 
-  /** Nothing is served, given out, scheduled or destroyed until the records are rebuilt. */
+  /** Nothing is served, allocated, scheduled or destroyed until the records are rebuilt. */
   get isOpen(): boolean {
     return this.#state?.rebuiltAt === 0;
   }
 
   /**
-   * Nothing is scheduled or destroyed: the records are lost, or rebuilt and not every range has been reported yet. What stays away for longer than a
-   * store may be silent is taken for lost, as a store is, and keeps repair from the rest no more.
+   * Nothing is scheduled or destroyed while the metadata is lost, or rebuilt with ranges still unreported. After `maxDownTimeMs` those count as lost,
+   * and no longer block the repair of others.
    */
   get holdsScheduling(): boolean {
     if (this.#state?.whole !== false) return false;
@@ -73,7 +73,7 @@ export class RecordsLoss {
     return this.isOpen || wallMs() - this.#state.rebuiltAt <= cluster.settings.maxDownTimeMs;
   }
 
-  /** What is the matter and the way out, in words. */
+  /** The problem and its remedy, for error messages. */
   describe(): string {
     return (
       `PD has lost its records (${this.#state?.evidence ?? ""}): the stores keep serving their data; ` +
@@ -86,29 +86,29 @@ export class RecordsLoss {
     if (this.isOpen) throw new RheaError("PD_RECORDS_LOST", this.describe());
   }
 
-  /** Judges a store that registers. Throws PD_RECORDS_LOST if it shows that records are lost, OPERATION_REFUSED for a store of another cluster. */
+  /** Checks a registering store. Throws PD_RECORDS_LOST if it shows that metadata is lost, OPERATION_REFUSED if it belongs to another cluster. */
   async admit(store: StoreIdentity, hasHistory: boolean): Promise<void> {
     this.requireRecords();
     const { cluster, ids, isBootstrapped, wasRebuilt, logger } = this.#options;
-    const judgement = judgeStore(store, hasHistory, {
+    const classification = classifyStore(store, hasHistory, {
       isBootstrapped: isBootstrapped(),
       wasRebuilt,
       nextId: ids.next,
       knownUuid: cluster.stores.get(store.storeId)?.uuid,
       holders: cluster.stores.all().filter(({ storeId }) => cluster.regions.usage(storeId).regionIds.size > 0).length,
-      strangers: this.#strangers.size - (this.#strangers.has(store.uuid) ? 1 : 0),
+      foreignStores: this.#foreignStores.size - (this.#foreignStores.has(store.uuid) ? 1 : 0),
     });
-    if (judgement.kind === "lost") {
-      await this.declare(judgement.why);
+    if (classification.kind === "lost") {
+      await this.declare(classification.why);
       this.requireRecords();
     }
-    if (judgement.kind !== "stranger") return;
-    if (!this.#strangers.has(store.uuid))
-      logger.log("warn", "a store of another cluster was refused", { storeId: store.storeId, why: judgement.why });
-    this.#strangers.add(store.uuid);
+    if (classification.kind !== "foreign") return;
+    if (!this.#foreignStores.has(store.uuid))
+      logger.log("warn", "a store of another cluster was refused", { storeId: store.storeId, why: classification.why });
+    this.#foreignStores.add(store.uuid);
     throw new RheaError(
       "OPERATION_REFUSED",
-      `${judgement.why}: it belongs to another cluster (check its pd and clusterId), or this PD has an old copy of its records ` +
+      `${classification.why}: it belongs to another cluster (check its pd and clusterId), or this PD has an old copy of its records ` +
         "(delete PD's data, so that it starts with none, and run rheactl pd rebuild)",
     );
   }
@@ -118,7 +118,7 @@ export class RecordsLoss {
     if (this.isOpen) return true;
     const { cluster, ids, wasRebuilt } = this.#options;
     const isKnownStore = (other: number): boolean => wasRebuilt || cluster.stores.get(other) !== undefined;
-    const evidence = judgeReport(storeId, report, ids.next, isKnownStore);
+    const evidence = findLossEvidence(storeId, report, ids.next, isKnownStore);
     if (evidence === undefined) return false;
     this.declare(evidence).catch((thrown: unknown) => {
       const { code, message } = RheaError.from(thrown);
@@ -145,10 +145,10 @@ export class RecordsLoss {
   /** What the stores that are connected say now. */
   survey(): Survey {
     const { cluster, ids } = this.#options;
-    return makeSurvey(this.testimonies.all(), cluster.stores.all(), ids.next);
+    return makeSurvey(this.storeReports.all(), cluster.stores.all(), ids.next);
   }
 
-  /** Writes the survey's records, the end of the loss last: cut short, it is begun again. Calls at the same time share one run. */
+  /** Persists the survey. The loss marker is cleared last, so an interrupted rebuild can be repeated. Concurrent calls share one run. */
   rebuild(survey: Survey): Promise<void> {
     this.#rebuilding ??= this.#rebuild(survey).finally(() => (this.#rebuilding = undefined));
     return this.#rebuilding;
@@ -189,7 +189,7 @@ export class RecordsLoss {
   }
 
   async #rebuild(survey: Survey): Promise<void> {
-    const { clusterId, records, ids, featureLevel, keepCopies, logger, wallMs, onChanged } = this.#options;
+    const { clusterId, records, ids, featureLevel, raiseReplicaCounts, logger, wallMs, onChanged } = this.#options;
     if (this.#state === undefined || !this.isOpen) return;
     const { regions, nextId, hasBegun } = survey;
     const nowMs = Math.floor(wallMs());
@@ -197,11 +197,11 @@ export class RecordsLoss {
     await records.replaceRegions(regions);
     await records.removeOperations();
     const count = await this.#replaceStores(survey);
-    // What somebody wanted once is lost, but not a copy of the data by that.
-    await keepCopies(survey);
+    // The configured replica counts were lost, and the defaults must not remove replicas.
+    await raiseReplicaCounts(survey);
     for (const [storeId, ranges] of survey.pins) await records.savePins(storeId, ranges);
-    // Also without any leader: stores that wait for PD's word may only begin to serve after it. Whoever began a cluster meanwhile began another one,
-    // and that no first region is named tells a cluster that was learned from one that began here.
+    // Also without any region leader, since stores may need PD before they serve. This overwrites a bootstrap made since the loss. A null first region
+    // marks the metadata as rebuilt.
     if (hasBegun) await records.saveBootstrap({ clusterId, firstRegion: null, createdAt: nowMs });
     await records.saveFeatureLevel(Math.max(survey.featureLevel, featureLevel()));
     const state = { ...this.#state, rebuiltAt: nowMs };
@@ -220,7 +220,7 @@ export class RecordsLoss {
       // Else it would keep its successor from their address until it counts as down.
       if (hasSuccessor(store, stores)) {
         const held = regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === store.storeId));
-        cluster.stores.setIntent(store.storeId, leftBehind(held.length));
+        cluster.stores.setIntent(store.storeId, retireStaleStore(held.length));
       }
       const record = cluster.stores.get(store.storeId);
       if (record !== undefined) await records.saveStore(record);

@@ -7,10 +7,10 @@ import {
   type LocateStoresResponseInit,
   type RecoveryAckInit,
 } from "@rhea/proto";
-import { identityFromProto, pinsFromProto, storeForAll, type StoreIdentity } from "../cluster/index.js";
+import { identityFromProto, pinsFromProto, storeToPublicProto, type StoreIdentity } from "../cluster/index.js";
 import { ID_MARGIN, type Survey } from "../rebuild/index.js";
 import type { Coordinator } from "./coordinator.js";
-import { takeBack } from "./left-behind.js";
+import { undoRetirement } from "./stale-store.js";
 import { RECONNECT_MS } from "./region-health.js";
 
 /** Notes the address of a store that cannot register, in memory only. */
@@ -32,14 +32,14 @@ export function locateStores(coordinator: Coordinator): LocateStoresResponseInit
   const announced = [...loss.announced.values()].filter(({ atMs }) => coordinator.nowMs() - atMs <= RECONNECT_MS);
   const connected = [
     ...announced.map(({ store }) => store),
-    ...loss.testimonies.stores(),
+    ...loss.storeReports.stores(),
     ...cluster.stores.all().filter(({ isConnected }) => isConnected),
   ];
   const latest = new Map([...cluster.stores.all(), ...connected].map((store) => [store.storeId, store]));
   const stateOf = ({ storeId }: StoreIdentity): StoreState =>
     cluster.stores.get(storeId)?.lifecycle === "tombstone" ? StoreState.STORE_TOMBSTONE : StoreState.STORE_UP;
   return {
-    stores: [...latest.values()].map((store) => storeForAll(store, stateOf(store))),
+    stores: [...latest.values()].map((store) => storeToPublicProto(store, stateOf(store))),
     connected: connected.map(({ storeId }) => storeId),
     recordsLost: loss.isOpen,
     membersLevel: coordinator.membersLevel(),
@@ -69,7 +69,7 @@ export async function commitRecovery(
     stores.putIdentity(store, coordinator.nowMs());
     stores.forgetLogFrame(store.storeId);
     await coordinator.storeManager.changeStore(store.storeId, (known) => ({
-      ...takeBack(known),
+      ...undoRetirement(known),
       diskLost: false,
       diskLostReason: "",
     }));

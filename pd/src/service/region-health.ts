@@ -1,4 +1,4 @@
-/** How a region is doing, for those who must not make it worse. Pure. */
+/** Computes a region's health for ScanRegions, which the operator checks before it disrupts a store. Pure. */
 import type { FollowerReads, FollowerReadsInit, RegionHealthInit, StoreStats } from "@rhea/proto";
 import {
   isolationProblem,
@@ -11,7 +11,7 @@ import {
   type RegionView,
 } from "../cluster/index.js";
 
-/** A store without a stream still counts as there for this long after its last word, ms: it may just be reconnecting. */
+/** A disconnected store counts as up for this long after its last heartbeat, since it may be reconnecting. */
 export const RECONNECT_MS = 3000;
 /** What `reported_ms_ago` says when no leader has reported to this PD leader. */
 const NEVER_MS = 2 ** 32;

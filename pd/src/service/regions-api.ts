@@ -1,4 +1,4 @@
-/** Routes through the API. */
+/** Handlers of the GetRegion, ScanRegions and PlaceKeyspace RPCs. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type {
   GetRegionRequest,
@@ -27,14 +27,14 @@ export function getRegion(coordinator: Coordinator, request: GetRegionRequest): 
   const { regionId } = request;
   const region = regionId === 0 ? regions.find(key) : regions.get(regionId);
   if (region === undefined) {
-    // Some region holds every key, and will be reported; who names one that is not there would wait for nothing.
+    // Every key has a region, so that error is retryable. An unknown id is not.
     if (regionId !== 0) throw unknownRegion(regionId, coordinator.cluster);
     const what = `the region of key ${JSON.stringify(key)}`;
     throw new RheaError("REGION_NOT_FOUND", `${what} is not known: no leader has reported it yet`);
   }
   const more = Math.min(request.prefetch, MAX_PREFETCH);
   const following = more === 0 || region.endKey === "" ? [] : regions.scan(region.endKey, "", more);
-  return answer([region, ...following], coordinator);
+  return routesResponse([region, ...following], coordinator);
 }
 
 /** Lists regions in key order. */
@@ -44,7 +44,7 @@ export function scanRegions(coordinator: Coordinator, request: ScanRegionsReques
   const regions = coordinator.cluster.regions.scan(toLatin1(request.startKey), toLatin1(request.endKey), limit);
   const nowMs = coordinator.nowMs();
   const health = request.withHealth ? regions.map((region) => regionHealth(region, coordinator.cluster, nowMs)) : [];
-  return { ...answer(regions, coordinator), health };
+  return { ...routesResponse(regions, coordinator), health };
 }
 
 /** Has a keyspace's range split off, and names its region once there is one. */
@@ -61,14 +61,14 @@ export function requireBootstrapped({ isBootstrapped, clusterId }: Coordinator):
     throw new RheaError("NOT_BOOTSTRAPPED", `cluster ${clusterId} has no region yet: its first store creates one`);
 }
 
-function answer(
+function routesResponse(
   regions: readonly RegionView[],
   coordinator: Coordinator,
 ): { routes: RegionRouteInit[]; stores: StoreInit[] } {
   const storeIds = new Set(regions.flatMap((region) => region.peers.map((peer) => peer.storeId)));
   const stores = [...storeIds].flatMap((storeId) => {
     const store = coordinator.cluster.stores.get(storeId);
-    return store === undefined ? [] : [coordinator.storeManager.shownStore(store)];
+    return store === undefined ? [] : [coordinator.storeManager.publicStore(store)];
   });
   const routes = regions.map((region) => ({
     region: regionToProto(region),

@@ -1,4 +1,4 @@
-/** A store whose disk is an older image sets its data aside and begins anew, empty, where nothing depends on them. */
+/** The BeginAnew RPC: a store whose disk was rolled back asks to reinitialize, empty and under a new id. PD allows it once no region needs its data. */
 import { RheaError } from "@rhea/common";
 import type { BeginAnewRequest, BeginAnewResponseInit } from "@rhea/proto";
 import {
@@ -10,16 +10,19 @@ import {
   type StoreView,
 } from "../cluster/index.js";
 import { isLivePeer, proveRemoval } from "../operations/index.js";
-import { emptinessDoubt } from "../schedule/index.js";
-import { DRAIN_ORIGIN, leftBehind } from "./left-behind.js";
+import { unknownPeerRisk } from "../schedule/index.js";
+import { DRAIN_ORIGIN, retireStaleStore } from "./stale-store.js";
 import type { Coordinator } from "./coordinator.js";
 import { RECONNECT_MS } from "./region-health.js";
 
 /**
- * Answers a process that was refused as an older image. Where it may begin anew, its store counts as lost from now on: other stores replace its
- * peers, and it becomes a tombstone when it has none. Throws OPERATION_REFUSED where a person or the operator decides instead.
+ * If the store may reinitialize, its old id is marked lost: its peers are replaced, and it then becomes a tombstone. Otherwise `waitsFor` says why not
+ * yet. Throws OPERATION_REFUSED if an administrator or the operator must decide.
  */
-export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRequest): Promise<BeginAnewResponseInit> {
+export async function reinitializeStore(
+  coordinator: Coordinator,
+  { store }: BeginAnewRequest,
+): Promise<BeginAnewResponseInit> {
   if (store === null) throw new RheaError("INVALID_ARGUMENT", "BeginAnew: store is missing");
   const identity = identityFromProto(store);
   const { storeId, name } = identity;
@@ -27,17 +30,17 @@ export async function beginAnew(coordinator: Coordinator, { store }: BeginAnewRe
   let waitsFor: string | undefined;
   await coordinator.storeManager.changeStore(storeId, (known) => {
     requireOwnDecision(identity, known, sessions.get(storeId)?.bootNonce);
-    waitsFor = whoNeeds(known, cluster, coordinator.nowMs());
+    waitsFor = whyNeeded(known, cluster, coordinator.nowMs());
     // While its data is needed, the store stays up for `rheactl recover`, unless its replacement has begun.
     if (cluster.settings.repair === "operator" && (waitsFor === "" || known.lifecycle === "draining"))
       throw refusal(storeId, "the operator replaces stores in this cluster");
     const wasTold = known.diskLost && known.drainOrigin === DRAIN_ORIGIN;
     if (waitsFor !== "" || wasTold) return undefined;
     coordinator.logger.log("warn", "store with a stale disk starts over under a new id", { storeId, name });
-    return leftBehind(cluster.regions.usage(storeId).regionIds.size);
+    return retireStaleStore(cluster.regions.usage(storeId).regionIds.size);
   });
   if (waitsFor === undefined) throw refusal(storeId, "PD does not know it");
-  // Also while it waits: the stores that it waits for may be waiting for its word.
+  // Broadcast even while it waits: other stores may be waiting for it in their own stale-disk check.
   coordinator.storeManager.broadcastStore(storeId, { diskLost: true });
   coordinator.requestPlanning();
   return { waitsFor };
@@ -47,7 +50,7 @@ function refusal(storeId: number, why: string): RheaError {
   return new RheaError("OPERATION_REFUSED", `store ${storeId} cannot start over by itself: ${why}`);
 }
 
-/** Throws where the store is not to be replaced by its own process: it is gone for good, or its newest disk runs. */
+/** Throws if the store is a tombstone, or another process is running on its current disk. */
 function requireOwnDecision(identity: StoreIdentity, known: StoreView, connected: string | undefined): void {
   const { storeId, name, uuid, bootNonce } = identity;
   if (known.uuid !== uuid || known.name !== name) throw refusal(storeId, "its identity is not the registered one");
@@ -57,12 +60,12 @@ function requireOwnDecision(identity: StoreIdentity, known: StoreView, connected
 }
 
 /** Why the data of a store may still be needed; empty if every region has a leader and a live majority without it, and no range is missing. */
-function whoNeeds({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
-  // Its newest disk may be there and only be on its way back to PD. Should it take longer, it is taken back.
+function whyNeeded({ storeId, lastHeartbeatMs }: StoreView, view: ClusterView, nowMs: number): string {
+  // A process with the current disk may be reconnecting. If it arrives later, the decision is reverted.
   if (nowMs - lastHeartbeatMs < RECONNECT_MS) return `PD heard from store ${storeId} a moment ago`;
   const never = { mayGainPeer: false, hasBegun: true, hasWaited: false, isForced: false };
-  const doubt = emptinessDoubt(storeId, view, never);
-  if (doubt !== "") return doubt;
+  const blocker = unknownPeerRisk(storeId, view, never);
+  if (blocker !== "") return blocker;
   for (const regionId of view.regions.usage(storeId).regionIds) {
     const region = view.regions.get(regionId);
     const own = region && peerOnStore(region, storeId);

@@ -1,4 +1,4 @@
-/** The open heartbeat streams, one per store, each with an outbox that is sent once per turn. */
+/** PD's open heartbeat streams, one per store. Outgoing messages are batched, and sent once per event-loop iteration. */
 import type { Scheduler } from "@rhea/common";
 import type {
   ClusterConfigInit,
@@ -19,7 +19,7 @@ export interface SessionStream {
   close(): void;
 }
 
-/** Who takes in a stream's messages once its store is admitted. */
+/** Receives a stream's messages once its store is accepted. */
 export interface Listener {
   onMessage(message: StoreToPd): void;
   onClose(): void;
@@ -71,7 +71,7 @@ export class SessionTable {
     return this.#sessions.get(storeId);
   }
 
-  /** Opens a session. An older one of the same store is closed, with `error` as its last word if given. */
+  /** Opens a session. An older one of the same store is closed, after sending it `error` if given. */
   open(session: Session, error: ErrorInit | undefined): void {
     const older = this.#sessions.get(session.storeId);
     if (older !== undefined) this.#end(older, error);
@@ -113,7 +113,7 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.sendMembers(storeId, members);
   }
 
-  /** Tells every store of a change in the address book. */
+  /** Sends changed store records to every store. */
   broadcastStores(stores: readonly StoreInit[]): void {
     for (const storeId of this.#sessions.keys()) this.sendStores(storeId, stores);
   }
@@ -122,12 +122,12 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.sendConfig(storeId, config);
   }
 
-  /** Tells every store the feature level that is in force now; every message says it. */
+  /** Tells every store the feature level; every message says it. */
   broadcastFeatureLevel(): void {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Has every store remember how far timestamps may have come; every message says it. */
+  /** Sends every store the upper bound of issued timestamps, so that it survives a loss of PD's metadata. Every message carries it. */
   broadcastTimestampsEnd(endMs: number): void {
     this.#timestampsEndMs = Math.max(this.#timestampsEndMs, endMs);
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
@@ -140,7 +140,7 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Sends what is queued. Runs by itself at the end of the turn in which something was queued. */
+  /** Sends the queued messages. It is scheduled whenever something is queued. */
   flush(): void {
     for (const session of this.#dirty) {
       const { outbox } = session;

@@ -1,6 +1,6 @@
 /**
- * Changes of one store's record one after the other: each sees what the one before left, in memory and on disk. Without it a write that
- * began earlier could bring back on disk what a later one changed, and a drain could be cancelled and finished at once.
+ * Serializes the changes of each store's record. Otherwise an earlier write could overwrite a later one on disk, and a drain could be both cancelled
+ * and finished.
  */
 
 const ignore = (): void => undefined;
@@ -14,7 +14,7 @@ export class StoreChanges {
     const before = this.#tails.get(storeId);
     const result = before === undefined ? work() : before.then(work);
     const tail: Promise<void> = result
-      .then(ignore, ignore) // who asked hears of a failure; who waits in line does not
+      .then(ignore, ignore) // a failure goes to its caller, not to the queued changes
       .then(() => {
         if (this.#tails.get(storeId) === tail) this.#tails.delete(storeId);
       });

@@ -3,7 +3,7 @@ import { RheaError, type Logger } from "@rhea/common";
 import type { StoreInit } from "@rhea/proto";
 import {
   stateForWire,
-  storeForAll,
+  storeToPublicProto,
   storeToProto,
   type Cluster,
   type StoreIdentity,
@@ -12,9 +12,9 @@ import {
 } from "../cluster/index.js";
 import type { IdSource, WriteBehind, Records } from "../metadata/index.js";
 import type { OperationTable } from "../operations/index.js";
-import { emptinessDoubt, voteDoubt } from "../schedule/index.js";
+import { unknownPeerRisk, neededVoteRisk } from "../schedule/index.js";
 import { requireAdmissible, requireLevel } from "./identity-rules.js";
-import { takeBack } from "./left-behind.js";
+import { undoRetirement } from "./stale-store.js";
 import type { RecordsLoss } from "./records-loss.js";
 import type { SessionTable } from "./sessions.js";
 import { StoreChanges } from "./store-changes.js";
@@ -63,12 +63,12 @@ export class StoreManager {
     requireAdmissible(identity, this.#pd.cluster, nowMs, logEnd);
     requireLevel(identity, this.#pd.requiredLevel());
     const known = stores.get(identity.storeId);
-    if (known === undefined && !this.#pd.ids.wasGivenOut(identity.storeId)) {
+    if (known === undefined && !this.#pd.ids.wasAllocated(identity.storeId)) {
       throw new RheaError("INVALID_ARGUMENT", `store id ${identity.storeId} was never allocated: get one from AllocId`);
     }
     const isNewStart = known !== undefined && identity.bootNonce !== known.bootNonce;
     if (known?.diskLost === true) {
-      const change = takeBack(known) ?? (isNewStart ? { diskLost: false, diskLostReason: "" } : undefined);
+      const change = undoRetirement(known) ?? (isNewStart ? { diskLost: false, diskLostReason: "" } : undefined);
       if (change !== undefined) {
         this.#pd.logger.log("warn", "store reported as lost came back with its identity", { storeId: known.storeId });
         stores.setIntent(known.storeId, change);
@@ -126,31 +126,31 @@ export class StoreManager {
    * Why the store may still have a peer that PD does not know of; empty if it cannot. `isForced` trusts the persisted record of a region that
    * has not reported for `maxDownTimeMs`, and treats a disconnected store as dead at once.
    */
-  doubtOfEmptiness(storeId: number, isForced = false): string {
+  removalBlocker(storeId: number, isForced = false): string {
     const nowMs = this.#pd.nowMs();
     const mayGainPeer = this.#pd.operations.mayGainPeer(storeId, nowMs);
     const hasWaited = nowMs - this.#pd.leadingSinceMs > this.#pd.cluster.settings.maxDownTimeMs;
     const store = this.#pd.cluster.stores.get(storeId);
     return (
-      emptinessDoubt(storeId, this.#pd.cluster, {
+      unknownPeerRisk(storeId, this.#pd.cluster, {
         mayGainPeer,
         hasBegun: this.#pd.isBootstrapped,
         hasWaited,
         isForced,
-      }) || (store === undefined ? "" : voteDoubt(store, this.#pd.cluster, { isForced, nowMs }))
+      }) || (store === undefined ? "" : neededVoteRisk(store, this.#pd.cluster, { isForced, nowMs }))
     );
   }
 
   /** All stores except tombstones, as sent to other stores. */
-  addressBook(): readonly StoreInit[] {
+  storeList(): readonly StoreInit[] {
     return this.#pd.cluster.stores
       .all()
       .flatMap((store) => (store.lifecycle === "tombstone" ? [] : [this.#toProto(store)]));
   }
 
   /** A store as clients see it, without its uuid and boot nonce. */
-  shownStore(store: StoreView): StoreInit {
-    return storeForAll(store, stateForWire(store, this.#pd.nowMs(), this.#pd.cluster.settings));
+  publicStore(store: StoreView): StoreInit {
+    return storeToPublicProto(store, stateForWire(store, this.#pd.nowMs(), this.#pd.cluster.settings));
   }
 
   /** Tells all stores of one store's change. */
@@ -197,6 +197,6 @@ export class StoreManager {
   }
 
   #isDrained(storeId: number): boolean {
-    return this.#pd.cluster.regions.usage(storeId).regionIds.size === 0 && this.doubtOfEmptiness(storeId) === "";
+    return this.#pd.cluster.regions.usage(storeId).regionIds.size === 0 && this.removalBlocker(storeId) === "";
   }
 }

@@ -1,4 +1,4 @@
-/** Stores through the API: list, drain, cancel, remove, lost disk, leader eviction, labels. */
+/** Handlers of the store RPCs: list, drain, cancel a drain, remove, report a lost disk, evict leaders and set labels. */
 import { RheaError } from "@rhea/common";
 import {
   StoreState,
@@ -11,7 +11,7 @@ import {
   type StoreRequest,
   type StoreResponseInit,
 } from "@rhea/proto";
-import { isLiveStore, storeForAll, type StoreView } from "../cluster/index.js";
+import { isLiveStore, storeToPublicProto, type StoreView } from "../cluster/index.js";
 import { drainStatus, heapShortage } from "../schedule/index.js";
 import type { Coordinator } from "./coordinator.js";
 
@@ -27,11 +27,11 @@ function storeInfo(store: StoreView, coordinator: Coordinator): StoreInfoInit {
   const { drainedRatio, blocked } = drainStatus(
     store,
     cluster,
-    () => coordinator.storeManager.doubtOfEmptiness(store.storeId),
+    () => coordinator.storeManager.removalBlocker(store.storeId),
     nowMs,
   );
   return {
-    store: coordinator.storeManager.shownStore(store),
+    store: coordinator.storeManager.publicStore(store),
     stats: store.stats ?? null,
     lastHeartbeatMsAgo: Math.max(0, Math.round(nowMs - store.lastHeartbeatMs)),
     regionCount: usage.regionIds.size,
@@ -63,8 +63,10 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
 /** Lists the stores by id; with lost records those that are connected, so that clients find them. */
 export function getStores(coordinator: Coordinator, request: GetStoresRequest): GetStoresResponseInit {
   if (coordinator.loss.isOpen) {
-    const heard = coordinator.loss.testimonies.stores();
-    return { stores: heard.map((store) => ({ store: storeForAll(store, StoreState.STORE_UP), connected: true })) };
+    const heard = coordinator.loss.storeReports.stores();
+    return {
+      stores: heard.map((store) => ({ store: storeToPublicProto(store, StoreState.STORE_UP), connected: true })),
+    };
   }
   const stores = coordinator.cluster.stores.all();
   const wanted = request.includeTombstones ? stores : stores.filter((store) => store.lifecycle !== "tombstone");
@@ -77,7 +79,7 @@ function requireStore(coordinator: Coordinator, storeId: number): StoreView {
   return store;
 }
 
-/** Tells the other stores and the planner that a store has changed; returns the answer for who changed it. */
+/** Notifies the other stores and the planner of a store's change, and returns the RPC's response. */
 function announce(store: StoreView, coordinator: Coordinator): StoreResponseInit {
   coordinator.storeManager.broadcastStore(store.storeId);
   coordinator.requestPlanning();
@@ -134,8 +136,8 @@ function cancelDrainOperations(coordinator: Coordinator, storeId: number): void 
 }
 
 /**
- * Makes a store without regions a tombstone. One that is not down needs `force`: its process is told to stop. So does any store while regions have no
- * leader for good, see {@link Coordinator.doubtOfEmptiness}.
+ * Makes a store without regions a tombstone. `force` is needed if it is up (its process is then told to stop), or while some regions are permanently
+ * without a leader.
  */
 export async function removeStore(coordinator: Coordinator, request: StoreRequest): Promise<StoreResponseInit> {
   const store = requireStore(coordinator, request.storeId);
@@ -152,10 +154,10 @@ export async function removeStore(coordinator: Coordinator, request: StoreReques
 
 function requireEmpty(storeId: number, isForced: boolean, coordinator: Coordinator): void {
   const left = coordinator.cluster.regions.usage(storeId).regionIds.size;
-  const doubt = coordinator.storeManager.doubtOfEmptiness(storeId, isForced);
-  if (left === 0 && doubt === "") return;
+  const blocker = coordinator.storeManager.removalBlocker(storeId, isForced);
+  if (left === 0 && blocker === "") return;
   const why =
-    left > 0 ? `has peers of ${left} regions: drain it, or replace them, first` : `cannot be removed yet: ${doubt}`;
+    left > 0 ? `has peers of ${left} regions: drain it, or replace them, first` : `cannot be removed yet: ${blocker}`;
   throw new RheaError("OPERATION_REFUSED", `store ${storeId} ${why}`);
 }
 
@@ -176,8 +178,7 @@ export async function reportDiskLost(
 }
 
 /**
- * Lays labels over those that a store registers with: what is set here wins, and stays over its restarts. An empty value takes a label
- * that was set before away again. Labels that are not named stay as they are.
+ * Overrides the labels that a store registers with, also across its restarts. An empty value removes an override. Other labels are unchanged.
  */
 export async function setStoreLabels(
   coordinator: Coordinator,

@@ -1,14 +1,14 @@
-/** Timestamps through the API. */
+/** Handlers of the timestamp oracle's RPCs. */
 import { RheaError } from "@rhea/common";
 import { TIMESTAMP_LIMITS, type RaiseTimestampsRequest, type RaiseTimestampsResponseInit } from "@rhea/proto";
 import type { TimestampRange } from "../timestamps/index.js";
 import type { Coordinator } from "./coordinator.js";
 import { requireBootstrapped } from "./regions-api.js";
 
-/** So long a new leader waits for a first store. Longer than stores take to leave a leader that hangs. */
+/** How long a new leader waits for a first store. Longer than stores take to leave a leader that hangs. */
 const STORE_WAIT_MS = 5_000;
 
-/** An empty PD, or one on an old copy of its records, learns only from a store how far timestamps have come: so one is heard first. */
+/** Waits for a first store: if PD's metadata is lost or stale, only the stores know the upper bound of issued timestamps. */
 export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => boolean): Promise<TimestampRange> {
   requireBootstrapped(pd);
   if (pd.restoreGate.state.restore !== null)
@@ -26,7 +26,7 @@ export async function raiseTimestamps(
   pd: Coordinator,
   { physicalMs }: RaiseTimestampsRequest,
 ): Promise<RaiseTimestampsResponseInit> {
-  // A raise cannot be undone, so it must leave room for later timestamps.
+  // A raise cannot be undone, so it must leave headroom for later timestamps.
   const maxMs = Math.floor(TIMESTAMP_LIMITS.physicalMs / 2);
   if (physicalMs > maxMs)
     throw new RheaError("INVALID_ARGUMENT", `raiseTimestamps: ${physicalMs} given, expected Unix ms up to ${maxMs}`);

@@ -13,7 +13,7 @@ import { OperationTable } from "../operations/index.js";
 import { contextOf, type ScheduleContext } from "../schedule/index.js";
 import { overWire } from "./requests.js";
 
-/** The moment at which samples are judged, ms. */
+/** The current time in all samples, in ms. */
 export const NOW = 1_000_000;
 
 /** Makes a cluster with live, connected stores 1..count of 1 TB each. */
@@ -37,7 +37,7 @@ export function addSampleStore(
 ): void {
   cluster.stores.putIdentity(sampleIdentity(storeId, { bootNonce: "b", labels: options.labels ?? {} }), NOW);
   const stats = { storeId, capacity: 1e12, available: 5e11, ...options.stats };
-  cluster.stores.heard(storeId, overWire(StoreStats, stats), NOW);
+  cluster.stores.recordHeartbeat(storeId, overWire(StoreStats, stats), NOW);
   cluster.stores.setConnected(storeId, true);
 }
 

@@ -23,7 +23,7 @@ import {
   type ClusterSettings,
   type RegionPeer,
 } from "../cluster/index.js";
-import { MemberBook } from "../members/index.js";
+import { MemberRegistry } from "../members/index.js";
 import { MemoryMetadata } from "../metadata/index.js";
 import { bootstrap } from "../service/cluster-api.js";
 import { createPd, type Coordinator, type Pd } from "../service/index.js";
@@ -121,24 +121,24 @@ export class VirtualCluster {
 
   /** Makes a cluster of stores that begins with one region of `size` bytes. No time has passed yet. */
   static async of(count: number, settings: Partial<ClusterSettings> = {}, size = 0) {
-    const world = new VirtualCluster(settings);
-    const first = await world.addStore();
-    await world.bootstrap(first, size);
+    const sim = new VirtualCluster(settings);
+    const first = await sim.addStore();
+    await sim.bootstrap(first, size);
     const stores = [first];
-    while (stores.length < count) stores.push(await world.addStore());
-    return { world, stores };
+    while (stores.length < count) stores.push(await sim.addStore());
+    return { sim, stores };
   }
 
   /** Makes a cluster whose regions of `size` bytes have had a minute to spread over its stores. */
   static async settled(count: number, regions: number, settings: Partial<ClusterSettings> = {}, size = 20 * MIB) {
-    const { world, stores } = await VirtualCluster.of(count, settings);
-    await world.time.advance(5000);
-    await world.presplit(regions, size);
-    await world.time.advance(60_000);
-    return { world, stores };
+    const { sim, stores } = await VirtualCluster.of(count, settings);
+    await sim.time.advance(5000);
+    await sim.presplit(regions, size);
+    await sim.time.advance(60_000);
+    return { sim, stores };
   }
 
-  /** PD's engine. */
+  /** PD's coordinator. */
   get leading(): Coordinator {
     const { leading } = this.pd;
     if (leading === undefined) throw new Error("PD does not lead");
@@ -170,7 +170,7 @@ export class VirtualCluster {
     await this.restartPd();
   }
 
-  /** Connects all stores that are alive anew, as after PD has ended their streams. */
+  /** Connects all stores that are alive again, as after PD has ended their streams. */
   async reconnect(): Promise<void> {
     await this.time.settle();
     for (const store of this.stores.values()) if (store.isAlive) await this.#connect(store);
@@ -272,12 +272,12 @@ export class VirtualCluster {
     return info;
   }
 
-  /** Peers per store, by the truth. */
+  /** Peers per store, in the simulated state. */
   peersOn(storeId: number): number {
     return [...this.regions.values()].filter((region) => region.peers.some((peer) => peer.storeId === storeId)).length;
   }
 
-  /** Leaders per store, by the truth. */
+  /** Leaders per store, in the simulated state. */
   leadersOn(storeId: number): number {
     return [...this.regions.values()].filter((region) => this.#leaderStore(region) === storeId).length;
   }
@@ -322,7 +322,7 @@ export class VirtualCluster {
     return createPd({
       clusterId: 1,
       self: () => SELF,
-      book: new MemberBook(silentLogger),
+      registry: new MemberRegistry(silentLogger),
       settings: this.#settings,
       metadata: new MemoryMetadata(this.metadata),
       clock: this.time.clock,
@@ -340,7 +340,7 @@ export class VirtualCluster {
     } catch (thrown) {
       await this.time.settle();
       if (RheaError.from(thrown).code !== "PD_RECORDS_LOST") throw thrown;
-      store.listener = this.leading.heartbeats.listenTo(identity, store.stream);
+      store.listener = this.leading.heartbeats.collectReports(identity, store.stream);
       const knownStores = [...this.stores.values()].map(wireOf);
       const learners = store.received.findLast((message) => message.learners !== null)?.learners ?? null;
       this.#send(store, { knownStores, learners, featureLevel: 1, hasHistory: store.held.size > 0 });
@@ -429,11 +429,11 @@ export class VirtualCluster {
   #run(store: VirtualStore, region: VirtualRegion, step: OperationStep): void {
     const voters = region.peers.filter((peer) => isVoter(peer) && this.works(region, peer)).length;
     if (voters <= region.peers.filter(isVoter).length / 2) return;
-    const heir = region.peers.find(
+    const successor = region.peers.find(
       (peer) => step.kind === StepKind.TRANSFER_LEADER && peer.peerId === step.peer?.peerId,
     );
-    const isDeaf = heir !== undefined && !this.works(region, heir);
-    const error = isDeaf ? { code: "TRANSFER_FAILED", message: "no answer" } : this.#execute(region, step);
+    const isUnresponsive = successor !== undefined && !this.works(region, successor);
+    const error = isUnresponsive ? { code: "TRANSFER_FAILED", message: "no answer" } : this.#execute(region, step);
     const { operationId, regionId, stepIndex } = step;
     this.#send(store, { stepResults: [{ operationId, regionId, stepIndex, error }] });
   }

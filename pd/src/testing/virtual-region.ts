@@ -1,4 +1,4 @@
-/** A region's truth in the virtual cluster: what its raft group would have agreed on. Refuses what raft would refuse. */
+/** A simulated region for PD's tests: the state that its raft group would have agreed on. It rejects the steps that raft would. */
 import { PeerRole, StepKind, type OperationStep, type RegionStatsInit } from "@rhea/proto";
 import { toLatin1 } from "@rhea/common";
 import { regionToProto, type RegionPeer } from "../cluster/index.js";
@@ -17,7 +17,7 @@ export interface VirtualRegion {
   keys: number;
   /** Peers that have all data. */
   caughtUp: Set<number>;
-  /** The other region of a merge that is under way. */
+  /** The other region of a merge that is in progress. */
   mergingWith?: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * timestamps: numbers that rise over all clients, leaders and restarts (docs/internals/pd.md). Called by the service, on the event loop.
+ * timestamps: the timestamp oracle (TSO), monotonic across clients, leaders and restarts (docs/internals/pd.md). Called by the service.
  * It keeps one record, and does not need to know who leads.
  */
 export { TimestampOracle } from "./oracle.js";

@@ -61,7 +61,7 @@ describe("the oracle of timestamps", () => {
     assert.equal(shared.writes, 2);
   });
 
-  it("confirms the requests of one turn by one round, and gives each its own range", async () => {
+  it("confirms the requests of one event-loop iteration by one round, and gives each its own range", async () => {
     const { time, member } = makeGroup();
     const { oracle } = member();
     const firsts = (await time.finish(Promise.all([3, MOST, 1].map((count) => oracle.take(count))))).map(valueOf);
@@ -103,7 +103,7 @@ describe("the oracle of timestamps", () => {
     assert.deepEqual(both.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
   });
 
-  it("gives nothing from a window whose write has failed, and goes on if it was applied all the same", async () => {
+  it("gives nothing from a window whose write has failed, and goes on if it was applied anyway", async () => {
     const { member } = makeGroup();
     const a = member();
     a.losesAnswer = true;
@@ -149,7 +149,7 @@ describe("the oracle of timestamps", () => {
     for (const count of [0, MOST + 1]) await assert.rejects(oracle.take(count), { code: "INVALID_ARGUMENT" });
   });
 
-  it("is raised for good by what a store remembers, and never lowered", async () => {
+  it("is raised permanently by what a store remembers, and never lowered", async () => {
     const { time, member } = makeGroup();
     const a = member();
     await a.take();

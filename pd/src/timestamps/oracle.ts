@@ -1,16 +1,19 @@
-/** Gives out timestamps from a window that it has recorded, in rounds that each prove that nobody has recorded a later one. */
+/**
+ * The timestamp oracle (TSO). It issues timestamps below a persisted upper bound (the window), and checks for each batch of requests that no other
+ * leader has raised that bound.
+ */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { PdTimestampWindow, TIMESTAMP_LIMITS } from "@rhea/proto";
 import type { MetadataStore } from "../metadata/index.js";
 import { Timeline, type TimestampRange } from "./timeline.js";
 
 const KEY = "timestamps";
-/** Requests without an answer at most. */
+/** Requests without a response at most. */
 const MAX_WAITING = 65_536;
 
 export interface OracleOptions extends Pick<Environment, "clock" | "scheduler"> {
   readonly metadata: Pick<MetadataStore, "confirmLeadership" | "scan" | "compareAndPut">;
-  /** Hears the end of each new window before any timestamp of it is given out. */
+  /** Called with the end of each new window, before any timestamp in it is issued. */
   readonly onWindow: (endMs: number) => void;
 }
 
@@ -23,9 +26,9 @@ interface Request {
 
 const encode = (endMs: number): Uint8Array => PdTimestampWindow.encode({ endMs }).finish();
 
-/** Invariants: the record only rises, by compare-and-put; every timestamp given out lies between two values of it of which this oracle wrote the later. */
+/** Invariants: the record only rises, by compare-and-put; every timestamp allocated lies between two values of it of which this oracle wrote the later. */
 export class TimestampOracle {
-  /** Timestamps given out, and the rounds that confirmed them. */
+  /** Timestamps allocated, and the rounds that confirmed them. */
   readonly counters = { timestamps: 0, rounds: 0 };
   /** When it was made, monotonic ms. */
   readonly sinceMs: number;
@@ -43,7 +46,7 @@ export class TimestampOracle {
   }
 
   /**
-   * Takes `count` consecutive timestamps, above all that any oracle gave out before this call. A request that is no longer wanted when its turn comes
+   * Takes `count` consecutive timestamps, above all that any oracle allocated before this call. A request that is no longer wanted when its turn comes
    * takes none and is CANCELLED. Rejects with INVALID_ARGUMENT, SERVER_BUSY, NOT_LEADER, or what the metadata store throws.
    */
   async take(count: number, isWanted = (): boolean => true): Promise<TimestampRange> {
@@ -58,14 +61,14 @@ export class TimestampOracle {
     });
   }
 
-  /** Makes sure, durably, that no timestamp below `endMs` is given out from now on. For the end of a window that the records may have lost. */
+  /** Makes sure, durably, that no timestamp below `endMs` is allocated from now on. For the end of a window that the records may have lost. */
   async raiseTo(endMs: number): Promise<void> {
     if (endMs > TIMESTAMP_LIMITS.physicalMs) return; // no window of ours
     for (let recorded = await this.#read(); recorded < endMs; recorded = await this.#read())
       if (await this.#replace(recorded, endMs)) return;
   }
 
-  /** Writes nothing and gives out nothing any more. */
+  /** Writes nothing and allocates nothing any more. */
   close(): void {
     this.#isClosed = true;
   }
@@ -101,7 +104,7 @@ export class TimestampOracle {
         reject(new RheaError("CANCELLED", "timestamps: the caller has gone"));
         continue;
       }
-      while (!this.#timeline.hasRoomFor(count)) {
+      while (!this.#timeline.hasCapacityFor(count)) {
         await sleep(scheduler, 1);
         this.#advance();
       }

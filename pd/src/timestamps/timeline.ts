@@ -1,4 +1,4 @@
-/** Which timestamps come next. Pure: the clocks are passed in. */
+/** The timestamp oracle's hybrid clock: physical milliseconds and a logical counter. Pure: the clock readings are passed in. */
 import { TIMESTAMP_LIMITS } from "@rhea/proto";
 
 const PER_MS = 2 ** TIMESTAMP_LIMITS.logicalBits;
@@ -33,7 +33,7 @@ export class Timeline {
     this.skipTo(Math.max(wallMs, this.#timeMs + passedMs * CATCH_UP_RATE));
   }
 
-  /** Nothing below `ms` is given out from now on. */
+  /** Nothing below `ms` is allocated from now on. */
   skipTo(ms: number): void {
     this.#timeMs = Math.max(this.#timeMs, ms);
     if (this.#timeMs < this.#physicalMs + 1) return;
@@ -47,7 +47,7 @@ export class Timeline {
   }
 
   /** Whether time has passed for so many more. */
-  hasRoomFor(count: number): boolean {
+  hasCapacityFor(count: number): boolean {
     return this.lastMsOf(count) <= this.#timeMs + MAX_BORROWED_MS;
   }
 

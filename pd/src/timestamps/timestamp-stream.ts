@@ -3,7 +3,7 @@ import { RheaError, type RpcStream } from "@rhea/common";
 import { TIMESTAMP_LIMITS, type TimestampsRequest, type TimestampsResponseInit } from "@rhea/proto";
 import type { TimestampRange } from "./timeline.js";
 
-/** Some hundred answers. */
+/** A few hundred responses. */
 const MAX_UNREAD_BYTES = 4096;
 
 /** Answers requests in order, and one per round, so that a stream gains nothing on others by sending many. The first error ends the stream. */

@@ -67,7 +67,11 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
       { file: REGISTRATION, find: "if (await hasSeenBeginning(options)) return;", replace: "" },
       { file: REGISTRATION, find: "if (won && !engine.hasHistory())", replace: "if (won)" },
-      { file: RECORDS_LOSS, find: `if (judgement.kind === "lost") {`, replace: "if (judgement === undefined) {" },
+      {
+        file: RECORDS_LOSS,
+        find: `if (classification.kind === "lost") {`,
+        replace: "if (classification === undefined) {",
+      },
       {
         file: RECORDS_LOSS,
         find: "if (evidence === undefined) return false;",

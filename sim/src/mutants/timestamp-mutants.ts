@@ -50,7 +50,7 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "countsPushTime",
     file: ORACLE,
-    find: "!this.#timeline.hasRoomFor(count)",
+    find: "!this.#timeline.hasCapacityFor(count)",
     replace: "false",
     breaks: "a client pushes timestamps into the future",
     test: [ORACLE_TEST, "push time more than"],

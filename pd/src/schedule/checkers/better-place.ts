@@ -1,7 +1,7 @@
 /**
  * Moves a peer to where the region's peers share fewer failure domains (zone, rack, host), and a voter off a store that is kept for a pinned learner.
- * It ends: each move lessens the voters that break the isolation level, else those on such stores, else what voters share, else what all peers share, and leaves the earlier of these alone.
- * No scheduler raises any of them.
+ * It converges: each move reduces, in this order, isolation violations, voters on such stores, domains shared by voters, or domains shared by all
+ * peers, without raising an earlier count. No scheduler raises any of them.
  */
 import {
   describeRegion,
@@ -14,7 +14,7 @@ import {
 } from "../../cluster/index.js";
 import { PRIORITY, type Step } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { addPeerSteps, addVoterSteps, isWell, removePeerStep, usableLearner } from "../move-steps.js";
+import { addPeerSteps, addVoterSteps, isHealthyRegion, removePeerStep, usableLearner } from "../move-steps.js";
 import { chooseStore, neighboursOf, roleOf, sharedByPeer, sharesAnyDomain } from "../placement.js";
 
 interface Place {
@@ -26,8 +26,8 @@ interface Place {
 
 export const betterPlaceChecker: Checker = (region, context) => {
   const { settings, stores, pins } = context.view;
-  if (settings.regionBalanceLimit === 0 || !context.hasRoom("better-place")) return undefined;
-  if ((!sharesAnyDomain(region, context) && pins.storesOf(region).length === 0) || !isWell(region, context))
+  if (settings.regionBalanceLimit === 0 || !context.hasCapacity("better-place")) return undefined;
+  if ((!sharesAnyDomain(region, context) && pins.storesOf(region).length === 0) || !isHealthyRegion(region, context))
     return undefined;
   if (region.peers.some(({ storeId }) => stores.get(storeId)?.lifecycle !== "up")) return undefined;
   for (const { peer, shared } of byShared(region, context)) {
@@ -47,12 +47,12 @@ export const betterPlaceChecker: Checker = (region, context) => {
   return undefined;
 };
 
-/** Parts voters that break the isolation level: it was set later, or labels changed. A hard rule, so it works also while balancing is off. */
+/** Separates voters that violate the isolation level after a change of settings or labels. It runs even while balancing is off. */
 export const isolateChecker: Checker = (region, context) => {
   const { view } = context;
   const level = view.settings.isolationLevel;
-  if (level === "" || !context.hasRoom("isolate")) return undefined;
-  if (!sharesAnyDomain(region, context) || !isWell(region, context)) return undefined;
+  if (level === "" || !context.hasCapacity("isolate")) return undefined;
+  if (!sharesAnyDomain(region, context) || !isHealthyRegion(region, context)) return undefined;
   for (const { peer } of byShared(region, context)) {
     const store = isVoter(peer) ? view.stores.get(peer.storeId) : undefined;
     const other = store && voterBeside(region, store, [], view);

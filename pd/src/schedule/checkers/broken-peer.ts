@@ -1,6 +1,6 @@
 /**
- * Rebuilds a peer in `error` or condemned on a store that lives: removed, and added again as a new peer; elsewhere if it cannot live there, or if new
- * peers failed there of late and there is another place. A learner is only removed: if it is wanted, it is made up.
+ * Rebuilds a failed or corrupt peer on a live store: removes it and adds a new one. The new peer goes elsewhere if the store cannot take it, or if
+ * adding peers failed there recently. A learner is only removed; another checker replaces it if needed.
  */
 import { describeRegion, isLiveStore, isolationRefusal, isVoter } from "../../cluster/index.js";
 import { PRIORITY, proveRemoval } from "../../operations/index.js";
@@ -15,14 +15,14 @@ export const brokenPeerChecker: Checker = (region, context) => {
     const fault = store?.faults.get(region.regionId);
     if (store === undefined || fault?.peerId !== peer.peerId || peer.peerId === region.leaderPeerId) continue;
     if (!isLiveStore(store, nowMs, view.settings)) continue;
-    // Its store lacks the memory. Its data are sound, and each new copy would stop too and be kept on that disk.
+    // The store is out of memory. The data is intact, and each new copy would also stop and be retained on that disk.
     if (fault.code === "SERVER_BUSY" && isVoter(peer)) continue;
     const head = { kind: "rebuild-peer", priority: PRIORITY.urgent } as const;
     const broken = `${describeRegion(region)} has peer ${peer.peerId} broken on live store ${peer.storeId} (${fault.code}: ${fault.message})`;
     const proof = proveRemoval(region, peer.peerId, view, nowMs);
     const isAllowed = !isVoter(peer) || isolationRefusal(region, peer.storeId, [], view) === undefined;
     const canStay = proof.holds && isAllowed && placementRefusal(store, context) === undefined;
-    if (!canStay || !isVoter(peer) || context.misfits(region.regionId, store.storeId) > 0) {
+    if (!canStay || !isVoter(peer) || context.addFailures(region.regionId, store.storeId) > 0) {
       const plan = planReplacement(region, peer, context);
       if (plan.kind === "steps") return { ...head, steps: plan.steps, reason: `${broken}: ${plan.fact}` };
     }

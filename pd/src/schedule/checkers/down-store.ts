@@ -1,4 +1,4 @@
-/** Replaces peers on down stores. Under an operator they are the operator's, but for those on tombstones: it has forgotten such stores. */
+/** Replaces peers on down stores. With `repair: operator` the Kubernetes operator does that, except on tombstones, which it no longer tracks. */
 import { describeRegion, storeHealth, type RegionPeer } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
@@ -7,7 +7,7 @@ import { planReplacement } from "../move-steps.js";
 export const downStoreChecker: Checker = (region, context) => {
   for (const peer of region.peers) {
     const why = lossOf(peer, context);
-    if (why === undefined || !context.hasRoom("replace-down-peer")) continue;
+    if (why === undefined || !context.hasCapacity("replace-down-peer")) continue;
     const plan = planReplacement(region, peer, context);
     if (plan.kind === "none") continue;
     return {

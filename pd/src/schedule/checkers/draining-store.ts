@@ -1,4 +1,4 @@
-/** Empties draining stores: the leader leaves first, then the peer is replaced. A drain is an explicit wish, so it also moves peers of a store that fell silent. */
+/** Empties draining stores: transfers the leader, then replaces the peer. A drain is an explicit request, so it continues if the store disconnects. */
 import { describeRegion } from "../../cluster/index.js";
 import { leaderCandidates, PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";
@@ -12,10 +12,10 @@ export const drainingStoreChecker: Checker = (region, context) => {
     const head = { priority: PRIORITY.normal } as const;
     const left = view.regions.usage(store.storeId).regionIds.size;
     const drain = `store ${store.storeId} is draining, ${left} of ${Math.max(store.drainTotal, left)} regions left`;
-    const heir = peer.peerId === region.leaderPeerId ? leaderCandidates(region, view, nowMs)[0] : undefined;
-    if (heir !== undefined && !context.isHeldBack(region.regionId, "drain-leader")) {
-      const steps = [{ kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId }] as const;
-      const reason = `${drain}: ${describeRegion(region)} is led there, store ${heir.storeId} takes over`;
+    const successor = peer.peerId === region.leaderPeerId ? leaderCandidates(region, view, nowMs)[0] : undefined;
+    if (successor !== undefined && !context.isInBackoff(region.regionId, "drain-leader")) {
+      const steps = [{ kind: "transferLeader", storeId: successor.storeId, peerId: successor.peerId }] as const;
+      const reason = `${drain}: ${describeRegion(region)} is led there, store ${successor.storeId} takes over`;
       return { ...head, kind: "drain-leader", steps, reason };
     }
     const plan = planReplacement(region, peer, context);

@@ -11,7 +11,7 @@ import {
 } from "../../cluster/index.js";
 import { isLivePeer, PRIORITY, proveRemoval } from "../../operations/index.js";
 import type { Checker, ScheduleContext } from "../context.js";
-import { isHopeless, isKeptForIsolation, removePeerStep } from "../move-steps.js";
+import { isStuckLearner, isKeptForIsolation, removePeerStep } from "../move-steps.js";
 import { sharedDomains, storeScore } from "../placement.js";
 
 /** Up to this usefulness a voter is lost, broken or about to leave. */
@@ -38,11 +38,11 @@ export const extraPeerChecker: Checker = (region, context) => {
   };
 };
 
-/** A learner that gets nowhere, else the least useful of too many. A pinned one is never too many. */
+/** A stuck learner, or else the least useful surplus one. A manually added (pinned) learner is never surplus. */
 function chooseLearner(region: RegionView, isOneShort: boolean, context: ScheduleContext): RegionPeer | undefined {
   const learners = learnersOf(region);
-  const hopeless = learners.find((peer) => isHopeless(region, peer, context));
-  if (hopeless !== undefined || spareLearners(region, context.view) <= 0) return hopeless;
+  const stuck = learners.find((peer) => isStuckLearner(region, peer, context));
+  if (stuck !== undefined || spareLearners(region, context.view) <= 0) return stuck;
   const rank = (peer: RegionPeer) => usefulness(region, peer, region.peers, context);
   return learners
     .filter(
@@ -60,7 +60,7 @@ function isUnheard({ storeId }: RegionPeer, { view, nowMs }: ScheduleContext): b
 /** Whether a learner may take the place of a voter that is lost or leaves: whoever put it there was interrupted, and its store may be away for a moment. */
 function mayComeToVote(region: RegionView, peer: RegionPeer, context: ScheduleContext): boolean {
   const store = context.view.stores.get(peer.storeId);
-  if (store?.lifecycle !== "up" || isHopeless(region, peer, context)) return false;
+  if (store?.lifecycle !== "up" || isStuckLearner(region, peer, context)) return false;
   return storeHealth(store, context.nowMs, context.view.settings) !== "down";
 }
 

@@ -1,4 +1,4 @@
-/** Adds the learners that are missing: pinned ones on their stores, others up to the setting. Voters come first: nothing is added while one is missing. */
+/** Adds missing learners (read replicas): manually pinned ones on their stores, others up to the setting. It waits while a voter is missing. */
 import {
   describeRegion,
   learnersOf,
@@ -39,9 +39,9 @@ function nextLearner(
       return { storeId, peerId: 0, why: `lacks its pinned learner on store ${storeId}` };
   }
   const learners = learnersOf(region);
-  // Only a second failure gives it up, and none is counted unless an operation waits for it.
+  // A learner is removed only after its second failure, and failures count only while an operation waits for it.
   const stuck = learners.find(
-    ({ peerId, storeId }) => context.misfits(region.regionId, storeId) > 0 && !hasCaughtUp(region, peerId),
+    ({ peerId, storeId }) => context.addFailures(region.regionId, storeId) > 0 && !hasCaughtUp(region, peerId),
   );
   if (stuck !== undefined) return { ...stuck, why: `waits once more for learner ${stuck.peerId} to catch up` };
   if (spareLearners(region, view) >= 0) return undefined;

@@ -2,7 +2,7 @@
 import { describeRegion, isolationRefusal, learnersOf, spareLearners, votersOf } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { Checker } from "../context.js";
-import { addVoterSteps, isHopeless, removePeerStep, usableLearner } from "../move-steps.js";
+import { addVoterSteps, isStuckLearner, removePeerStep, usableLearner } from "../move-steps.js";
 import { chooseStore } from "../placement.js";
 
 export const makeUpChecker: Checker = (region, context) => {
@@ -16,12 +16,12 @@ export const makeUpChecker: Checker = (region, context) => {
     const reason = `${missing}: learner ${learner.peerId} on store ${learner.storeId} is promoted`;
     return { ...head, steps: addVoterSteps(learner.storeId, learner.peerId), reason };
   }
-  const hopeless = region.peers.find((peer) => isHopeless(region, peer, context));
-  if (hopeless !== undefined) {
-    const reason = `${missing}: learner ${hopeless.peerId} on store ${hopeless.storeId} is removed after repeated failed promotions`;
-    return { ...head, steps: [removePeerStep(hopeless)], reason };
+  const stuck = region.peers.find((peer) => isStuckLearner(region, peer, context));
+  if (stuck !== undefined) {
+    const reason = `${missing}: learner ${stuck.peerId} on store ${stuck.storeId} is removed after repeated failed promotions`;
+    return { ...head, steps: [removePeerStep(stuck)], reason };
   }
-  // A learner that was on its way to a vote may be back in a moment; a read replica is not waited for.
+  // A learner that awaits promotion may reconnect soon; a read replica is not waited for.
   const mayVote = learnersOf(region).filter(
     ({ storeId }) => isolationRefusal(region, storeId, [], context.view) === undefined,
   );

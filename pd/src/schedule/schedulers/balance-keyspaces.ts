@@ -1,7 +1,7 @@
 /**
- * Evens out keyspaces by index memory and load, and then by count.
- * They are counted by themselves: each comes with an empty gap, so stores that are even in regions may be far from even in keyspaces.
- * The other two balancers leave alone what is counted here, and every move lessens the sum of the squared counts: it ends.
+ * Balances keyspaces (virtual etcd clusters, one region each) by index memory and load, and then by count. They are counted separately because each
+ * comes with an empty neighbouring region, so even region counts do not mean even keyspace counts. The general balancers skip what is counted here. It
+ * converges, because every move reduces the sum of the squared counts.
  */
 import { ALL_KEYSPACES } from "@rhea/proto";
 import { describeRegion, isLiveStore, keyspaceOf, type RegionView, type StoreView } from "../../cluster/index.js";
@@ -14,9 +14,9 @@ import {
   mayGoTo,
   movablePeer,
   movePeerSteps,
-  roomyStores,
+  storesWithSpace,
   scattering,
-} from "../free-moves.js";
+} from "../balance-filters.js";
 import { placesAfter } from "../places-after.js";
 import { StoreLoads } from "../store-loads.js";
 import { evenLeaders, MIN_DIFFERENCE } from "./balance-leaders.js";
@@ -40,7 +40,7 @@ export const keyspaceLeadersScheduler: ClusterScheduler = {
   },
 };
 
-interface Look {
+interface RunState {
   readonly context: ScheduleContext;
   readonly loads: StoreLoads;
   /** Peers of small keyspaces by store, once the running operations are done. */
@@ -64,14 +64,14 @@ export const keyspacePeersScheduler: ClusterScheduler = {
       for (const storeId of placesAfter(region, context.stepsLeft(region.regionId)).storeIds) addTo(counts, storeId, 1);
     const isScattering = scattering(context);
     const regions = small.filter((region) => !isScattering(region));
-    const look = { context, loads: new StoreLoads(context), counts, regions, targets: roomyStores(context) };
-    for (let move; (move = proposeOne(look)) !== undefined;) yield move;
+    const run = { context, loads: new StoreLoads(context), counts, regions, targets: storesWithSpace(context) };
+    for (let move; (move = proposeOne(run)) !== undefined;) yield move;
   },
 };
 
 /** From the store with most to the one with fewest that can take one. */
-function proposeOne(look: Look): Move | undefined {
-  const { context, counts, targets } = look;
+function proposeOne(run: RunState): Move | undefined {
+  const { context, counts, targets } = run;
   const { stores, settings } = context.view;
   const countOn = ({ storeId }: StoreView) => counts.get(storeId) ?? 0;
   const sources = stores
@@ -82,13 +82,13 @@ function proposeOne(look: Look): Move | undefined {
     for (const target of targets) {
       if (countOn(source) - countOn(target) < MIN_DIFFERENCE) break;
       const [fromId, toId] = [source.storeId, target.storeId];
-      const found = findPeer(fromId, target, look);
+      const found = findPeer(fromId, target, run);
       if (found === undefined) continue;
       const { region, peer } = found;
       const reason = `store ${fromId} has ${countOn(source)} small keyspaces, store ${toId} ${countOn(target)}: ${describeRegion(region)} moves`;
       addTo(counts, fromId, -1);
       addTo(counts, toId, 1);
-      look.loads.book("write", region, fromId, toId);
+      run.loads.recordMove("write", region, fromId, toId);
       return { regionId: region.regionId, steps: movePeerSteps(peer, target), priority: PRIORITY.balance, reason };
     }
   }
@@ -96,7 +96,7 @@ function proposeOne(look: Look): Move | undefined {
 }
 
 /** Followers before leaders: their clients notice nothing. */
-function findPeer(fromId: number, target: StoreView, { context, loads, regions }: Look) {
+function findPeer(fromId: number, target: StoreView, { context, loads, regions }: RunState) {
   const { regionIds } = context.view.regions.usage(fromId);
   for (const leads of [false, true]) {
     for (const region of regions) {

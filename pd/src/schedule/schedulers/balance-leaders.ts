@@ -1,15 +1,15 @@
 /**
- * Evens out the number of leaders until no store can hand one, directly or through others, to a store with two fewer. Every transfer lessens the
- * sum of the squared counts, or shortens the shortest chain that does: it ends.
+ * Balances leader counts until no store can transfer a leader, directly or through a chain, to a store with two fewer. It converges, because every
+ * transfer reduces the sum of the squared counts, or shortens the shortest chain that does.
  */
 import { describeRegion, keyspaceOf, type RegionPeer, type RegionView } from "../../cluster/index.js";
 import { leaderRefusal, PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { addTo, isFree, leaderCount, scattering, transferStep } from "../free-moves.js";
+import { addTo, isFree, leaderCount, scattering, transferStep } from "../balance-filters.js";
 import { acceptsLeaders } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
-/** A move must leave the source with at least as many as the target has then: no swing back. */
+/** The smallest difference at which a move cannot cause a move back. */
 export const MIN_DIFFERENCE = 2;
 
 /** What a scheduler counts, and what it moves to even that out. No region is moved by two. */
@@ -21,7 +21,7 @@ interface Pool {
   readonly mayMove: (region: RegionView) => boolean;
 }
 
-interface Look {
+interface RunState {
   readonly pool: Pool;
   readonly context: ScheduleContext;
   /** Leaders by store, of the stores that may lead. */
@@ -32,7 +32,7 @@ interface Look {
 
 interface Transfer {
   readonly region: RegionView;
-  readonly heir: RegionPeer;
+  readonly successor: RegionPeer;
 }
 
 export const balanceLeadersScheduler: ClusterScheduler = {
@@ -52,28 +52,32 @@ export function* evenLeaders(pool: Pool, context: ScheduleContext): Generator<Mo
   for (const store of context.view.stores.all()) {
     if (acceptsLeaders(store, context)) counts.set(store.storeId, pool.countOn(store.storeId));
   }
-  const look = { pool, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
+  const run = { pool, context, counts, loads: new StoreLoads(context), isScattering: scattering(context) };
   for (;;) {
     const byCount = [...counts].sort((a, b) => b[1] - a[1]);
-    const chain = findDirect(byCount, look) ?? findChain(byCount, look);
+    const chain = findDirect(byCount, run) ?? findChain(byCount, run);
     if (chain === undefined) return;
-    yield* book(chain, look);
+    yield* recordMove(chain, run);
   }
 }
 
-function mayTransfer(region: RegionView, heir: RegionPeer, { pool, context, loads, isScattering }: Look): boolean {
+function mayTransfer(
+  region: RegionView,
+  successor: RegionPeer,
+  { pool, context, loads, isScattering }: RunState,
+): boolean {
   return (
     pool.mayMove(region) &&
     isFree(region, pool.kind, context) &&
-    leaderRefusal(region, heir, context.view, context.nowMs) === undefined &&
-    loads.allows("lead", region, region.leaderStoreId, heir.storeId) &&
+    leaderRefusal(region, successor, context.view, context.nowMs) === undefined &&
+    loads.allows("lead", region, region.leaderStoreId, successor.storeId) &&
     !isScattering(region)
   );
 }
 
 /** A transfer from above the mean to below it: one that any way to an even cluster needs. */
-function findDirect(byCount: readonly (readonly [number, number])[], look: Look): readonly Transfer[] | undefined {
-  const { context, counts } = look;
+function findDirect(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
+  const { context, counts } = run;
   const { regions } = context.view;
   const mean = byCount.reduce((sum, [, count]) => sum + count, 0) / byCount.length;
   const least = byCount.at(-1)?.[1] ?? 0;
@@ -82,12 +86,12 @@ function findDirect(byCount: readonly (readonly [number, number])[], look: Look)
     const { leaderRegionIds } = regions.usage(sourceId);
     let best: Transfer | undefined;
     let below = Math.min(mean, count - MIN_DIFFERENCE + 1);
-    for (const regionId of context.someOf(`${look.pool.kind}/${sourceId}`, leaderRegionIds)) {
+    for (const regionId of context.someOf(`${run.pool.kind}/${sourceId}`, leaderRegionIds)) {
       const region = regions.get(regionId);
-      for (const heir of region?.peers ?? []) {
-        const heirCount = counts.get(heir.storeId) ?? Infinity;
-        if (region === undefined || heirCount >= below || !mayTransfer(region, heir, look)) continue;
-        [best, below] = [{ region, heir }, heirCount];
+      for (const successor of region?.peers ?? []) {
+        const successorCount = counts.get(successor.storeId) ?? Infinity;
+        if (region === undefined || successorCount >= below || !mayTransfer(region, successor, run)) continue;
+        [best, below] = [{ region, successor }, successorCount];
       }
       if (below === least) break;
     }
@@ -97,8 +101,8 @@ function findDirect(byCount: readonly (readonly [number, number])[], look: Look)
 }
 
 /** The shortest chain from the fullest stores that have one, by a breadth-first search that looks at each region once at most. */
-function findChain(byCount: readonly (readonly [number, number])[], look: Look): readonly Transfer[] | undefined {
-  const { context, counts } = look;
+function findChain(byCount: readonly (readonly [number, number])[], run: RunState): readonly Transfer[] | undefined {
+  const { context, counts } = run;
   const least = byCount.at(-1)?.[1] ?? 0;
   /** How each store was reached. What a fuller store reached in vain is no use to the next. */
   const reached = new Map<number, Transfer | undefined>();
@@ -109,13 +113,13 @@ function findChain(byCount: readonly (readonly [number, number])[], look: Look):
     for (const storeId of queue) {
       for (const regionId of context.view.regions.usage(storeId).leaderRegionIds) {
         const region = context.view.regions.get(regionId);
-        for (const heir of region?.peers ?? []) {
-          const count = counts.get(heir.storeId);
-          if (region === undefined || count === undefined || reached.has(heir.storeId)) continue;
-          if (!mayTransfer(region, heir, look)) continue;
-          reached.set(heir.storeId, { region, heir });
-          if (level - count >= MIN_DIFFERENCE) return chainTo(heir.storeId, reached);
-          queue.push(heir.storeId);
+        for (const successor of region?.peers ?? []) {
+          const count = counts.get(successor.storeId);
+          if (region === undefined || count === undefined || reached.has(successor.storeId)) continue;
+          if (!mayTransfer(region, successor, run)) continue;
+          reached.set(successor.storeId, { region, successor });
+          if (level - count >= MIN_DIFFERENCE) return chainTo(successor.storeId, reached);
+          queue.push(successor.storeId);
         }
       }
     }
@@ -128,18 +132,18 @@ function chainTo(storeId: number, reached: ReadonlyMap<number, Transfer | undefi
   return last === undefined ? [] : [...chainTo(last.region.leaderStoreId, reached), last];
 }
 
-function book(chain: readonly Transfer[], { pool, counts, loads }: Look): readonly Move[] {
-  const [fromId, toId] = [chain[0]?.region.leaderStoreId ?? 0, chain.at(-1)?.heir.storeId ?? 0];
+function recordMove(chain: readonly Transfer[], { pool, counts, loads }: RunState): readonly Move[] {
+  const [fromId, toId] = [chain[0]?.region.leaderStoreId ?? 0, chain.at(-1)?.successor.storeId ?? 0];
   const uneven = `store ${fromId} leads ${counts.get(fromId) ?? 0} ${pool.noun}, store ${toId} ${counts.get(toId) ?? 0}`;
   addTo(counts, fromId, -1);
   addTo(counts, toId, 1);
-  return chain.map(({ region, heir }, at) => {
-    loads.book("lead", region, region.leaderStoreId, heir.storeId);
+  return chain.map(({ region, successor }, at) => {
+    loads.recordMove("lead", region, region.leaderStoreId, successor.storeId);
     const link =
-      chain.length === 1 ? "" : ` to store ${heir.storeId}, transfer ${at + 1} of a chain of ${chain.length}`;
+      chain.length === 1 ? "" : ` to store ${successor.storeId}, transfer ${at + 1} of a chain of ${chain.length}`;
     return {
       regionId: region.regionId,
-      steps: [transferStep(heir)],
+      steps: [transferStep(successor)],
       priority: PRIORITY.balance,
       reason: `${uneven}: ${describeRegion(region)} moves its leader${link}`,
     };

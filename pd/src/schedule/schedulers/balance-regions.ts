@@ -1,4 +1,4 @@
-/** Takes peers off disks that fill, then evens out the size of stores: a peer moves from the largest to the smallest while that does not turn them around. */
+/** Moves peers off filling disks, then balances store sizes: a peer moves from the largest store to the smallest unless that reverses their order. */
 import {
   describeRegion,
   isLiveStore,
@@ -11,23 +11,23 @@ import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
   addTo,
-  CLEARLY_RATIO,
+  USAGE_MARGIN_RATIO,
   isFree,
   isSmallKeyspace,
   mayGoTo,
   movablePeer,
   movePeerSteps,
-  openStores,
-  roomyStores,
+  peerTargets,
+  storesWithSpace,
   scattering,
-} from "../free-moves.js";
+} from "../balance-filters.js";
 import { mebibytes, storeScore, usedRatio } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 
 /** Differences below this share of the larger store are left alone. */
 export const TOLERANCE_RATIO = 0.05;
 /** A disk that is fuller gives peers away. From 70 % up to this it neither takes nor gives. */
-const TIGHT_RATIO = 0.8;
+const LOW_SPACE_RATIO = 0.8;
 
 interface Candidate {
   readonly region: RegionView;
@@ -39,7 +39,7 @@ interface Found extends Candidate {
   readonly why: string;
 }
 
-interface Look {
+interface RunState {
   readonly context: ScheduleContext;
   readonly loads: StoreLoads;
   readonly sources: readonly StoreView[];
@@ -54,27 +54,27 @@ export const balanceRegionsScheduler: ClusterScheduler = {
   limit: (settings) => settings.regionBalanceLimit,
   *propose(given) {
     const { view, nowMs } = given;
-    const booked = new Map<number, number>();
+    const plannedBytes = new Map<number, number>();
     const context: ScheduleContext = {
       ...given,
       influence(storeId) {
-        const [influence, bytes] = [given.influence(storeId), booked.get(storeId)];
+        const [influence, bytes] = [given.influence(storeId), plannedBytes.get(storeId)];
         return bytes === undefined ? influence : { ...influence, sizeScore: influence.sizeScore + bytes };
       },
     };
     const loads = new StoreLoads(context);
     const live = view.stores.all().filter((one) => one.lifecycle === "up" && isLiveStore(one, nowMs, view.settings));
-    const open = openStores(context);
+    const open = peerTargets(context);
     for (;;) {
       const scores = new Map(live.map((store) => [store, storeScore(store.storeId, context)]));
       const scoreOf = (store: StoreView) => scores.get(store) ?? 0;
       const sources = live.sort((a, b) => scoreOf(b) - scoreOf(a));
-      const look = { context, loads, sources, targets: open.sort((a, b) => scoreOf(a) - scoreOf(b)), scoreOf };
-      const found = relieve(look) ?? level(look);
+      const run = { context, loads, sources, targets: open.sort((a, b) => scoreOf(a) - scoreOf(b)), scoreOf };
+      const found = relieve(run) ?? level(run);
       if (found === undefined) return;
-      addTo(booked, found.peer.storeId, -regionScore(found.region));
-      addTo(booked, found.target.storeId, regionScore(found.region));
-      loads.book("write", found.region, found.peer.storeId, found.target.storeId);
+      addTo(plannedBytes, found.peer.storeId, -regionScore(found.region));
+      addTo(plannedBytes, found.target.storeId, regionScore(found.region));
+      loads.recordMove("write", found.region, found.peer.storeId, found.target.storeId);
       yield moveOf(found);
     }
   },
@@ -90,15 +90,17 @@ function moveOf({ region, peer, target, why }: Found): Move {
 }
 
 /** From the fullest disk to one that is clearly emptier even afterwards, whatever their sizes. */
-function relieve(look: Look): Found | undefined {
-  const { context } = look;
+function relieve(run: RunState): Found | undefined {
+  const { context } = run;
   const used = (store: StoreView, bytes = 0) => usedRatio(store, context, bytes);
-  // A peer that left frees its space only minutes later. Without that in mind the store would be emptied meanwhile, and then filled again.
+  // A removed peer's data is retained for some minutes. Counting it would empty the store meanwhile, and then refill it.
   const needed = (store: StoreView, bytes = 0) => used(store, bytes - (store.stats?.keptSize ?? 0));
   const percent = (store: StoreView) => `${Math.round(used(store) * 100)} %`;
-  for (const source of look.sources.filter((one) => needed(one) > TIGHT_RATIO).sort((a, b) => needed(b) - needed(a))) {
-    const limit = needed(source) - CLEARLY_RATIO;
-    const targets = look.targets.filter((target) => used(target) < limit);
+  for (const source of run.sources
+    .filter((one) => needed(one) > LOW_SPACE_RATIO)
+    .sort((a, b) => needed(b) - needed(a))) {
+    const limit = needed(source) - USAGE_MARGIN_RATIO;
+    const targets = run.targets.filter((target) => used(target) < limit);
     const candidates = targets.length === 0 ? [] : candidatesOn(source, context);
     for (const target of targets) {
       const fits = (bytes: number) => used(target, bytes) <= Math.min(limit, needed(source, -bytes));
@@ -106,7 +108,7 @@ function relieve(look: Look): Found | undefined {
         ({ region, peer }) =>
           fits(regionScore(region)) &&
           mayGoTo(region, peer, target, context) &&
-          look.loads.allowsRelief(region, peer.storeId, target.storeId),
+          run.loads.allowsRelief(region, peer.storeId, target.storeId),
       );
       if (found === undefined) continue;
       const why = `the disk of store ${source.storeId} is ${percent(source)} full, that of store ${target.storeId} ${percent(target)}`;
@@ -116,16 +118,16 @@ function relieve(look: Look): Found | undefined {
   return undefined;
 }
 
-function level(look: Look): Found | undefined {
-  const { context, scoreOf } = look;
-  const targets = roomyStores(context, [...look.targets]);
-  for (const source of look.sources) {
+function level(run: RunState): Found | undefined {
+  const { context, scoreOf } = run;
+  const targets = storesWithSpace(context, [...run.targets]);
+  for (const source of run.sources) {
     let candidates: readonly Candidate[] | undefined;
     for (const target of targets) {
       const difference = scoreOf(source) - scoreOf(target);
       if (difference <= scoreOf(source) * TOLERANCE_RATIO) break;
       candidates ??= candidatesOn(source, context).filter(({ region }) => !isSmallKeyspace(region));
-      const found = candidates.find((one) => regionScore(one.region) * 2 <= difference && mayMove(one, target, look));
+      const found = candidates.find((one) => regionScore(one.region) * 2 <= difference && mayMove(one, target, run));
       if (found === undefined) continue;
       const why = `store ${source.storeId} has ${mebibytes(scoreOf(source))}, store ${target.storeId} ${mebibytes(scoreOf(target))}`;
       return { ...found, target, why };
@@ -134,7 +136,7 @@ function level(look: Look): Found | undefined {
   return undefined;
 }
 
-function mayMove({ region, peer }: Candidate, target: StoreView, { context, loads }: Look): boolean {
+function mayMove({ region, peer }: Candidate, target: StoreView, { context, loads }: RunState): boolean {
   return mayGoTo(region, peer, target, context) && loads.allowsPeer(region, peer.storeId, target.storeId);
 }
 

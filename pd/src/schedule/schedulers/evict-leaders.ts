@@ -14,14 +14,14 @@ export const evictLeadersScheduler: ClusterScheduler = {
       const { leaderRegionIds } = view.regions.usage(store.storeId);
       for (const regionId of leaderRegionIds) {
         const region = view.regions.get(regionId);
-        if (region === undefined || context.isBusy(regionId) || context.isHeldBack(regionId, "evict-leader")) continue;
-        const heir = leaderCandidates(region, view, nowMs)[0];
-        if (heir === undefined) continue;
+        if (region === undefined || context.isBusy(regionId) || context.isInBackoff(regionId, "evict-leader")) continue;
+        const successor = leaderCandidates(region, view, nowMs)[0];
+        if (successor === undefined) continue;
         yield {
           regionId,
-          steps: [{ kind: "transferLeader", storeId: heir.storeId, peerId: heir.peerId }],
+          steps: [{ kind: "transferLeader", storeId: successor.storeId, peerId: successor.peerId }],
           priority: PRIORITY.normal,
-          reason: `leaders are being evicted from store ${store.storeId} (${leaderRegionIds.size} there): ${describeRegion(region)} goes to store ${heir.storeId}`,
+          reason: `leaders are being evicted from store ${store.storeId} (${leaderRegionIds.size} there): ${describeRegion(region)} goes to store ${successor.storeId}`,
         };
       }
     }

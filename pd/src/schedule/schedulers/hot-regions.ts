@@ -1,11 +1,19 @@
 /**
  * Moves the load of hot regions off the busiest stores: leaders for reads, peers and leaders for writes. Each move lessens the sum of the squared
- * loads by a margin that noise does not reach, and no other scheduler piles load up ({@link StoreLoads.allows}): it ends.
+ * loads by more than noise, and no other scheduler concentrates load ({@link StoreLoads.allows}), so it converges.
  */
 import { describeRegion, type RegionView, type StoreView } from "../../cluster/index.js";
 import { PRIORITY, type SchedulerKind } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
-import { isFree, mayGoTo, movablePeer, movePeerSteps, openHeirs, roomyStores, transferStep } from "../free-moves.js";
+import {
+  isFree,
+  mayGoTo,
+  movablePeer,
+  movePeerSteps,
+  leaderTargets,
+  storesWithSpace,
+  transferStep,
+} from "../balance-filters.js";
 import { StoreLoads, type LoadKind } from "../store-loads.js";
 
 /** A store gives load away from this multiple of the mean. */
@@ -13,19 +21,23 @@ const BUSY_RATIO = 1.2;
 /** With the region, the target has at most this share of what the source had. */
 const GAIN_RATIO = 0.8;
 
-interface Look {
+interface RunState {
   readonly context: ScheduleContext;
   readonly loads: StoreLoads;
 }
 
-/** A way to take a region's load off a store. `heirId`: the store that leads it afterwards. */
-interface Way extends Pick<Move, "steps"> {
+/** A move of a region's load to another store. `successorId` is the store that leads it afterwards. */
+interface Relocation extends Pick<Move, "steps"> {
   readonly toId: number;
-  readonly heirId: number;
+  readonly successorId: number;
 }
 
-/** The way to the least busy store that `isCool` takes. */
-type FindWay = (region: RegionView, fromId: number, isCool: (storeId: number) => boolean) => Way | undefined;
+/** Finds the move to the least loaded store that `isCool` accepts. */
+type FindRelocation = (
+  region: RegionView,
+  fromId: number,
+  isCool: (storeId: number) => boolean,
+) => Relocation | undefined;
 
 export const hotReadScheduler: ClusterScheduler = {
   kind: "hot-read",
@@ -34,8 +46,8 @@ export const hotReadScheduler: ClusterScheduler = {
   *propose(context) {
     const regions = hotRegions("hot-read", context);
     if (regions.length === 0) return;
-    const look = { context, loads: new StoreLoads(context) };
-    yield* coolDown("lead", regions, leaderWay(look), look);
+    const run = { context, loads: new StoreLoads(context) };
+    yield* coolDown("lead", regions, leaderRelocation(run), run);
   },
 };
 
@@ -46,10 +58,10 @@ export const hotWriteScheduler: ClusterScheduler = {
   *propose(context) {
     const regions = hotRegions("hot-write", context);
     if (regions.length === 0) return;
-    const look = { context, loads: new StoreLoads(context) };
+    const run = { context, loads: new StoreLoads(context) };
     // Peers first: where they end up decides which stores can lead.
-    yield* coolDown("write", regions, peerWay(look), look);
-    yield* coolDown("lead", regions, leaderWay(look), look);
+    yield* coolDown("write", regions, peerRelocation(run), run);
+    yield* coolDown("lead", regions, leaderRelocation(run), run);
   },
 };
 
@@ -66,7 +78,12 @@ function hotRegions(kind: SchedulerKind, context: ScheduleContext): readonly Reg
   return hot.sort((a, b) => b.load - a.load).map(({ region }) => region);
 }
 
-function* coolDown(kind: LoadKind, regions: readonly RegionView[], findWay: FindWay, look: Look): Generator<Move> {
+function* coolDown(
+  kind: LoadKind,
+  regions: readonly RegionView[],
+  findRelocation: FindRelocation,
+  run: RunState,
+): Generator<Move> {
   const byStore = new Map<number, RegionView[]>();
   for (const region of regions) {
     for (const { storeId } of region.peers) {
@@ -74,47 +91,47 @@ function* coolDown(kind: LoadKind, regions: readonly RegionView[], findWay: Find
       if (byStore.get(storeId)?.push(region) === undefined) byStore.set(storeId, [region]);
     }
   }
-  for (let move; (move = proposeOne(kind, byStore, findWay, look)) !== undefined;) yield move;
+  for (let move; (move = proposeOne(kind, byStore, findRelocation, run)) !== undefined;) yield move;
 }
 
 function proposeOne(
   kind: LoadKind,
   byStore: ReadonlyMap<number, readonly RegionView[]>,
-  findWay: FindWay,
-  { context, loads }: Look,
+  findRelocation: FindRelocation,
+  { context, loads }: RunState,
 ): Move | undefined {
   const loadOf = (storeId: number) => loads.of(kind, storeId);
   for (const [fromId, regions] of [...byStore].sort((a, b) => loadOf(b[0]) - loadOf(a[0]))) {
     if (loadOf(fromId) <= loads.mean(kind) * BUSY_RATIO) return undefined;
     for (const region of regions) {
       const load = loads.ofRegion(kind, region);
-      const room = loadOf(fromId) * GAIN_RATIO - load;
-      if (room < 0 || context.isBusy(region.regionId)) continue;
-      const isCool = (toId: number) => loadOf(toId) <= room && loads.keyspaces.allows(kind, region, fromId, toId);
-      const way = findWay(region, fromId, isCool);
-      if (way === undefined) continue;
-      const [from, to, own, mean] = [loadOf(fromId), loadOf(way.toId), load, loads.mean(kind)].map(Math.round);
+      const capacity = loadOf(fromId) * GAIN_RATIO - load;
+      if (capacity < 0 || context.isBusy(region.regionId)) continue;
+      const isCool = (toId: number) => loadOf(toId) <= capacity && loads.keyspaces.allows(kind, region, fromId, toId);
+      const relocation = findRelocation(region, fromId, isCool);
+      if (relocation === undefined) continue;
+      const [from, to, own, mean] = [loadOf(fromId), loadOf(relocation.toId), load, loads.mean(kind)].map(Math.round);
       const [does, what] = kind === "lead" ? ["serves", "its leader"] : ["writes", "a peer"];
-      const reason = `store ${fromId} ${does} ${from} keys/s, store ${way.toId} ${to}, the mean is ${mean}: ${describeRegion(region)} with ${own} moves ${what}`;
-      if (kind === "write") loads.book("write", region, fromId, way.toId);
-      loads.book("lead", region, region.leaderStoreId, way.heirId);
-      return { regionId: region.regionId, steps: way.steps, priority: PRIORITY.balance, reason };
+      const reason = `store ${fromId} ${does} ${from} keys/s, store ${relocation.toId} ${to}, the mean is ${mean}: ${describeRegion(region)} with ${own} moves ${what}`;
+      if (kind === "write") loads.recordMove("write", region, fromId, relocation.toId);
+      loads.recordMove("lead", region, region.leaderStoreId, relocation.successorId);
+      return { regionId: region.regionId, steps: relocation.steps, priority: PRIORITY.balance, reason };
     }
   }
   return undefined;
 }
 
-function leaderWay({ context, loads }: Look): FindWay {
+function leaderRelocation({ context, loads }: RunState): FindRelocation {
   return (region, _fromId, isCool) => {
-    const [heir] = openHeirs(region, context)
+    const [successor] = leaderTargets(region, context)
       .filter(({ storeId }) => isCool(storeId))
       .sort((a, b) => loads.of("lead", a.storeId) - loads.of("lead", b.storeId));
-    return heir && { toId: heir.storeId, heirId: heir.storeId, steps: [transferStep(heir)] };
+    return successor && { toId: successor.storeId, successorId: successor.storeId, steps: [transferStep(successor)] };
   };
 }
 
-function peerWay({ context, loads }: Look): FindWay {
-  const open = roomyStores(context);
+function peerRelocation({ context, loads }: RunState): FindRelocation {
+  const open = storesWithSpace(context);
   return (region, fromId, isCool) => {
     const peer = movablePeer(region, fromId, context);
     if (peer === undefined) return undefined;
@@ -129,8 +146,8 @@ function peerWay({ context, loads }: Look): FindWay {
     if (target === undefined) return undefined;
     const { storeId } = target;
     const steps = movePeerSteps(peer, target);
-    if (!leads) return { toId: storeId, heirId: region.leaderStoreId, steps };
-    const handOver = { kind: "transferLeader", storeId, peerId: 0 } as const;
-    return { toId: storeId, heirId: storeId, steps: steps.toSpliced(-1, 0, handOver) };
+    if (!leads) return { toId: storeId, successorId: region.leaderStoreId, steps };
+    const transferLeadership = { kind: "transferLeader", storeId, peerId: 0 } as const;
+    return { toId: storeId, successorId: storeId, steps: steps.toSpliced(-1, 0, transferLeadership) };
   };
 }

@@ -1,4 +1,4 @@
-/** The schedulers, in the order in which they get room. */
+/** The schedulers, in the order in which the planner runs them. */
 import type { ClusterScheduler } from "../context.js";
 import { keyspaceLeadersScheduler, keyspacePeersScheduler } from "./balance-keyspaces.js";
 import { balanceLeadersScheduler } from "./balance-leaders.js";

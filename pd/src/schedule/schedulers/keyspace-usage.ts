@@ -1,4 +1,7 @@
-/** Moves that even out the index memory and load of keyspaces. Memory comes first: a move for load must keep it balanced, but not the reverse. */
+/**
+ * Moves that balance the index memory and load of keyspaces (virtual etcd clusters, one region each). Memory comes first: a move for load must keep it
+ * balanced, but not the reverse.
+ */
 import { describeRegion, type RegionView } from "../../cluster/index.js";
 import { PRIORITY, type Step } from "../../operations/index.js";
 import type { Move, ScheduleContext } from "../context.js";
@@ -8,11 +11,11 @@ import {
   mayGoTo,
   movablePeer,
   movePeerSteps,
-  openHeirs,
-  roomyStores,
+  leaderTargets,
+  storesWithSpace,
   scattering,
   transferStep,
-} from "../free-moves.js";
+} from "../balance-filters.js";
 import { mebibytes } from "../placement.js";
 import { StoreLoads, type LoadKind } from "../store-loads.js";
 
@@ -35,8 +38,8 @@ export function* balanceLeaderLoad(context: ScheduleContext): Generator<Move, bo
   const loads = new StoreLoads(context);
   const plan: Goal["plan"] = (region, fromId, toId) => {
     if (!isFree(region, "balance-keyspace-leader", context)) return undefined;
-    const heir = openHeirs(region, context).find(({ storeId }) => storeId === toId);
-    return heir && loads.allows("lead", region, fromId, toId) ? [transferStep(heir)] : undefined;
+    const successor = leaderTargets(region, context).find(({ storeId }) => storeId === toId);
+    return successor && loads.allows("lead", region, fromId, toId) ? [transferStep(successor)] : undefined;
   };
   const spread = loads.keyspaces.leaderLoad;
   return yield* balance({ kind: "lead", spread, noun: "leader load", format: keysPerSecond, plan }, loads, context);
@@ -46,7 +49,7 @@ export function* balanceLeaderLoad(context: ScheduleContext): Generator<Move, bo
 export function* balanceReplicaUsage(context: ScheduleContext): Generator<Move, boolean> {
   const loads = new StoreLoads(context);
   const { keyspaces } = loads;
-  const targets = new Map(roomyStores(context).map((store) => [store.storeId, store]));
+  const targets = new Map(storesWithSpace(context).map((store) => [store.storeId, store]));
   const plan: Goal["plan"] = (region, fromId, toId) => {
     const target = targets.get(toId);
     if (!target || !isFree(region, "balance-keyspace", context) || !keyspaces.fits(region, toId)) return undefined;
@@ -73,7 +76,7 @@ function* balance(goal: Goal, loads: StoreLoads, context: ScheduleContext): Gene
     const { regionId } = region;
     const uneven = `keyspaces' ${noun} is ${format(spread.totalOn(fromId))} on store ${fromId}, ${format(spread.totalOn(toId))} on store ${toId}`;
     const reason = `${uneven}: ${describeRegion(region)} with ${format(spread.weightOf(regionId))} moves`;
-    loads.book(kind, region, fromId, toId);
+    loads.recordMove(kind, region, fromId, toId);
     yield { regionId, steps, priority: PRIORITY.balance, reason };
   }
 }

@@ -1,5 +1,5 @@
 /** Spreads the pieces of a range that was split over the stores, once: first their peers, then their leaders. Balancing leaves them alone until it is done. */
-import { describeRegion, regionScore, type Family, type RegionView } from "../../cluster/index.js";
+import { describeRegion, regionScore, type SplitGroup, type RegionView } from "../../cluster/index.js";
 import { PRIORITY } from "../../operations/index.js";
 import type { ClusterScheduler, Move, ScheduleContext } from "../context.js";
 import {
@@ -9,28 +9,28 @@ import {
   mayGoTo,
   movablePeer,
   movePeerSteps,
-  openHeirs,
-  roomyStores,
+  leaderTargets,
+  storesWithSpace,
   transferStep,
-} from "../free-moves.js";
+} from "../balance-filters.js";
 import { storeScore } from "../placement.js";
 import { StoreLoads } from "../store-loads.js";
 import { TOLERANCE_RATIO } from "./balance-regions.js";
 
-/** A larger family is left to balancing. */
+/** A range with more pieces is left to balancing. */
 const MAX_PIECES = 1024;
 /** So many pieces may stay on one store in any case: an ordinary split in two copies no data. */
 const PIECES_TOGETHER = 2;
 /** Pieces that have not reported, or are busy, are waited for this long after the split, ms. */
 const WAIT_MS = 10_000;
 
-interface Look {
+interface RunState {
   readonly context: ScheduleContext;
   readonly loads: StoreLoads;
   readonly pieces: readonly RegionView[];
-  /** What this look has moved so far, by store. */
-  readonly bookedBytes: Map<number, number>;
-  readonly bookedLeaders: Map<number, number>;
+  /** What this run has proposed to move so far, by store. */
+  readonly plannedBytes: Map<number, number>;
+  readonly plannedLeaders: Map<number, number>;
 }
 
 export const scatterScheduler: ClusterScheduler = {
@@ -38,39 +38,39 @@ export const scatterScheduler: ClusterScheduler = {
   canWait: false,
   limit: (settings) => settings.scatterLimit,
   *propose(context) {
-    const { families, regions, settings } = context.view;
-    const open = families.open(context.nowMs);
+    const { splitGroups, regions, settings } = context.view;
+    const open = splitGroups.open(context.nowMs);
     if (open.length === 0) return;
-    const shared = { context, loads: new StoreLoads(context), bookedBytes: new Map(), bookedLeaders: new Map() };
-    for (const family of open) {
-      const pieces = regions.scan(family.startKey, family.endKey, MAX_PIECES + 1);
+    const shared = { context, loads: new StoreLoads(context), plannedBytes: new Map(), plannedLeaders: new Map() };
+    for (const group of open) {
+      const pieces = regions.scan(group.startKey, group.endKey, MAX_PIECES + 1);
       if (pieces.length <= MAX_PIECES) {
         // The counts are taken from the regions as they are, so one round of moves ends before the next begins.
         if (pieces.some(({ regionId }) => context.kindOn(regionId) === "scatter-region")) continue;
-        if (!isReady(family, pieces, context)) continue;
-        const look = { ...shared, pieces };
-        if (settings.regionBalanceLimit > 0 && (yield* spreadPeers(look))) continue;
-        if (settings.leaderBalanceLimit > 0 && (yield* spreadLeaders(look))) continue;
+        if (!isReady(group, pieces, context)) continue;
+        const run = { ...shared, pieces };
+        if (settings.regionBalanceLimit > 0 && (yield* spreadPeers(run))) continue;
+        if (settings.leaderBalanceLimit > 0 && (yield* spreadLeaders(run))) continue;
       }
-      family.isScattered = true;
+      group.isScattered = true;
     }
   },
 };
 
-function isReady(family: Family, pieces: readonly RegionView[], context: ScheduleContext): boolean {
-  if (context.nowMs - family.lastSplitMs >= WAIT_MS) return true;
-  const isWhole = pieces.every(({ startKey }, at) => startKey === (pieces[at - 1]?.endKey ?? family.startKey));
+function isReady(group: SplitGroup, pieces: readonly RegionView[], context: ScheduleContext): boolean {
+  if (context.nowMs - group.lastSplitMs >= WAIT_MS) return true;
+  const isWhole = pieces.every(({ startKey }, at) => startKey === (pieces[at - 1]?.endKey ?? group.startKey));
   const isIdle = pieces.every((piece) => isFree(piece, "scatter-region", context));
-  return isWhole && isIdle && pieces.at(-1)?.endKey === family.endKey;
+  return isWhole && isIdle && pieces.at(-1)?.endKey === group.endKey;
 }
 
 /** Returns whether it moved any. */
-function* spreadPeers({ context, loads, pieces, bookedBytes }: Look): Generator<Move, boolean> {
+function* spreadPeers({ context, loads, pieces, plannedBytes }: RunState): Generator<Move, boolean> {
   const held = new Map<number, number>();
   for (const { peers } of pieces) for (const { storeId } of peers) addTo(held, storeId, 1);
   const heldBy = (storeId: number) => held.get(storeId) ?? 0;
-  const sizeOf = (storeId: number) => storeScore(storeId, context) + (bookedBytes.get(storeId) ?? 0);
-  const open = roomyStores(context);
+  const sizeOf = (storeId: number) => storeScore(storeId, context) + (plannedBytes.get(storeId) ?? 0);
+  const open = storesWithSpace(context);
   const share = Math.max(PIECES_TOGETHER, Math.ceil(pieces.flatMap(({ peers }) => peers).length / open.length));
   let hasMoved = false;
   for (const region of pieces) {
@@ -87,9 +87,9 @@ function* spreadPeers({ context, loads, pieces, bookedBytes }: Look): Generator<
       const reason = `store ${fromId} has ${heldBy(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${heldBy(toId)}: ${describeRegion(region)} moves`;
       addTo(held, fromId, -1);
       addTo(held, toId, 1);
-      addTo(bookedBytes, fromId, -regionScore(region));
-      addTo(bookedBytes, toId, regionScore(region));
-      loads.book("write", region, fromId, toId);
+      addTo(plannedBytes, fromId, -regionScore(region));
+      addTo(plannedBytes, toId, regionScore(region));
+      loads.recordMove("write", region, fromId, toId);
       hasMoved = true;
       yield { regionId: region.regionId, steps: movePeerSteps(peer, target), priority: PRIORITY.balance, reason };
       break;
@@ -99,30 +99,30 @@ function* spreadPeers({ context, loads, pieces, bookedBytes }: Look): Generator<
 }
 
 /** Returns whether it moved any. */
-function* spreadLeaders({ context, loads, pieces, bookedLeaders }: Look): Generator<Move, boolean> {
+function* spreadLeaders({ context, loads, pieces, plannedLeaders }: RunState): Generator<Move, boolean> {
   const led = new Map<number, number>();
   for (const { leaderStoreId } of pieces) addTo(led, leaderStoreId, 1);
   const ledBy = (storeId: number) => led.get(storeId) ?? 0;
-  const total = (storeId: number) => leaderCount(storeId, context) + (bookedLeaders.get(storeId) ?? 0);
+  const total = (storeId: number) => leaderCount(storeId, context) + (plannedLeaders.get(storeId) ?? 0);
   let hasMoved = false;
   for (const region of pieces) {
     const fromId = region.leaderStoreId;
     if (ledBy(fromId) < 2 || !isFree(region, "scatter-region", context)) continue;
     // The last step of evenness is not worth a transfer that balancing would have to make up for.
     const isWorth = (toId: number) => ledBy(fromId) - ledBy(toId) >= (total(fromId) > total(toId) ? 2 : 3);
-    const [heir] = openHeirs(region, context)
+    const [successor] = leaderTargets(region, context)
       .filter(({ storeId }) => isWorth(storeId) && loads.allows("lead", region, fromId, storeId))
       .sort((a, b) => ledBy(a.storeId) - ledBy(b.storeId));
-    if (heir === undefined) continue;
-    const toId = heir.storeId;
+    if (successor === undefined) continue;
+    const toId = successor.storeId;
     const reason = `store ${fromId} leads ${ledBy(fromId)} of the ${pieces.length} pieces of a split, store ${toId} ${ledBy(toId)}: ${describeRegion(region)} moves its leader`;
-    for (const counts of [led, bookedLeaders]) {
+    for (const counts of [led, plannedLeaders]) {
       addTo(counts, fromId, -1);
       addTo(counts, toId, 1);
     }
-    loads.book("lead", region, fromId, toId);
+    loads.recordMove("lead", region, fromId, toId);
     hasMoved = true;
-    yield { regionId: region.regionId, steps: [transferStep(heir)], priority: PRIORITY.balance, reason };
+    yield { regionId: region.regionId, steps: [transferStep(successor)], priority: PRIORITY.balance, reason };
   }
   return hasMoved;
 }

@@ -7,25 +7,25 @@ import { Planner } from "../../service/planner.js";
 import { addSampleRegion, addSampleStore, NOW, sampleCluster, sampleDescriptor, sampleTable } from "../samples.js";
 import { MIB } from "../virtual-cluster.js";
 import { reportOf } from "../virtual-region.js";
-import { ScaleWorld, ZONES, type Size } from "./simulation.js";
+import { ScaleSimulation, ZONES, type Size } from "./simulation.js";
 
 /** Makes a cluster, and one report of each region as it comes over the wire. `run` has PD decode and handle them all. */
 export async function heartbeatRound(size: Size): Promise<{ readonly bytes: number; run(): void }> {
-  const world = await ScaleWorld.create(size);
-  const messages = world.ordered.map((region) => {
+  const sim = await ScaleSimulation.create(size);
+  const messages = sim.ordered.map((region) => {
     const stats = reportOf(region, () => true);
     return { storeId: stats.leader?.storeId ?? 0, bytes: StoreToPd.encode({ regions: [stats] }).finish() };
   });
   return {
     bytes: messages.reduce((sum, { bytes }) => sum + bytes.length, 0),
     run() {
-      for (const { storeId, bytes } of messages) world.leading.heartbeats.onMessage(storeId, StoreToPd.decode(bytes));
+      for (const { storeId, bytes } of messages) sim.leading.heartbeats.onMessage(storeId, StoreToPd.decode(bytes));
     },
   };
 }
 
 /** PD's model of an even cluster without sessions and records, at sizes that no virtual cluster reaches. Keys have 16 bytes. */
-export function restingModel({ stores, regions }: Omit<Size, "seed">): { tick(): void; place(): void } {
+export function idleModel({ stores, regions }: Omit<Size, "seed">): { tick(): void; place(): void } {
   const cluster = sampleCluster(0, { isolationLevel: "zone" });
   for (let storeId = 1; storeId <= stores; storeId++)
     addSampleStore(cluster, storeId, { labels: { zone: ZONES[storeId % ZONES.length] ?? "", host: `h${storeId}` } });

@@ -1,4 +1,4 @@
-/** scale: large virtual clusters on the real PD, and what befalls them (docs/performance.md). For tests and `npm run bench -- scale`; no program contains it. */
-export { heartbeatRound, restingModel } from "./costs.js";
+/** scale: fault and load scenarios for the real PD with many simulated stores (docs/performance.md). Only for tests and `npm run bench -- scale`. */
+export { heartbeatRound, idleModel } from "./costs.js";
 export { runScenario, SCENARIOS } from "./scenarios.js";
 export type { Outcome } from "./scenarios.js";

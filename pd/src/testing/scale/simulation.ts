@@ -23,7 +23,7 @@ interface Traffic {
   readonly write?: number;
 }
 
-export class ScaleWorld extends VirtualCluster {
+export class ScaleSimulation extends VirtualCluster {
   readonly random: SimRandom;
   /** In key order, as they were made. */
   readonly ordered: VirtualRegion[] = [];
@@ -38,13 +38,13 @@ export class ScaleWorld extends VirtualCluster {
   }
 
   /** Makes stores in five zones, with regions of 48 to 96 MiB that PD has had the time to even out. */
-  static async create(size: Size, settings: Partial<ClusterSettings> = {}): Promise<ScaleWorld> {
-    const world = new ScaleWorld(size.seed, settings);
-    for (let at = 0; at < size.stores; at++) await world.addStore({ zone: ZONES[at % ZONES.length] ?? "" });
-    await world.#populate(size.regions);
-    await world.restartPd();
-    await world.untilStill("the start", () => true, 3_600_000);
-    return world;
+  static async create(size: Size, settings: Partial<ClusterSettings> = {}): Promise<ScaleSimulation> {
+    const sim = new ScaleSimulation(size.seed, settings);
+    for (let at = 0; at < size.stores; at++) await sim.addStore({ zone: ZONES[at % ZONES.length] ?? "" });
+    await sim.#populate(size.regions);
+    await sim.restartPd();
+    await sim.untilSettled("the start", () => true, 3_600_000);
+    return sim;
   }
 
   get liveStores(): readonly VirtualStore[] {
@@ -60,7 +60,7 @@ export class ScaleWorld extends VirtualCluster {
     return this.executed.get(StepKind.TRANSFER_LEADER) ?? 0;
   }
 
-  /** The regions with a peer on a store, by the truth. */
+  /** The regions that actually have a peer on a store, regardless of PD's view. */
   regionsOn({ storeId, held }: VirtualStore): VirtualRegion[] {
     const kept = [...held.keys()].flatMap((regionId) => this.regions.get(regionId) ?? []);
     return kept.filter(({ peers }) => peers.some((peer) => peer.storeId === storeId));
@@ -91,7 +91,7 @@ export class ScaleWorld extends VirtualCluster {
   }
 
   /** Lets time pass until no step was taken for 30 s and `isDone`. Returns the ms up to the last step. Throws after `limitMs`. */
-  async untilStill(what: string, isDone: () => boolean, limitMs: number): Promise<number> {
+  async untilSettled(what: string, isDone: () => boolean, limitMs: number): Promise<number> {
     const startMs = this.time.nowMs;
     for (let steps = this.stepCount, lastMs = startMs; this.time.nowMs - startMs < limitMs + 30_000;) {
       await this.time.advance(5000);
@@ -105,7 +105,7 @@ export class ScaleWorld extends VirtualCluster {
   }
 
   /** The operations that PD begins in ten minutes. */
-  async operationsAtRest(): Promise<number> {
+  async operationsWhileIdle(): Promise<number> {
     const { operations } = this.leading;
     const begun = () => operations.totals().reduce((sum, { count }) => sum + count, operations.runningCount);
     const before = begun() - operations.runningCount;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";
-import { collectMetrics, counter, countStates, gauge } from "./metrics-text.js";
+import { collectMetrics, counter, countStates, gauge } from "./metric-definition.js";
 
 describe("PD's metrics as text", () => {
   it("keep the samples of the host and its guests under one header", async () => {

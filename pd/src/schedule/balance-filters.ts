@@ -1,4 +1,4 @@
-/** What all moves have in common that nothing forces: they touch only regions in full health, and leave every region as safe as it was. */
+/** Filters shared by the balancing schedulers. Balancing is optional, so it moves only healthy regions and never makes one less safe. */
 import {
   isBusyStore,
   isEvictingLeaders,
@@ -14,16 +14,16 @@ import {
 } from "../cluster/index.js";
 import { leaderCandidates, type OperationKind, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
-import { addPeerSteps, isWell, removePeerStep } from "./move-steps.js";
-import { neighboursOf, placementRefusal, roleOf, ROOMY_RATIO, sharedDomains, usedRatio } from "./placement.js";
+import { addPeerSteps, isHealthyRegion, removePeerStep } from "./move-steps.js";
+import { neighboursOf, placementRefusal, roleOf, AMPLE_SPACE_RATIO, sharedDomains, usedRatio } from "./placement.js";
 
 /** Stores on one file system measure it at different moments. */
 const SAME_RATIO = 0.01;
 /** By this share of its size a disk is clearly fuller than another. */
-export const CLEARLY_RATIO = 0.1;
+export const USAGE_MARGIN_RATIO = 0.1;
 
 /** The stores that may be given a peer. */
-export function openStores(context: ScheduleContext): StoreView[] {
+export function peerTargets(context: ScheduleContext): StoreView[] {
   return context.view.stores
     .all()
     .filter(
@@ -35,35 +35,35 @@ export function openStores(context: ScheduleContext): StoreView[] {
 }
 
 /** The voters that may be given the leadership; those with the fewest leaders first. */
-export function openHeirs(region: RegionView, { view, nowMs }: ScheduleContext): RegionPeer[] {
+export function leaderTargets(region: RegionView, { view, nowMs }: ScheduleContext): RegionPeer[] {
   return leaderCandidates(region, view, nowMs).filter(({ storeId }) => !isBusyStore(view.stores.get(storeId)));
 }
 
-/** Of these, the ones whose disks are not filling; or, where all are, the ones that are about as empty as the emptiest. */
-export function roomyStores(context: ScheduleContext, open = openStores(context)): StoreView[] {
+/** The stores with enough free disk space; if all are filling, those close to the emptiest. */
+export function storesWithSpace(context: ScheduleContext, open = peerTargets(context)): StoreView[] {
   const least = open.reduce((ratio, store) => Math.min(ratio, usedRatio(store, context)), 1);
-  return open.filter((store) => usedRatio(store, context) <= Math.max(ROOMY_RATIO, least + CLEARLY_RATIO));
+  return open.filter((store) => usedRatio(store, context) <= Math.max(AMPLE_SPACE_RATIO, least + USAGE_MARGIN_RATIO));
 }
 
 /** Whether an operation of this kind may begin on the region. */
 export function isFree({ regionId, leaderPeerId }: RegionView, kind: OperationKind, context: ScheduleContext): boolean {
-  return leaderPeerId !== 0 && !context.isBusy(regionId) && !context.isHeldBack(regionId, kind);
+  return leaderPeerId !== 0 && !context.isBusy(regionId) && !context.isInBackoff(regionId, kind);
 }
 
-/** Tells the regions that the scatter scheduler is not done with: balancing leaves them to it. */
+/** Returns a test for regions that are still being scattered, which balancing skips. */
 export function scattering({ view, nowMs }: ScheduleContext): (region: RegionView) => boolean {
-  const families = view.settings.scatterLimit === 0 ? [] : view.families.open(nowMs);
-  return (region) => families.some((family) => rangesOverlap(family, region));
+  const splitGroups = view.settings.scatterLimit === 0 ? [] : view.splitGroups.open(nowMs);
+  return (region) => splitGroups.some((group) => rangesOverlap(group, region));
 }
 
-/** Whether it is a keyspace that weighs no more than an empty gap: its peers are spread by count, not by size. */
+/** Whether it is a keyspace (a virtual etcd cluster) below the minimum size score. Those are balanced by count, not by size. */
 export function isSmallKeyspace(region: RegionView): boolean {
   return keyspaceOf(region) !== undefined && region.approximateSize < regionScore(region);
 }
 
-/** The region's peer on a store, if it may leave for the sake of order. Pins stay as they are. */
+/** The region's peer on a store, if balancing may move it. Manually added (pinned) learners stay. */
 export function movablePeer(region: RegionView, storeId: number, context: ScheduleContext): RegionPeer | undefined {
-  const isMovable = !context.view.pins.has(storeId, region) && isWell(region, context);
+  const isMovable = !context.view.pins.has(storeId, region) && isHealthyRegion(region, context);
   return isMovable ? peerOnStore(region, storeId) : undefined;
 }
 
@@ -72,7 +72,10 @@ export function mayGoTo(region: RegionView, peer: RegionPeer, target: StoreView,
   const { view } = context;
   const source = view.stores.get(peer.storeId);
   if (source === undefined || peerOnStore(region, target.storeId) !== undefined) return false;
-  if (usedRatio(target, context, regionScore(region)) > Math.max(ROOMY_RATIO, usedRatio(source, context) + SAME_RATIO))
+  if (
+    usedRatio(target, context, regionScore(region)) >
+    Math.max(AMPLE_SPACE_RATIO, usedRatio(source, context) + SAME_RATIO)
+  )
     return false;
   const spreadsAsWell = [roleOf(peer), "learner" as const].every((role) => {
     const others = neighboursOf(region, role, [peer.peerId]);
@@ -80,7 +83,7 @@ export function mayGoTo(region: RegionView, peer: RegionPeer, target: StoreView,
   });
   if (!spreadsAsWell || view.pins.has(target.storeId, region)) return false;
   if (isVoter(peer) && isolationRefusal(region, target.storeId, [peer.peerId], view) !== undefined) return false;
-  return context.misfits(region.regionId, target.storeId) === 0;
+  return context.addFailures(region.regionId, target.storeId) === 0;
 }
 
 export function movePeerSteps(peer: RegionPeer, target: StoreView): readonly Step[] {

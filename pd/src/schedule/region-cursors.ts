@@ -1,6 +1,6 @@
-/** Goes through each store's regions a few at a time, so that no look costs more because a store has more, and every region has its turn. */
+/** Round-robin cursors over each store's regions. They bound the cost of a scheduler run, while every region is eventually examined. */
 
-export class Rounds {
+export class RegionCursors {
   /** By purpose and store. An iterator of a set sees what is added and removed meanwhile. */
   readonly #places = new Map<string, { readonly ids: ReadonlySet<number>; rest: Iterator<number, undefined> }>();
 

@@ -1,17 +1,17 @@
-/** What becomes of a store whose process has begun anew under another id. */
+/** State changes for the old id of a store that found its disk rolled back and reinitialized under a new id. */
 import type { StoreIntent, StoreView } from "../cluster/index.js";
 
-/** Who asked for the drain of a store that began anew. */
+/** The origin recorded for such a store's drain. */
 export const DRAIN_ORIGIN = "store";
 
 /** It counts as lost and drains. `drainTotal`: regions that have a peer on it. */
-export function leftBehind(drainTotal: number): StoreIntent {
+export function retireStaleStore(drainTotal: number): StoreIntent {
   const diskLostReason = "its process found that its disk is stale";
   return { diskLost: true, diskLostReason, lifecycle: "draining", drainTotal, drainOrigin: DRAIN_ORIGIN };
 }
 
-/** What was decided by {@link leftBehind} and is taken back when the store comes with its newest disk after all; undefined if nothing was. */
-export function takeBack({ drainOrigin, lifecycle }: StoreView): StoreIntent | undefined {
+/** Reverts {@link retireStaleStore} when the store returns with its current disk after all. Undefined if there is nothing to revert. */
+export function undoRetirement({ drainOrigin, lifecycle }: StoreView): StoreIntent | undefined {
   if (drainOrigin !== DRAIN_ORIGIN || lifecycle !== "draining") return undefined;
   return { diskLost: false, diskLostReason: "", lifecycle: "up", drainTotal: 0, drainOrigin: "" };
 }

@@ -4,7 +4,7 @@ import { TestDisk, VirtualTime } from "@rhea/testkit";
 import { KillSwitch } from "./kill-switch.js";
 import { killableDisk } from "./killable-env.js";
 
-describe("a fuse", () => {
+describe("a kill switch", () => {
   function make() {
     const time = new VirtualTime();
     const thrown: RheaError[] = [];
@@ -19,7 +19,7 @@ describe("a fuse", () => {
     assert.equal(thrown.map(({ message }) => message).join(), "a turn,a timer");
   });
 
-  it("runs nothing once it is blown", async () => {
+  it("runs nothing once it is killed", async () => {
     const { time, thrown, killSwitch } = make();
     killSwitch.scheduler.nextTurn(() => assert.fail("a turn"));
     killSwitch.scheduler.setTimer(1, () => assert.fail("a timer"));

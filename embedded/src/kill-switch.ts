@@ -1,7 +1,7 @@
 /**
- * Stops a store as the end of its process would, without ending the process. After a failed sync or a broken invariant nothing more may be
- * written or said, so an orderly close, which flushes, is out of the question. The store gets its whole environment through a fuse
- * (`fused.ts`). Once that is blown no timer fires, no I/O begins and none that was under way reports back; then what was open is released.
+ * Stops an embedded store as a crash would, without ending the application's process. After a failed fsync or a broken invariant the store must not
+ * write or send anything, which rules out a graceful close. So all of its timers and I/O go through this switch (`killable-env.ts`). After `kill`, no
+ * timer fires, no I/O starts or completes, and open resources are released.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
 
@@ -9,7 +9,7 @@ import { RheaError, type Scheduler } from "@rhea/common";
 type ResourceKind = "connection" | "storage";
 
 export class KillSwitch {
-  /** Runs nothing once the fuse is blown. */
+  /** Runs nothing after `kill`. */
   readonly scheduler: Scheduler;
   readonly #held: Record<ResourceKind, Set<() => unknown>> = { connection: new Set(), storage: new Set() };
   #pending = 0;
@@ -17,7 +17,7 @@ export class KillSwitch {
   #isKilled = false;
   #releasing: Promise<RheaError[]> | undefined;
 
-  /** `onThrown` hears what a scheduled callback throws, which would else end the process. */
+  /** `onThrown` receives exceptions from scheduled callbacks, which would otherwise end the process. */
   constructor(scheduler: Scheduler, onThrown: (error: RheaError) => void) {
     const call = (run: () => void): void => {
       try {
@@ -49,7 +49,7 @@ export class KillSwitch {
     return this.#isKilled;
   }
 
-  /** Runs I/O. Once the fuse is blown the result never comes: a rejection might find nobody to catch it, and end the process. */
+  /** Runs I/O. After `kill` the promise never settles, because an unhandled rejection would end the process. */
   guard<T>(start: () => Promise<T>): Promise<T> {
     return new Promise((resolve) => {
       if (this.#isKilled) return;
@@ -63,7 +63,7 @@ export class KillSwitch {
     });
   }
 
-  /** Has something released when the fuse blows. Returns how to take that back. */
+  /** Registers a resource to release on `kill`. Returns a function that unregisters it. */
   register(kind: ResourceKind, release: () => unknown): () => void {
     this.#held[kind].add(release);
     return () => void this.#held[kind].delete(release);

@@ -1,4 +1,4 @@
-/** Disk, key-value engine and network behind a {@link Fuse}. */
+/** Wraps an embedded store's disk, key-value engine and network, so that a {@link KillSwitch} can stop all of its I/O after a fatal error. */
 import type { Disk, DiskFile, Net, RpcChannel, RpcServer } from "@rhea/common";
 import type { KvEngine } from "@rhea/store";
 import type { KillSwitch } from "./kill-switch.js";
@@ -6,7 +6,7 @@ import { LocalServer } from "./local-server.js";
 
 type KvIterator = ReturnType<KvEngine["iterate"]>;
 
-/** Returns how to close a file or an engine in order; until then it is the fuse's to release. */
+/** Returns the function that closes a file or engine gracefully. Until that is called, the kill switch would release it. */
 function closerOf(killSwitch: KillSwitch, opened: { close(): Promise<void> }): () => Promise<void> {
   const forget = killSwitch.register("storage", () => opened.close());
   return () => killSwitch.guard(() => opened.close().finally(forget));
@@ -67,7 +67,7 @@ export function openKillableKv(killSwitch: KillSwitch, open: () => Promise<KvEng
 }
 
 export function killableNet(killSwitch: KillSwitch, net: Net): Net {
-  // On the fuse's scheduler: once that is blown, calls to it are never answered.
+  // Runs on the kill switch's scheduler, so calls to it after `kill` never complete.
   const nobody = new LocalServer(killSwitch.scheduler);
   return {
     connect: (address): RpcChannel => {

@@ -1,4 +1,4 @@
-/** The store's services for callers in its own process. They need no role: they could as well read its files. */
+/** An in-process RPC transport between an embedded store and its client. Callers are not authenticated, since they could read the store's files anyway. */
 import {
   RheaError,
   UNKNOWN_CALL,
@@ -17,7 +17,7 @@ const CONTEXT: RpcContext = { remote: "this process" };
 
 /** A call that has not ended; the function ends it. */
 type OpenCall = (error: RheaError) => void;
-/** Notes an open call, and returns how to forget it. A call that cannot be made is ended at once. */
+/** Registers an open call and returns a function that unregisters it. Fails the call if the server or channel is closed. */
 type Enter = (call: OpenCall) => () => void;
 
 interface StreamService {
@@ -64,7 +64,7 @@ export class LocalServer implements RpcServer {
     this.abort("it was closed");
   }
 
-  /** Ends all calls and refuses new ones, for good. The first reason stays. */
+  /** Ends all calls and refuses new ones, permanently. The first reason stays. */
   abort(why: string): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

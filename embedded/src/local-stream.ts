@@ -101,7 +101,7 @@ class StreamEnd<In, Out> implements RpcStream<In, Out> {
     else link.break(error);
   }
 
-  /** Takes a turn if there is something to tell the listener. */
+  /** Schedules a dispatch if the listener has events. */
   wake(): void {
     if (this.#isDue || this.#isClosed || this.#listener === undefined) return;
     const { scheduler, link, incoming } = this.#parts;
@@ -161,7 +161,7 @@ export interface LocalStream<ReqInit, Req, ResInit, Res> {
   readonly abort: (error: Error) => void;
 }
 
-/** `onClosed`: the caller's end has heard of the end. */
+/** `onClosed` is called when the caller's end has closed. */
 export function openLocalStream<ReqInit, Req, ResInit, Res>(
   scheduler: Scheduler,
   codecs: { readonly caller: Codec<Res, ReqInit>; readonly server: Codec<Req, ResInit> },

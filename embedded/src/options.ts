@@ -47,7 +47,7 @@ export interface EmbedOptions {
   readonly procedures?: readonly string[];
   /** Bounds the changes that are kept for watches, on this node. Default: for 1 hour, and 256 MiB. */
   readonly changelog?: { readonly keepMs?: number; readonly maxBytes?: number };
-  /** Default true. False: any replica may serve a read, which is linearizable all the same. */
+  /** Default true. False: any replica may serve a read, which is linearizable anyway. */
   readonly onlyLeaderRead?: boolean;
   /** A call is retried for 5 s, and 5 s more for each of these. Default: 10 s in all. */
   readonly failoverRetries?: number;

@@ -1,4 +1,7 @@
-/** From checked options to what a node is: its place in the cluster, its regions, its security and its client. Pure. */
+/**
+ * Derives an embedded node's store id, regions, security and client options from its validated options. Pure. `fakePd` is a static list of stores and
+ * regions that replaces the placement driver.
+ */
 import type { ConnectOptions } from "@rhea/client";
 import { RheaError, crc32, tlsFiles, type TlsFiles } from "@rhea/common";
 import { STORE_CONFIG, type FakePd, type InitialRegion } from "@rhea/store";
@@ -11,12 +14,12 @@ const MAX_SPLIT_KEYS = 99;
 const MAX_KEY_BYTES = 4_096;
 /** RheaKV's time for one attempt. */
 const ATTEMPT_MS = 5_000;
-/** No embedded node was ever older, so this level needs no survey: a majority can use all of it, and roles are in force from the first start. */
+/** Every embedded release supports this feature level, so it is active from the first start, without asking the other nodes. */
 const FIRST_FEATURE_LEVEL = 4;
 const ADDRESS = /^(?:[a-z0-9._-]+|\[[0-9a-f:.]+\]):(\d{1,5})$/;
 const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
 
-/** What all nodes of a cluster agree on for ever. Nodes that differed in it could form two majorities. */
+/** What all nodes of a cluster agree on forever. Nodes that differed in it could form two majorities. */
 export interface Layout {
   readonly clusterName: string;
   /** Sorted; store N is the N-th. Empty for a single node, whose address may change. */

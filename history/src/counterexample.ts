@@ -5,7 +5,7 @@ import type { DeadEnd } from "./search.js";
 const SHOWN_BEFORE = 8;
 const SHOWN_AFTER = 12;
 
-/** Writes a dead end down for a person. */
+/** Formats a failed linearizability search: the end of the longest valid order, and why each remaining operation cannot follow it. */
 export function describeCounterexample<Op, Result, State>(
   key: string,
   operations: readonly Operation<Op, Result>[],

@@ -1,7 +1,7 @@
 /**
- * history: records what clients asked and were told, and judges whether one copy of the data, changed by one operation at a time, could
- * have given these answers. Used by the simulator, the whole-system tests and `rheactl`. It knows nothing of regions or raft:
- * what an operation means is a {@link Model}. A {@link Mix} calls the clients that it is given, and has no clock or randomness of its own.
+ * history: records client operations and checks them for linearizability, like Porcupine or Knossos. Used by the simulator, the end-to-end tests and
+ * `rheactl`. It knows nothing of regions or raft: a {@link Model} defines what operations mean. A {@link Mix} is a random workload that runs on the
+ * clients, clock and randomness that it is given.
  */
 export { createHistory } from "./record.js";
 export type { History, Operation, Outcome } from "./record.js";

@@ -256,7 +256,7 @@ describe("history: linearizability of random histories", () => {
     assert.ok(accepted > 100 && refused > 100, `${accepted} accepted, ${refused} refused: the generator is one-sided`);
   });
 
-  it("judges 10,000 operations of 32 clients over 100 keys within 2 s", function () {
+  it("checks 10,000 operations of 32 clients over 100 keys within 2 s", function () {
     this.timeout(2_000);
     const [calls] = fc.sample(
       fc.array(

@@ -125,7 +125,7 @@ describe("history: linearizability of registers", () => {
     refuses(history);
   });
 
-  it("judges each key by itself and names the one at fault", () => {
+  it("checks each key by itself and names the one at fault", () => {
     const history = start();
     oneByOne(history, [put("1", "good"), null], [put("1", "bad"), null], [get("good"), "1"], [get("bad"), null]);
     assert.equal(refuses(history).key, "bad");

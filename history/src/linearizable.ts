@@ -3,26 +3,26 @@ import type { History, Operation } from "./record.js";
 import { searchLinearization } from "./search.js";
 import { describeCounterexample } from "./counterexample.js";
 
-/** The judgement over a history. `undecided` means that the search was given up: neither proof nor violation. */
+/** The result of a check. `undecided` means that the search reached its step limit. */
 export type Verdict =
   | { readonly ok: true }
   | {
       readonly ok: false;
       readonly kind: "violation" | "undecided";
       readonly key: string;
-      /** Several lines for a person: the longest order that fits the answers, and why nothing can follow it. */
+      /** A readable counterexample: the longest valid order, and why no operation can follow it. */
       readonly witness: string;
     };
 
 export interface CheckLimits {
-  /** Model steps per key after which a check is given up as `undecided`. Default 5,000,000 (some seconds). */
+  /** Model steps per key after which a check is abandoned as `undecided`. Default 5,000,000 (some seconds). */
   readonly maxStepsPerKey?: number;
 }
 
 const DEFAULT_MAX_STEPS = 5_000_000;
 
 /**
- * Judges whether a history is linearizable: whether every completed operation can be given one instant between its invocation and its
+ * Checks whether a history is linearizable: whether every completed operation can be given one instant between its invocation and its
  * return so that, in that order, the model gives the observed answers. Open operations may be given an instant after their invocation,
  * or none. Sources: Wing and Gong 1993; Lowe, "Testing for linearizability", 2017.
  *

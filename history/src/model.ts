@@ -1,4 +1,4 @@
-/** The answer of a model to one operation: the state after it, or why the observed result cannot be. */
+/** The response of a model to one operation: the state after it, or why the observed result cannot be. */
 export type Step<State> =
   { readonly ok: true; readonly state: State } | { readonly ok: false; readonly reason: string };
 

@@ -1,4 +1,4 @@
-/** An interval on the history's line of events. */
+/** An operation's invocation and return, as positions in the history's event order. */
 interface Interval {
   readonly invokedAt: number;
   readonly returnedAt: number;
@@ -17,8 +17,8 @@ export interface Pending {
 }
 
 /**
- * Creates the list of all of `operations`, which are in order of invocation. It is a doubly linked list, so that taking out and putting
- * back cost nothing; a look at the candidates costs as much as operations overlap.
+ * Creates the list for `operations`, which are in order of invocation. It is doubly linked, so the backtracking search removes and restores in constant
+ * time. Listing the candidates visits only the overlapping operations.
  */
 export function createPending(operations: readonly Interval[]): Pending {
   const head = operations.length;

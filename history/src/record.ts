@@ -2,7 +2,7 @@ import { type Clock, InvariantError } from "@rhea/common";
 
 /**
  * What became of an operation.
- * - `open`: no answer came (a timeout, a broken connection, or the run ended): it may have taken effect, may yet, or never will;
+ * - `open`: no response came (a timeout, a broken connection, or the run ended): it may have taken effect, may yet, or never will;
  * - `ok`: it took effect and answered `result`;
  * - `failed`: it certainly did not and will not take effect.
  */
@@ -17,7 +17,7 @@ export interface Operation<Op, Result> {
   readonly op: Op;
   readonly outcome: Outcome<Result>;
   /**
-   * Positions in the history's one line of events. Real-time order is judged by these alone: they are exact where a clock would have ties.
+   * Positions in the history's total order of events. Only these define real-time order, because clock readings could tie.
    * Invariant: invokedAt < returnedAt; returnedAt is Infinity unless the outcome is `ok`.
    */
   readonly invokedAt: number;
@@ -27,11 +27,11 @@ export interface Operation<Op, Result> {
   readonly returnedMs: number;
 }
 
-/** A recorder of operations. Make the calls around the real ones: invoke before the request leaves, complete after the answer came. */
+/** A recorder of operations. Make the calls around the real ones: invoke before the request leaves, complete after the response came. */
 export interface History<Op, Result> {
-  /** Notes that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations under way. */
+  /** Notes that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations in progress. */
   invoke(clientId: string, op: Op): number;
-  /** Notes the answer of an operation. Throws InvariantError when it was settled already or is unknown. */
+  /** Notes the response of an operation. Throws InvariantError when it was settled already or is unknown. */
   complete(id: number, result: Result): void;
   /** Notes that an operation certainly had no effect. Never call it for a timeout: leave such an operation open. */
   fail(id: number): void;
@@ -42,7 +42,7 @@ export interface History<Op, Result> {
 /**
  * Creates an empty history.
  *
- * @param clock its times are for the reader of a witness only; the order is that of the calls
+ * @param clock only for the timestamps in counterexamples; operations are ordered by the calls to the history
  */
 export function createHistory<Op, Result>(clock: Clock): History<Op, Result> {
   const operations: Operation<Op, Result>[] = [];

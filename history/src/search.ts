@@ -9,7 +9,7 @@ export interface DeadEnd<Op, Result, State> {
   readonly order: readonly Operation<Op, Result>[];
   /** The state after that order. */
   readonly state: State;
-  /** Set when the search was given up after that many steps. */
+  /** Set when the search was abandoned after that many steps. */
   readonly gaveUpAfter?: number;
 }
 
@@ -20,7 +20,7 @@ interface Choice<State> {
   readonly state: State;
 }
 
-/** One place in the order under trial, and what may come next there. */
+/** One level of the depth-first search: a model state and the operations that may follow it. */
 interface Frame<State> {
   readonly state: State;
   /** The state before the open operation just taken; undefined after a completed one. */
@@ -28,17 +28,18 @@ interface Frame<State> {
   readonly choices: Choice<State>[];
   /** How many of `choices` have been tried. */
   tried: number;
-  /** Whether `choices` has the open operations too: they are guesses, looked at last. */
+  /** Whether `choices` includes the open operations yet, which are tried last. */
   hasOpen: boolean;
 }
 
 /**
- * Looks for a linearization of one key's operations. Returns undefined when there is one, else where the search got furthest.
+ * Searches for a linearization of one key's operations. Returns undefined if there is one, else the longest valid prefix. An open operation is one whose
+ * outcome is unknown.
  *
- * Wing and Gong's search in Lowe's form (memory of situations), with cuts that lose nothing:
- * - a read that may come now comes now, and no other choice is looked at: any order of the rest works the same behind it;
- * - an open operation comes right before an operation that sees it: where the next one would be the same without, it is left out;
- * - a situation is not entered when one with the same completed operations and state, but fewer open ones used up, was.
+ * This is Wing and Gong's search with Lowe's memoization, and three sound pruning rules:
+ * - A read that is valid now is taken now, without trying alternatives.
+ * - An open operation is placed only directly before an operation that it affects.
+ * - A search state is skipped if one with the same completed operations and model state, but fewer open operations used, was visited.
  */
 export function searchLinearization<Op, Result, State>(
   operations: readonly Operation<Op, Result>[],
@@ -46,7 +47,7 @@ export function searchLinearization<Op, Result, State>(
   maxSteps: number,
 ): DeadEnd<Op, Result, State> | undefined {
   const searchState = new SearchState(operations, model);
-  /** Invariant: `order[i]` is the choice taken at `places[i]`; one place more than choices taken, the last is being tried. */
+  /** Invariant: `order[i]` is the choice taken at `stack[i]`, and `stack` has one more element, which is being explored. */
   const order: Choice<State>[] = [];
   const stack: Frame<State>[] = [searchState.frameAt(model.initial, undefined)];
   let furthest: DeadEnd<Op, Result, State> = { order: [], state: model.initial };
@@ -152,7 +153,7 @@ class SearchState<Op, Result, State> {
     return this.#pending.firstReturn() === Infinity;
   }
 
-  /** Whether this situation, in this state, is worth entering; remembers it. */
+  /** Whether this search state has to be explored. Marks it as visited. */
   isNew(state: State): boolean {
     return this.#visited.remember(this.#model.identify(state));
   }

@@ -1,12 +1,12 @@
-/** The operations taken so far in one search, and the memory of the situations it has been in. Numbers are indices of operations. */
+/** The memoization cache of the linearizability search, with bitsets of the operations taken so far. An open operation has an unknown outcome. */
 export interface Visited {
   /** Takes a completed operation, or gives it back. */
   flipCompleted(index: number): void;
   /** Takes an open operation, or gives it back. */
   flipOpen(index: number): void;
   /**
-   * Notes the present situation: what is taken, and `state`. Returns false when the search has been in one at least as good: same
-   * completed operations, same state, and no open operation taken that is not taken now.
+   * Records the current search state: the operations taken, and the model's `state`. Returns false if a visited one subsumes it: the same completed
+   * operations and model state, and a subset of the open operations.
    */
   remember(state: string | number): boolean;
 }
@@ -20,9 +20,8 @@ interface SearchState {
 }
 
 /**
- * Creates an empty memory for a search over that many operations. What lies before the first operation not taken is the same for almost
- * all situations a search meets, so a remembered one is only the few words around the search's frontier. Equal hashes are compared in
- * full: a collision never hides a possibility.
+ * Creates an empty cache. Search states share a long prefix of taken operations, so only the bitset words around the frontier are stored. Entries with
+ * equal hashes are compared in full, so a collision cannot hide a linearization.
  */
 export function createVisited(completedCount: number, openCount: number): Visited {
   const completed = new Int32Array((completedCount >>> 5) + 1);

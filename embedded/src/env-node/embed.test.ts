@@ -188,7 +188,7 @@ describe("embed", function () {
     const node = await threeNodes();
     const { state, disk } = breakableDisk();
     const [own] = await Promise.all([node(0, disk), node(1)]);
-    // Without the third node this write proves that the first takes part, and that the second has met it.
+    // Without the third node this write proves that the first participates, and that the second has met it.
     await own.put("a", "1");
     await node(2);
     state.isBroken = true;

@@ -1,4 +1,4 @@
-/** A store and its client, put together. */
+/** The entry point of `@rhea/embedded`: starts a store in the caller's process, and returns a client that is connected to it. */
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Net } from "@rhea/common";
@@ -12,7 +12,7 @@ export interface EmbeddedRhea extends RheaClient {
   /** `host:port` of this node; undefined if it has no port. */
   readonly address: string | undefined;
   /**
-   * Rejects outstanding calls with SHUTTING_DOWN, hands leadership to other nodes (3 s at most) and stops the store. Resolves when its port and
+   * Rejects outstanding calls with SHUTTING_DOWN, transfers leadership to other nodes (3 s at most) and stops the store. Resolves when its port and
    * folders are free. Idempotent.
    */
   close(): Promise<void>;
@@ -45,7 +45,7 @@ export async function embedOn(disk: Disk, options: EmbedOptions): Promise<Embedd
     options.logger ?? createLogger({ name: `${layout.clusterName} ${name}`, level: options.logLevel ?? "warn" });
   const remote = grpcNet({ tls: security.kind === "tls" ? security.client : undefined, logger });
   const node = await startNode(plan, disk, logger);
-  // Each attempt picks its store anew, so a retry goes from local to remote and back by itself.
+  // Each attempt picks its store again, so a retry goes from local to remote and back by itself.
   const net: Net = {
     ...remote,
     connect: (address) => (address === node.address ? node.local : remote).connect(address),

@@ -16,7 +16,7 @@ const KEY_BYTES = 32;
 export interface Folders {
   readonly dataDir: string;
   readonly logDir: string;
-  /** Lets another node have them. */
+  /** Unlocks the folders. */
   release(): Promise<void>;
 }
 
@@ -30,7 +30,7 @@ export async function takeFolders({ name, dbPath, raftDataPath, layout }: NodePl
     requireSameLayout(layout, file, await readFile(file, "utf8"));
     return [await privateFolder(join(dbPath, name)), await privateFolder(join(raftDataPath, name))] as const;
   });
-  // LevelDB's own lock is not enough: it is the process's, and a second attempt from any of its threads fails but gives it up.
+  // LevelDB's own lock is per process, and a failed second attempt within the same process releases it.
   const locks: DirectoryLock[] = [];
   const release = async (): Promise<void> => {
     for (const lock of locks) await lock.release();
@@ -75,7 +75,7 @@ async function privateFolder(path: string): Promise<string> {
   return realpath(path);
 }
 
-/** Of nodes that start together the first one wins, and none sees half a file. */
+/** Creates a file atomically unless it exists. If nodes start concurrently, the first wins. */
 async function createOnce(path: string, content: string | Buffer): Promise<void> {
   if (existsSync(path)) return;
   const temporary = `${path}.${randomBytes(8).toString("hex")}.tmp`;

@@ -1,4 +1,4 @@
-/** The store of an embedded node: started, watched, and stopped in order or as by a crash. */
+/** Starts the store of an embedded node, and stops it: gracefully on close, or through its kill switch after a fatal error. */
 import { resolve } from "node:path";
 import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
 import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
@@ -44,7 +44,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
     failure.reject(error);
   };
   const killSwitch = new KillSwitch(nodeScheduler, onFatal);
-  /** A store that has failed finishes nothing. */
+  /** The promises of a killed store never settle. */
   const unlessFailed = <T>(work: Promise<T>): Promise<T> => Promise.race([work, failed]);
 
   let store: RunningStore;
@@ -73,7 +73,7 @@ export async function startNode(plan: NodePlan, disk: Disk, logger: Logger): Pro
     } catch (thrown) {
       throw writeError("closing", thrown);
     } finally {
-      // Also after an orderly close: what the store still does in the background must not touch folders that are another's by then.
+      // Also after a graceful close, so that leftover background work cannot touch folders that another node may own by then.
       await (releasing ??= release());
     }
   };

@@ -1,4 +1,4 @@
-/** What a mix needs of Rhea's client, which this package does not import. */
+/** The subset of Rhea's client that the random workload (`Mix`) calls. It is declared here so that this package need not import the client. */
 import type { Bytes, ReadOptions, RegisterCalls, WriteOptions } from "../models/register.js";
 
 export interface Entry {

@@ -1,9 +1,9 @@
-/** The client's calls on values and sequences, and what each means for the keys that it touches. */
+/** The random workload's commands on values and sequences. Each pairs a client call with the per-key operations that the linearizability check sees. */
 import { runRegisterOp, type ReadOptions, type RegisterOp, type RegisterResult } from "../models/register.js";
 import type { SequenceOp } from "../models/sequence.js";
 import type { Entry, MixClient, Range } from "./client.js";
 
-/** What chance has given for one call. */
+/** The random arguments of one call. */
 export interface RandomArgs {
   /** The first of `keys`. */
   readonly key: string;
@@ -21,7 +21,7 @@ export interface RandomArgs {
 /** One call, as one operation for each key. */
 export interface Call<Op, Result> {
   readonly ops: readonly Op[];
-  /** Gives a result for each operation, or none if the call changed nothing and its answer says nothing about any one key. */
+  /** Gives a result for each operation, or none if the call changed nothing and its response says nothing about any one key. */
   run(client: MixClient): Promise<readonly Result[]>;
 }
 
@@ -81,7 +81,7 @@ export const VALUE_COMMANDS = {
     run: async (client) => (await client.multiGet(keys, reading)).map((value) => value?.toString() ?? null),
   }),
   scan: (draw) => scanning(draw, (client, range) => client.scan(range)),
-  // With a limit, regions are read one after the other. This one cuts nothing off.
+  // With a limit, regions are read sequentially. This limit excludes no key.
   reverseScan: (draw) => scanning(draw, (client, range) => client.reverseScan({ ...range, limit: draw.keys.length })),
   iterator: (draw) =>
     scanning(draw, async (client, range) => {

@@ -1,17 +1,16 @@
-/** The client's calls on locks. One that fails stays open, which the lock model needs no more than a failed one. */
+/** The random workload's lock commands. A failed call stays open (outcome unknown) in the history, which the lock model treats as having no effect. */
 import type { Grant, LockOp, LockResult } from "../models/lock.js";
 import type { MixClient, Owner } from "./client.js";
 import type { RandomArgs } from "./commands.js";
 
 const LEASE_MS = 400;
-/** A long hold looks so often in a lease, and so often in all. */
+/** How often a long hold checks that it still has the lock: per lease, and in total. */
 const POLLS = { inLease: 4, inAll: 6 } as const;
 
-/** What a use of a lock works with. */
 export interface LockContext {
   readonly client: MixClient;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Notes that an operation begins. Gives the function that notes its answer. */
+  /** Notes that an operation begins. Gives the function that notes its response. */
   readonly begin: (op: LockOp) => (result: LockResult) => void;
 }
 

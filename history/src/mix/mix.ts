@@ -43,11 +43,11 @@ export const MIX_COMMANDS = Object.keys(WEIGHTS) as readonly Command[];
 const WEIGHTED = MIX_COMMANDS.flatMap((command) => Array.from({ length: WEIGHTS[command] }, () => command));
 const WEIGHTED_WITHOUT_EXECUTE = WEIGHTED.filter((command) => command !== "execute");
 
-/** A value with this TTL never goes while it is looked at. One with a shorter TTL may go at any time. */
+/** A value with this TTL never expires during a run. One with a shorter TTL may expire at any time. */
 const LONG_TTL_MS = 30 * 86_400_000;
 const TTLS_MS = [1, 10, 100, LONG_TTL_MS];
 const MAX_LIST_KEYS = 3;
-/** The client's id of what a history begins with. */
+/** The client id of the operations that set up a round's initial state. */
 const BEFORE = "the round before";
 
 interface MixOptions {
@@ -55,14 +55,14 @@ interface MixOptions {
   readonly keys: readonly string[];
   /** Whether the stores have loaded `MIX_PROCEDURE`. Default: no, and `execute` is left out. */
   readonly hasProcedure?: boolean;
-  /** For the times in a witness. */
+  /** For the timestamps in counterexamples. */
   readonly clock: Clock;
   /** Gives numbers in [0, 1). */
   readonly random: () => number;
   readonly sleep: (ms: number) => Promise<void>;
 }
 
-/** A client, and what a witness calls it. */
+/** A client, and its name in counterexamples. */
 export interface MixCaller {
   readonly name: string;
   readonly client: MixClient;
@@ -72,7 +72,7 @@ export interface MixCaller {
 export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
-  /** Absent also for a refusal that is the rule: a comparison over several regions, an unlock after the lease. */
+  /** Absent for expected rejections too: a comparison across regions, or an unlock after the lease. */
   readonly error?: RheaError;
 }
 
@@ -80,14 +80,14 @@ export interface Called {
 interface Recorder<Op, Result> {
   readonly history: History<Op, Result>;
   readonly model: Pick<Model<Op, Result, never>, "isReadOnly">;
-  /** Hears each answer. */
+  /** Called with each result. */
   learn(op: Op, result: Result): void;
 }
 
 const READS: ReadonlySet<string> = new Set(["get", "contains", "ttl", "latest"]);
 const isIn = <T extends object>(table: T, name: PropertyKey): name is keyof T => name in table;
 
-/** Random calls of every kind on a few keys, and the history of what they were told. Any number of calls may be under way. */
+/** A mixed random workload: runs every kind of client call on a few keys, and records the history for a linearizability check. Calls may overlap. */
 export class Mix {
   /** Of its sequences and locks. Deleting the keys removes neither. */
   readonly names: readonly string[];
@@ -95,7 +95,7 @@ export class Mix {
   #values: Recorder<RegisterOp, RegisterResult>;
   #sequences: Recorder<SequenceOp, number>;
   #locks: History<LockOp, LockResult>;
-  /** What was heard last. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
+  /** The last observed values. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
   readonly #held = new Map<string, string | null>();
   readonly #expiring = new Map<string, boolean>();
   readonly #next = new Map<string, number>();
@@ -147,7 +147,7 @@ export class Mix {
     return { command: "get", outcome: "read" };
   }
 
-  /** What is wrong or undecided in its history; empty: it is linearizable. A key that cannot be decided hides no violation of another. */
+  /** Checks the history, and returns a violation or undecided result per affected key. Empty if it is linearizable. */
   judge(limits?: CheckLimits): Extract<Verdict, { ok: false }>[] {
     const judge = <Op extends { readonly key: string }, Result, State>(
       history: History<Op, Result>,
@@ -168,7 +168,7 @@ export class Mix {
     ];
   }
 
-  /** Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be under way or have an unknown outcome. */
+  /** Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be in progress or have an unknown outcome. */
   beginRound(): void {
     const { clock } = this.#options;
     const note = <Op, Result>(history: History<Op, Result>, op: Op, result: Result): void =>

@@ -18,7 +18,7 @@ interface List {
 }
 
 /**
- * Creates a model of append and read. It sees more than a register does: a lost, doubled or reordered append stays visible for ever.
+ * Creates a model of append and read. It sees more than a register does: a lost, doubled or reordered append stays visible forever.
  * Every model numbers its own lists: use a new one for each check, it is never emptied.
  */
 export function appendListModel(): Model<AppendListOp, AppendListResult, List> {

@@ -26,7 +26,7 @@ interface Newest extends Grant {
  * Models a lock with a lease and fencing tokens, without a clock. A lease may end at any time, but not before a `keep` of its holder. So a second
  * holder shows as a `keep` that has no place in any order.
  *
- * One call may send several commands, and one that was given up may arrive at any time. So an answer may name a grant that its acquirer never heard
+ * One call may send several commands, and one that was abandoned may arrive at any time. So a response may name a grant that its acquirer never heard
  * of, if the token is new. That covers all that an open `lock` can do.
  */
 export const lockModel: Model<LockOp, LockResult, Newest> = {

@@ -131,7 +131,7 @@ export interface RegisterCalls {
   ): Promise<boolean>;
 }
 
-/** Runs a register operation on a client and gives its answer in the model's terms. Rejects as the client does. */
+/** Runs a register operation on a client and gives its response in the model's terms. Rejects as the client does. */
 export async function runRegisterOp(
   client: RegisterCalls,
   op: RegisterOp,

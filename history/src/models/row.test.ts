@@ -13,7 +13,7 @@ const swap = (expected: Record<string, string>, values: Record<string, string>):
 });
 const read: RowOp = { kind: "read", key };
 
-/** Judges calls that ran one after the other. */
+/** Checks calls that ran one after the other. */
 function judge(...calls: readonly (readonly [RowOp, RowResult])[]) {
   const history = createHistory<RowOp, RowResult>({ monotonicMs: () => 0, wallMs: () => 0 });
   for (const [op, result] of calls) history.complete(history.invoke("serial", op), result);

@@ -6,7 +6,7 @@ export type SequenceOp =
   | { readonly kind: "next"; readonly key: string; readonly step: number }
   /** Reads the next number without taking it. */
   | { readonly kind: "latest"; readonly key: string }
-  /** Starts anew. */
+  /** Resets the sequence to 0. */
   | { readonly kind: "reset"; readonly key: string };
 
 /** What the operation answered: the first number of the range taken, or the next free number, which after a reset is 0. */

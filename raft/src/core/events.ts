@@ -27,7 +27,7 @@ export interface LogMarks {
   readonly unstableEntries: number;
 }
 
-/** Carries what an election message and the local log were when a vote was judged. */
+/** Carries what an election message and the local log were when a vote was checked. */
 export interface VoteJudgement {
   /** The last entry of the log here. */
   readonly last: LogPosition;

@@ -1,6 +1,6 @@
 /**
  * Terms of a group whose configuration was set by force. Such a reset begins a new generation: term = generation * 2^32 + n. Whoever is in
- * a lower generation belongs to a history that was given up; docs/internals/raft.md says why the term is the place to keep that.
+ * a lower generation belongs to a history that was abandoned; docs/internals/raft.md says why the term is the place to keep that.
  */
 import { RheaError } from "@rhea/common";
 
@@ -19,7 +19,7 @@ export function generationOf(term: number): number {
 }
 
 /**
- * Returns the term with which the next generation begins; `lot` in [0, 256) is drawn by chance.
+ * Returns the term with which the next generation begins; `lot` in [0, 256) is drawn at random.
  * @throws RheaError OPERATION_REFUSED after 255 resets.
  */
 export function nextGenerationTerm(term: number, lot: number): number {

@@ -1,7 +1,7 @@
 import { InvariantError } from "@rhea/common";
 import type { SharedLoad } from "./types.js";
 
-/** The part of what others have on their way to the same process by which a window is narrower: 4 full windows close all others. */
+/** The part of what others have in flight to the same process by which a window is narrower: 4 full windows close all others. */
 const NARROWED_BY = 1 / 4;
 /**
  * What a message that cannot wait may have of a window which others have closed: half of this part as they close it, less the more they have, and

@@ -101,7 +101,7 @@ describe("leadership transfer (thesis 3.10)", () => {
     assert.equal(group.raw(1).propose(Buffer.from("x")), 3);
   });
 
-  it("to a learner or to a stranger is none, and leaves another one alone", () => {
+  it("to a learner or to a non-member is none, and leaves another one alone", () => {
     for (const stranger of [3, 9]) {
       const group = led({ voters: [1, 2], learners: [3] });
       group.isolate(2);

@@ -41,7 +41,7 @@ export class Lease {
     this.#begun.splice(0, answered);
   }
 
-  /** Ends the lease, and forgets the rounds under way: none begun so far may renew it. */
+  /** Ends the lease, and forgets the rounds in progress: none begun so far may renew it. */
   void(): void {
     this.#until = 0;
     this.#rounds = [];

@@ -47,7 +47,7 @@ describe("moving a group to pre-vote", () => {
     assert.equal(electedAmong(group, [2, 3], 200), 3);
   });
 
-  it("lets a peer of a higher term back in: the leader learns of the term and is elected anew", () => {
+  it("lets a peer of a higher term back in: the leader learns of the term and is elected again", () => {
     for (const options of [{ preVote: true }, { checkQuorum: true }]) {
       const group = led({ ...options, each: (id) => (id === 3 ? { preVote: false } : {}) });
       group.isolate(3);

@@ -66,7 +66,7 @@ describe("election priority", () => {
     assert.equal(electedWithin(group, 10, 1), 2);
   });
 
-  it("0 is never elected, but leads when leadership is handed over to it", () => {
+  it("0 is never elected, but leads when leadership is transferred to it", () => {
     const group = groupOf(0, 0, 50);
     assert.equal(electedWithin(group, 1), 3);
     assert.equal(electedWithin(group, 60, 3), undefined);

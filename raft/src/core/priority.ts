@@ -19,7 +19,7 @@ export function targetPriority(highest: number, timeouts: number): number {
   return target;
 }
 
-/** Judges, at an election timeout, whether this peer's priority lets it campaign now. */
+/** Checks, at an election timeout, whether this peer's priority lets it campaign now. */
 export function allowsCampaign(r: Peer): boolean {
   const priority = priorityOf(r, r.id);
   if (priority === NO_PRIORITY) return true;

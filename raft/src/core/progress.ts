@@ -4,7 +4,7 @@ import type { PeerId, ProgressState, ProgressStatus } from "./types.js";
 
 /**
  * What a leader knows about one peer. The leader probes (one append per heartbeat interval) until it knows where the logs
- * match, then streams entries without waiting, and does neither while a snapshot is on its way.
+ * match, then streams entries without waiting, and does neither while a snapshot is in flight.
  */
 export class Progress {
   readonly id: PeerId;
@@ -56,7 +56,7 @@ export class Progress {
     this.recentActive = false;
   }
 
-  /** Starts probing after the match point, or after the snapshot that was on its way. */
+  /** Starts probing after the match point, or after the snapshot that was in flight. */
   becomeProbe(): void {
     const base = this.state === "snapshot" ? Math.max(this.match, this.pendingSnapshot) : this.match;
     this.#enter("probe");
@@ -76,14 +76,14 @@ export class Progress {
     this.sentCommit = index;
   }
 
-  /** Takes note of an append message with `count` entries of `bytes` payload that starts at `next`. */
+  /** Records an append message with `count` entries of `bytes` payload that starts at `next`. */
   sentEntries(count: number, bytes: number): void {
     if (this.state === "replicate") {
       if (count > 0) {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // Where nothing is in flight, as others fill the window, no answer would end the pause.
+      // Where nothing is in flight, as others fill the window, no response would end the pause.
       this.flowPaused = this.inflights.isFull && !this.inflights.isEmpty;
     } else if (this.state === "probe") {
       if (count > 0) {

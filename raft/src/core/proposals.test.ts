@@ -85,7 +85,7 @@ describe("proposals", () => {
     assert.deepEqual(texts(group.get(2).applied), ["ab", "c", "d"]);
   });
 
-  it("find room again as what was uncommitted is applied, by its bytes", () => {
+  it("find capacity again as what was uncommitted is applied, by its bytes", () => {
     const group = led({ maxUncommittedEntriesSize: 8 });
     for (let round = 0; round < 5; round++) {
       group.isolate(1);

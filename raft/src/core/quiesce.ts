@@ -1,9 +1,9 @@
-/** What a host needs to leave a peer alone while nothing happens in its group, and to come back to it as if time had been passed tick by tick. */
+/** Support for quiescing: lets a host stop ticking an idle peer, and later resume it as if the ticks had happened. */
 import { isJoint } from "./tracker.js";
 import type { Peer } from "./peer.js";
 import type { PeerId } from "./types.js";
 
-/** Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change is under way. */
+/** Whether nothing is pending: all entries are stored, committed and applied, and no read, transfer or membership change is in progress. */
 export function isSettled(r: Peer): boolean {
   const { log, tracker } = r;
   const last = log.lastIndex();
@@ -45,8 +45,8 @@ export function isElectionDue(r: Peer): boolean {
 }
 
 /**
- * Goes on after a rest. A follower has not heard from its leader for `ticks`; a leader begins a new quorum check in which nobody was heard of
- * yet, `ticks` after its last heartbeat. Only for a peer that was settled and has not been touched since.
+ * Resumes a quiesced peer. A follower has not heard from its leader for `ticks`. A leader sent its last heartbeat `ticks` ago, and starts a new quorum
+ * check with all followers inactive. The peer must have been settled and untouched since.
  */
 export function resume(r: Peer, ticks: number): void {
   r.ticks += ticks;

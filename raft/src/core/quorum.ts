@@ -39,7 +39,7 @@ export function jointCommittedIndex(
   return Math.min(majorityCommittedIndex(incoming, acked), majorityCommittedIndex(outgoing, acked));
 }
 
-/** Judges an election from the votes received so far; an empty set of voters always agrees. */
+/** Tallies an election from the votes received so far; an empty set of voters always agrees. */
 export function majorityVoteResult(voters: readonly PeerId[], votes: ReadonlyMap<PeerId, boolean>): VoteResult {
   if (voters.length === 0) return "won";
   let granted = 0;
@@ -54,7 +54,7 @@ export function majorityVoteResult(voters: readonly PeerId[], votes: ReadonlyMap
   return granted + missing >= needed ? "pending" : "lost";
 }
 
-/** Judges an election in a joint configuration: both halves must be won, and one lost half loses it. */
+/** Tallies an election in a joint configuration: both halves must be won, and one lost half loses it. */
 export function jointVoteResult(
   incoming: readonly PeerId[],
   outgoing: readonly PeerId[],

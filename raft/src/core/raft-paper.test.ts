@@ -158,7 +158,7 @@ describe("raft paper 5.3: log replication", () => {
       );
   });
 
-  it("a leader repeats an append for ever, to peers that crashed or lost it", () => {
+  it("a leader repeats an append forever, to peers that crashed or lost it", () => {
     const group = led();
     group.isolate(3);
     group.raw(1).propose(Buffer.from("x"));
@@ -232,7 +232,7 @@ describe("raft paper 5.4.2: committing entries from previous terms", () => {
       [2, 3, 5].map((id) => termsOf(group, id)),
       [[1, 2], [1], [1, 3]],
     );
-    // (c) It crashes; peer 1 comes back, is elected for term 4 and goes on replicating the entry of term 2, but none of term 4: that one
+    // (c) It crashes; peer 1 comes back, is elected for term 4 and continues replicating the entry of term 2, but none of term 4: that one
     // is lost but for the first, whose refusal shows that the peer lacks the older one.
     group.restart(1);
     group.restart(5);

@@ -18,7 +18,7 @@ const BEAT = makeMessage({ type: "beat" });
 const CHECK_QUORUM = makeMessage({ type: "checkQuorum" });
 
 /**
- * The consensus algorithm (Ongaro's thesis): what ticks, messages and membership changes do to a peer. Terms and votes are judged here, in
+ * The consensus algorithm (Ongaro's thesis): what ticks, messages and membership changes do to a peer. Terms and votes are checked here, in
  * every role; the rest goes to the role's step. Hosts use it through `RawNode`.
  */
 export class Raft extends Peer {
@@ -30,13 +30,13 @@ export class Raft extends Peer {
       this.#tickLeader();
     } else if (mayCampaign && this.electionElapsed >= this.randomizedElectionTimeout && this.isPromotable()) {
       this.electionElapsed = 0;
-      // Whether it campaigns or not: the counter begins anew, and must not make this peer refuse others for the sake of a silent leader.
+      // Whether it campaigns or not: the counter starts over, and must not make this peer refuse others for the sake of a silent leader.
       this.lead = NO_PEER;
       if (allowsCampaign(this)) this.step(HUP);
     }
   }
 
-  /** Takes any message in. */
+  /** Handles any message. */
   step(m: Message): RaftStepResult {
     if (m.type === "preVote") this.#learnCommit(m);
     if (m.term > this.term) {
@@ -74,7 +74,7 @@ export class Raft extends Peer {
     return this.#switchMembership(applyConfChangeTo(this.tracker, this.newMemberOptions(), change));
   }
 
-  /** Takes a whole configuration into effect, whatever the present one: for a committed reset by force. */
+  /** Takes a whole configuration into effect, whatever the present one: for a committed forced reset. */
   resetMembership(conf: ConfState): ConfState {
     return this.#switchMembership(restoreMembership(conf, this.newMemberOptions()));
   }
@@ -128,7 +128,7 @@ export class Raft extends Peer {
     if (this.state === "preCandidate" && this.log.hasUnappliedConfChange()) this.becomeFollower(this.term, NO_PEER);
   }
 
-  /** Adopts a higher term; false when the message must not be looked at further. */
+  /** Adopts a higher term; false when the message must not be examined further. */
   #acceptHigherTerm(m: Message): boolean {
     if (m.type === "vote" || m.type === "preVote") {
       const forced = m.context !== undefined && Buffer.compare(m.context, TRANSFER_CONTEXT) === 0;
@@ -157,7 +157,7 @@ export class Raft extends Peer {
 
   #refuseLowerTerm(m: Message): void {
     if (generationOf(m.term) !== generationOf(this.term) && m.type !== "storageAppendResp") {
-      // An answer would tell the present term to a history that was given up, and let it go on in that.
+      // A response would tell the present term to a history that was abandoned, and let it continue in that.
       this.emit?.({ kind: "lowerTermIgnored", term: this.term, type: m.type, from: m.from, messageTerm: m.term });
     } else if ((this.config.checkQuorum || this.config.preVote) && (m.type === "heartbeat" || m.type === "app")) {
       // This peer may have raised its term while it was cut off, and now neither wins elections nor follows: let the leader know the

@@ -117,8 +117,8 @@ export class RawNode {
   }
 
   /**
-   * Goes on after a rest, in place of the ticks that were not given: a follower last heard from its leader `ticks` ago; a leader sent its
-   * last heartbeat `ticks` ago and begins a new quorum check.
+   * Resumes a quiesced peer, in place of the skipped ticks: a follower last heard from its leader `ticks` ago; a leader sent its last heartbeat `ticks`
+   * ago and starts a new quorum check.
    */
   resume(ticks: number): void {
     resume(this.#raft, ticks);
@@ -193,7 +193,7 @@ export class RawNode {
     return this.#raft.applyConfChange(change);
   }
 
-  /** Takes a whole configuration into effect: when the host applies a committed reset by force. */
+  /** Takes a whole configuration into effect: when the host applies a committed forced reset. */
   resetMembership(conf: ConfState): ConfState {
     return this.#raft.resetMembership(conf);
   }
@@ -214,7 +214,7 @@ export class RawNode {
     return this.#raft.step(m) === "ok" ? "ok" : "proposalDropped";
   }
 
-  /** Whether `ready()` has anything to hand out; cheap enough to ask every turn. */
+  /** Whether `ready()` has anything to hand out; cheap enough to ask every Ready cycle. */
   hasReady(): boolean {
     const r = this.#raft;
     return (
@@ -261,7 +261,7 @@ export class RawNode {
   }
 
   /**
-   * Asks for an index that is safe to read at; the answer comes as a read state with `requestCtx` once leadership is proven. It is lost
+   * Asks for an index that is safe to read at; the response comes as a read state with `requestCtx` once leadership is proven. It is lost
    * without notice when the leader changes or is unknown, so the caller repeats after a while. Contexts need not be unique.
    */
   readIndex(requestCtx: Uint8Array): void {
@@ -295,7 +295,7 @@ export class RawNode {
     this.#raft.priorities = priorities;
   }
 
-  /** Asks the leader (this peer or another) to hand leadership to `transferee`, a voter; it has one election timeout to succeed. */
+  /** Asks the leader (this peer or another) to transfer leadership to `transferee`, a voter; it has one election timeout to succeed. */
   transferLeader(transferee: PeerId): void {
     this.#raft.step(makeMessage({ type: "transferLeader", from: transferee }));
   }
@@ -315,7 +315,7 @@ export class RawNode {
     this.#raft.step(makeMessage({ type: "snapStatus", from: id, reject: status === "failure" }));
   }
 
-  /** Leads no more and says nothing of it: for a peer that is given up, so that what it has in flight does not count for ever. */
+  /** Steps down silently. For a peer that is shut down, so that its inflight bytes no longer count against other groups. */
   close(): void {
     this.#raft.becomeFollower(this.#raft.term, NO_PEER);
   }
@@ -421,7 +421,7 @@ export class RawNode {
     if (last !== undefined) r.log.acceptApplying(last.index, entriesSize(ready.committedEntries), !this.#async);
   }
 
-  /** Builds the order to store what is new; also when there is only something to send once earlier writes are durable. */
+  /** Builds the `storageAppend` message. It is also needed without new data, if responses wait for earlier writes. */
   #storageAppend({ entries, hardState, snapshot }: Omit<Ready, "messages">): Message | undefined {
     const r = this.#raft;
     if (entries.length === 0 && hardState === undefined && snapshot === undefined && r.msgsAfterAppend.length === 0)
@@ -449,7 +449,7 @@ export class RawNode {
   /**
    * Builds the acknowledgement that everything up to the log's end is stored. It carries the term: a later term means that a newer
    * write may replace these entries, so they must stay in the unstable log although (index, term) may match again by then. Such
-   * acknowledgements are dropped; so every later one, even of a write without entries, vouches for the whole tail anew.
+   * acknowledgements are dropped; so every later one, even of a write without entries, vouches for the whole tail again.
    */
   #storageAppendResp(snapshot: Snapshot | undefined): Message {
     const r = this.#raft;

@@ -19,7 +19,7 @@ export function encodeReadSequence(sequence: number): Uint8Array {
   return out;
 }
 
-/** Decodes the context of a heartbeat or its answer; 0 when it carries no read. */
+/** Decodes the context of a heartbeat or its response; 0 when it carries no read. */
 export function decodeReadSequence(context: Uint8Array | undefined): number {
   if (context?.length !== CONTEXT_BYTES) return 0;
   let sequence = 0;
@@ -79,7 +79,7 @@ export class ReadOnlyQueue implements AckedIndexer {
     return this.#pending.splice(0, count);
   }
 
-  /** Drops all reads; the sequence goes on, so that nothing of an earlier term can vouch for a later read. */
+  /** Drops all reads; the sequence continues, so that nothing of an earlier term can vouch for a later read. */
   clear(): void {
     this.#pending = [];
     this.#acked.clear();

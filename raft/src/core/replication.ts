@@ -32,7 +32,7 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   // The peer needs entries that are compacted.
   if (previousTerm < 0) return maybeSendSnapshot(r, pr);
   const { inflights } = pr;
-  // With a full window only empty appends go out: should all that is in flight be lost, their answers show it. Where others fill it, entries
+  // With a full window only empty appends go out: should all that is in flight be lost, their responses show it. Where others fill it, entries
   // still go while one waits to be committed, in one small message at a time: writes that need this peer do not wait until others have caught
   // up. Nor is a peer paused that lacks nothing: the next write is for it.
   const { isFull } = inflights;

@@ -172,7 +172,7 @@ function run(group: Group, watch: Watch, s: Step, n: number): void {
 
 /**
  * Says whether somebody needs the vote of a peer that was removed, which the protocol cannot help: a leader of two that removes itself and
- * is deposed before the other hears that this is committed refuses its vote for ever if its log is longer. Hosts transfer leadership first.
+ * is deposed before the other hears that this is committed refuses its vote forever if its log is longer. Hosts transfer leadership first.
  */
 function isHeldUpByRemoved(group: Group): boolean {
   const confs = new Map([...group.members].map(([peer, { raw }]) => [peer, raw.status().confState]));

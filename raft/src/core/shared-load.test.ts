@@ -40,7 +40,7 @@ describe("what groups have in flight to one process together", () => {
     assert.equal(load.bytes, 2.5 * WINDOW);
   });
 
-  it("keeps catching up back while others fill it, and goes on once there is room", () => {
+  it("keeps catching up back while others fill it, and goes on once there is capacity", () => {
     lose((m) => m.to === 3);
     propose(20);
     load.bytes += 10 * WINDOW;

@@ -3,7 +3,7 @@ import { handleAppend, handleHeartbeat, handleSnapshot } from "./step-follower.j
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Takes a message in while this peer stands for election, or asks whether it should. */
+/** Handles a message while this peer stands for election, or asks whether it should. */
 export function stepCandidate(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":
@@ -24,7 +24,7 @@ export function stepCandidate(r: Peer, m: Message): RaftStepResult {
       return "ok";
     case "voteResp":
     case "preVoteResp":
-      // An answer to the question of the other phase is late.
+      // A response to the question of the other phase is late.
       if (m.type === (r.state === "preCandidate" ? "preVoteResp" : "voteResp")) countVote(r, m);
       return "ok";
     case "timeoutNow":

@@ -3,7 +3,7 @@ import { isCommitAnnouncement } from "./message.js";
 import { NO_PEER, type Message } from "./types.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Takes a message in while this peer follows. */
+/** Handles a message while this peer follows. */
 export function stepFollower(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "prop":

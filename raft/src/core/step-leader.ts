@@ -8,7 +8,7 @@ import { NO_PEER, type ConfChangeV2, type Entry, type Message } from "./types.js
 import type { Progress } from "./progress.js";
 import type { Peer, RaftStepResult } from "./peer.js";
 
-/** Takes a message in while this peer leads. */
+/** Handles a message while this peer leads. */
 export function stepLeader(r: Peer, m: Message): RaftStepResult {
   switch (m.type) {
     case "beat":
@@ -71,7 +71,7 @@ function checkQuorum(r: Peer): void {
   }
 }
 
-/** What is in flight to a peer that says nothing must not narrow the windows of others for ever. A heartbeat's answer begins it anew. */
+/** What is in flight to a peer that says nothing must not narrow the windows of others forever. A heartbeat's response resumes replication. */
 function giveUpInFlight(pr: Progress): void {
   if (pr.state === "replicate") pr.becomeProbe();
   else pr.inflights.reset();
@@ -103,7 +103,7 @@ function handleProposal(r: Peer, m: Message): RaftStepResult {
   return "ok";
 }
 
-/** Returns why a membership change may not enter the log now, judged by the membership in effect. */
+/** Returns why a membership change may not enter the log now, given the membership in effect. */
 function whyRefuseConfChange(r: Peer, change: ConfChangeV2): string | undefined {
   if (r.pendingConfIndex > r.log.applied) {
     return `possible unapplied conf change at index ${r.pendingConfIndex} (applied to ${r.log.applied})`;
@@ -173,7 +173,7 @@ function handleSnapshotStatus(r: Peer, pr: Progress, failed: boolean): void {
   if (failed) pr.pendingSnapshot = 0;
   pr.becomeProbe();
   r.emit?.({ kind: "snapshotReported", from: pr.id, failed, progress: pr.status() });
-  // After a success the peer's own acknowledgement comes next; after a failure a heartbeat interval of rest is due.
+  // After a success the peer's own acknowledgement comes next; after a failure, back off for a heartbeat interval.
   pr.flowPaused = true;
 }
 

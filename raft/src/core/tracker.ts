@@ -27,7 +27,7 @@ export function voterIds(conf: ConfState): PeerId[] {
   return [...new Set([...conf.voters, ...conf.votersOutgoing])].sort((a, b) => a - b);
 }
 
-/** Holds the membership in effect, the progress of every member, and the votes of the election going on. */
+/** Holds the membership in effect, the progress of every member, and the votes of the election in progress. */
 export class ProgressTracker implements AckedIndexer {
   /** Invariant: all lists are sorted; learners and voters (of both halves) share no peer. */
   conf: ConfState = EMPTY_CONF_STATE;
@@ -82,7 +82,7 @@ export class ProgressTracker implements AckedIndexer {
     if (!this.votes.has(id)) this.votes.set(id, granted);
   }
 
-  /** Counts the votes of current voters and judges the election. */
+  /** Counts the votes of current voters and returns the election's result. */
   tallyVotes(): { readonly granted: number; readonly rejected: number; readonly result: VoteResult } {
     let granted = 0;
     let rejected = 0;

@@ -259,7 +259,7 @@ export interface ProgressStatus {
   readonly match: number;
   /** The index of the next entry to send. */
   readonly next: number;
-  /** Whether it was heard of within the last election timeout. */
+  /** Whether it was heard from within the last election timeout. */
   readonly recentActive: boolean;
   /** Whether it has no vote. */
   readonly isLearner: boolean;
@@ -267,9 +267,9 @@ export interface ProgressStatus {
   readonly paused: boolean;
   /** The index of the snapshot in flight, or 0 if there is none. */
   readonly pendingSnapshot: number;
-  /** Append messages on their way. */
+  /** Append messages in flight. */
   readonly inflightMsgs: number;
-  /** Bytes of entries on their way. */
+  /** Bytes of entries in flight. */
   readonly inflightBytes: number;
   /** Whether the inflight window has reached its limit of messages or bytes. */
   readonly inflightFull: boolean;
@@ -291,7 +291,7 @@ export interface BasicStatus {
   readonly state: RaftStateType;
   /** Highest index that has been applied. */
   readonly applied: number;
-  /** Whom leadership is being handed to; 0: nobody. */
+  /** Whom leadership is being transferred to; 0: nobody. */
   readonly leadTransferee: PeerId;
 }
 

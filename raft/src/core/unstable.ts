@@ -65,7 +65,7 @@ export class UnstableLog {
     if (this.snapshot !== undefined) this.snapshotInProgress = true;
   }
 
-  /** Lets go of the entries up to (index, term), which storage now has for good; says so when it does not know that entry any more. */
+  /** Lets go of the entries up to (index, term), which storage now has permanently; says so when it does not know that entry any more. */
   stableTo(index: number, term: number): void {
     const unstableTerm = this.term(index);
     if (unstableTerm < 0) {

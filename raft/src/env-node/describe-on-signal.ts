@@ -1,4 +1,4 @@
-/** JRaft's habit: a signal makes a process say what its groups are at. */
+/** Dumps the state of a raft server's groups on a signal, as JRaft does. */
 import type { RaftServer } from "../standalone/server/api.js";
 
 /**

@@ -107,7 +107,7 @@ describe("startRaftServer", function () {
     assert.equal(await add(5), 5);
     await settled(5);
     for (const address of addresses.slice(0, 3)) await stop(address);
-    // What is said about the members now is not looked at.
+    // What is said about the members now is not examined.
     for (const address of addresses.slice(0, 3)) await start(address, { peers: "elsewhere:1" });
     assert.equal(await add(2), 7);
     await settled(7);

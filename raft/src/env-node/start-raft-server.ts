@@ -1,4 +1,4 @@
-/** The one call for embedders: a process of raft groups on Node. */
+/** The one call for applications: a process of raft groups on Node. */
 import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
 import { grpcNet, lockDirectory, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
@@ -16,7 +16,7 @@ export interface NodeRaftServerOptions extends RaftServerOptions {
 }
 
 /**
- * Starts raft in this process: makes and locks the directory, opens the log, starts its groups anew or goes on from what the directory holds, and
+ * Starts raft in this process: makes and locks the directory, opens the log, bootstraps its groups or continues from what the directory holds, and
  * serves them. A process that was killed calls it again with the same options, and no acknowledged entry is lost. Resolves once it serves; leaders
  * are elected afterwards.
  *

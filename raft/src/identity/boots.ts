@@ -41,7 +41,7 @@ export interface UnprovenBoots {
 const HEADING = "00000000";
 const markOfNumber = (number: number): string => number.toString(16).padStart(2 * MARK_BYTES, "0");
 
-/** Adds an incarnation that took part in only some of its groups. */
+/** Adds an incarnation that participated in only some of its groups. */
 export function addUnproven(
   earlier: UnprovenBoots | undefined,
   { incarnation, frame = -1, marks }: VainBoots,
@@ -75,11 +75,11 @@ function unprovenOf(
 
 /** One boot of a process: its incarnation and boot nonce. */
 export interface Life {
-  /** From its identity file: rises with every start after one that took part in something. */
+  /** From its identity file: rises with every start after one that participated in raft. */
   readonly incarnation: number;
   /** 16 random bytes of this start, then the marks of the earlier boots that it names. */
   readonly bootNonce: Uint8Array;
-  /** Number of the frame after the last one in its log at this start; 0 or absent: not said. */
+  /** Number of the frame after the last one in its log at this start; 0 or absent: unspecified. */
   readonly logEnd?: number;
 }
 
@@ -116,7 +116,7 @@ export function marksOf(incarnation: number, boots: VainBoots | undefined): read
   return boots?.incarnation === incarnation ? boots.marks : [];
 }
 
-/** Adds a boot that has not taken part in anything yet. */
+/** Adds a boot that has not participated in raft yet. */
 export function addBoot(incarnation: number, earlier: VainBoots | undefined, nonce: Uint8Array): VainBoots {
   return { ...earlier, incarnation, marks: [...(earlier?.marks ?? []), bootMark(nonce)].slice(-MAX_BOOTS) };
 }

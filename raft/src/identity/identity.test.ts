@@ -64,7 +64,7 @@ describe("identity", () => {
     assert.equal((await boot("e", 100, "none")).bootNonce.length, 16);
   });
 
-  it("is known for an image that was taken while it waited: a boot that it has as in vain cannot have written more", async () => {
+  it("is known for an image that was taken while it waited: a boot that it has as inactive cannot have written more", async () => {
     const [vain, active, last] = [
       await boot("a", 20, "none"),
       await boot("b", 20, "some"),
@@ -196,7 +196,7 @@ describe("identity", () => {
     assert.deepEqual([(await verify())?.code, (await verify())?.code], ["CORRUPTION", "CORRUPTION"]);
   });
 
-  it("makes no directory anew that was renamed away before the process took part in anything", async () => {
+  it("makes no directory again that was renamed away before the process took part in anything", async () => {
     const claimed = await claimIdentity(places);
     renameSync(at("log"), at("elsewhere"));
     await assert.rejects(noteTakingPart(places, claimed), { code: "DISK_FAILED" });

@@ -14,7 +14,7 @@ const VERSION = 1;
 export interface Identity {
   /** The cluster it belongs to. */
   readonly clusterId: number;
-  /** Its id, for ever. */
+  /** Its id, forever. */
   readonly storeId: number;
   /** The name it was made under: an embedded server's address, a store's name. */
   readonly name: string;

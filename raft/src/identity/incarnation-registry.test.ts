@@ -3,13 +3,13 @@ import type { RheaError } from "@rhea/common";
 import { settle, TestDisk } from "@rhea/testkit";
 import { LifeBook } from "./incarnation-registry.js";
 
-describe("life book", () => {
+describe("incarnation registry", () => {
   const failures: RheaError[] = [];
   const life = (incarnation: number, nonce = "a") => ({ incarnation, bootNonce: Buffer.from(nonce) });
   const open = (disk: TestDisk): Promise<LifeBook> =>
     LifeBook.open({ disk, directory: "log", onFailed: (error) => failures.push(error) });
 
-  it("refuses an older life and another boot of the same one, also after a restart", async () => {
+  it("refuses an older incarnation and another boot of the same one, also after a restart", async () => {
     const disk = new TestDisk();
     const first = await open(disk);
     equal(first.meet(3, life(5)), undefined);
@@ -22,7 +22,7 @@ describe("life book", () => {
     }
   });
 
-  it("refuses a newer life whose log is older than what was heard of it, also after a restart and after PD told of the life", async () => {
+  it("refuses a newer incarnation whose log is older than what was heard of it, also after a restart and after PD told of the incarnation", async () => {
     const disk = new TestDisk();
     const first = await open(disk);
     first.meet(3, { ...life(5), logEnd: 10 });
@@ -59,7 +59,7 @@ describe("life book", () => {
     equal(book.meet(3, { ...boot("e", "c"), logEnd: 41 }), undefined);
   });
 
-  it("says that a life is durable only when it is, one write for all that came meanwhile", async () => {
+  it("says that an incarnation is durable only when it is, one write for all that came meanwhile", async () => {
     const disk = new TestDisk();
     let writes = 0;
     disk.intercept = (call) => {
@@ -77,7 +77,7 @@ describe("life book", () => {
     equal((await open(disk)).meet(49, life(0))?.code, "STALE_IDENTITY");
   });
 
-  it("takes a newer life that comes while the one before is being written", async () => {
+  it("takes a newer incarnation that comes while the one before is being written", async () => {
     const disk = new TestDisk();
     const book = await open(disk);
     let release: () => void = () => undefined;

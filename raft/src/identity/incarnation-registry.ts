@@ -57,7 +57,7 @@ export class LifeBook {
   #hasBirthTime = false;
   #doubt = NO_DOUBT;
   #doubtAtNextStart = NO_DOUBT;
-  /** Stores whose newest life is not durable yet. */
+  /** Stores whose newest boot is not durable yet. */
   readonly #unsaved = new Set<number>();
   #writing: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
@@ -178,7 +178,7 @@ export class LifeBook {
 
   /**
    * After a forced recovery: accepts this disk and those of all other stores as they are, but rejects the `lost` stores permanently.
-   * Resolves when that is durable. No host may be using the directory's book.
+   * Resolves when that is durable. No host may be using the directory's registry.
    */
   resetAfterRecovery(lost: readonly number[]): Promise<void> {
     for (const [id, { incarnation }] of this.#newest) if (incarnation !== BANNED.incarnation) this.#newest.delete(id);

@@ -1,4 +1,7 @@
-/** The log's border: what the host writes and reads. `open-log.ts` implements it. */
+/**
+ * The interface of the write-ahead log that all raft groups of a process share. It consists of segment files, which hold frames: checksummed batches of
+ * records, each written at once. `open-log.ts` and `memory-log.ts` implement it.
+ */
 import type { Clock, Disk, Logger, RheaError } from "@rhea/common";
 import type { ConfState, Entry, HardState } from "../core/types.js";
 
@@ -8,9 +11,9 @@ export interface LogOptions {
   readonly disk: Disk;
   /** The directory of the segments; made if absent. */
   readonly directory: string;
-  /** For the figures of {@link LogStats}. */
+  /** For the statistics of {@link LogStats}. */
   readonly clock: Clock;
-  /** Hears what was repaired or cut while opening. */
+  /** Receives what recovery repaired or truncated. */
   readonly logger: Logger;
   /** Size at which a new segment is begun. Bytes; default 64 MiB. */
   readonly segmentBytes?: number | undefined;
@@ -18,9 +21,9 @@ export interface LogOptions {
   readonly cacheBytes?: number | undefined;
   /** Written into the segments of this process; default 0. See {@link RaftLog.newestIncarnation}. */
   readonly incarnation?: number;
-  /** Told while the log is opened, before each segment file is read. */
+  /** Called while the log is opened, before each segment file is read. */
   readonly onRecovering?: ((segment: number, segments: number) => void) | undefined;
-  /** Told after each fdatasync how long it took, in ms. */
+  /** Called after each fdatasync how long it took, in ms. */
   readonly onSynced?: ((ms: number) => void) | undefined;
   /**
    * Whether an append waits for fdatasync before it resolves; default true. False trades safety for speed: a process that dies loses nothing, but a
@@ -32,7 +35,7 @@ export interface LogOptions {
   readonly onFailed: (error: RheaError) => void;
 }
 
-/** One thing to remember about one group. */
+/** One change to one group's log or state. */
 export type LogRecord =
   /** A group exists here from now on; its log starts after `index`, whose term is `term` (0, 0 for an empty first group). */
   | {
@@ -58,7 +61,7 @@ export type LogRecord =
     }
   /** The pending install is finished; the staging file may go. */
   | { readonly kind: "installed"; readonly groupId: number }
-  /** The peer is gone for good. No group with an equal or lower peer id may be created again. */
+  /** The peer is gone permanently. No group with an equal or lower peer id may be created again. */
   | {
       readonly kind: "destroyed";
       readonly groupId: number;
@@ -66,10 +69,10 @@ export type LogRecord =
       readonly confVer: number;
       readonly version: number;
     }
-  /** The peer may not start: its log is damaged. Stays until a `destroyed`. */
+  /** Marks the peer as corrupt, so that it cannot start. In effect until a `destroyed` record. */
   | { readonly kind: "condemned"; readonly groupId: number; readonly reason: string };
 
-/** Where a group is in its life. */
+/** Whether a group's local peer is live, destroyed (a tombstone) or `condemned` (marked corrupt). */
 export type GroupLifecycle =
   | { readonly state: "live"; readonly peerId: number }
   | { readonly state: "destroyed"; readonly peerId: number; readonly confVer: number; readonly version: number }
@@ -92,7 +95,7 @@ export interface PendingInstall {
 export interface GroupLog {
   /** The id of the group that owns this part of the log. */
   readonly groupId: number;
-  /** Where it is in its life. */
+  /** Whether the peer is live, destroyed or marked corrupt. */
   readonly lifecycle: GroupLifecycle;
   /** As of the newest append. */
   readonly hardState: HardState;
@@ -116,7 +119,7 @@ export interface GroupLog {
   release?(index: number): void;
 }
 
-/** Figures for metrics and status. */
+/** Statistics for metrics and status. */
 export interface LogStats {
   /** Segment files. */
   readonly segments: number;
@@ -124,7 +127,7 @@ export interface LogStats {
   readonly fileBytes: number;
   /** Bytes of the records of live entries. */
   readonly liveBytes: number;
-  /** Bytes of frames that are no live entries: what removing and rewriting segments wins back. */
+  /** Bytes other than live entries, which purging and rewriting segments can reclaim. */
   readonly deadBytes: number;
   /** Frames written since the log was opened. */
   readonly appends: number;
@@ -144,11 +147,11 @@ export interface LogStats {
 
 /** One append-only log for all groups of a process. */
 export interface RaftLog {
-  /** Whether the process that wrote it closed it in order; true for a new log. */
+  /** Whether the process that wrote it closed it cleanly; true for a new log. */
   readonly wasClosedCleanly: boolean;
   /** Highest {@link LogOptions.incarnation} of an earlier process that wrote a frame; 0 if none did or is remembered. */
   readonly newestIncarnation: number;
-  /** All groups ever recorded and still remembered: live, destroyed, condemned. */
+  /** All groups ever recorded and still remembered: live, destroyed, marked corrupt. */
   groups(): Iterable<GroupLog>;
   /** Returns what is remembered of a group, undefined if nothing is. */
   group(groupId: number): GroupLog | undefined;
@@ -159,11 +162,11 @@ export interface RaftLog {
    */
   append(records: readonly LogRecord[]): Promise<void>;
   /**
-   * Number of the newest durable frame; grows over all processes that write the log, so that an older image of it is known by a lower one. Absent
+   * Number of the newest durable frame; grows over all processes that write the log, so that a stale copy of it is known by a lower one. Absent
    * where nothing outlives the process.
    */
   durableFrame?(): number;
-  /** Returns the present figures. */
+  /** Returns the present statistics. */
   stats(): LogStats;
   /** Finishes what is in flight, writes the clean-close record, closes the files. */
   close(): Promise<void>;

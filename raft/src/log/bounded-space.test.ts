@@ -7,7 +7,7 @@ const SEGMENT_BYTES = 8_000;
 const GROUPS = [1, 2, 3, 4, 5, 6, 7, 8];
 const STEPS = 3_000;
 
-/** What docs/internals/raft-log.md promises, with room for the segment in hand and the rewriting under way. */
+/** What docs/internals/raft-log.md promises, with room for the segment in progress and the rewriting in progress. */
 const bound = (liveBytes: number): number => 2 * liveBytes + 8 * SEGMENT_BYTES;
 
 /**
@@ -37,7 +37,7 @@ describe("the space that a log takes", function () {
   this.timeout(60_000);
 
   for (const seed of [1, 2, 3]) {
-    it(`stays below twice its live bytes plus eight segments over a long life with restarts (seed ${seed})`, async () => {
+    it(`stays below twice its live bytes plus eight segments over a long run with restarts (seed ${seed})`, async () => {
       const next = createRandom(seed).int;
       let disk = new TestDisk();
       const options = { segmentBytes: SEGMENT_BYTES, cacheBytes: seed === 1 ? 0 : 1 << 20 };

@@ -1,3 +1,4 @@
+/** Little-endian readers and writers for the write-ahead log's on-disk format. */
 import { asBuffer, crc32, EMPTY_BYTES } from "@rhea/common";
 
 const TWO_32 = 0x1_0000_0000;
@@ -29,11 +30,11 @@ export class ByteWriter {
     return crc32(this.#buffer, seed, start, this.length);
   }
 
-  /** Makes room for `bytes` more. */
+  /** Ensures capacity for `bytes` more. */
   reserve(bytes: number): void {
     const needed = this.length + bytes;
     if (needed <= this.#buffer.length) return;
-    // With room for what follows a large entry, which would be copied once more for it.
+    // The slack avoids copying a large entry again for the bytes that follow it.
     const grown = Buffer.allocUnsafeSlow(Math.max(needed + 4_096, this.#buffer.length * 2));
     this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
@@ -155,7 +156,7 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Reads a 48-bit number. Small ones never become floating-point: as keys of maps those are dear. */
+/** Reads a 48-bit number. Small values stay V8 small integers, which are much faster as map keys than doubles. */
 export function getU48(view: DataView, offset: number): number {
   const high = view.getUint16(offset + 4, true);
   const low = view.getUint32(offset, true);

@@ -1,3 +1,7 @@
+/**
+ * Classifies an invalid frame (checksummed write batch) during log recovery. A torn tail can be truncated. Other damage is confined to the groups that
+ * had records in the frame, using the two copies of the group list at its end. Called by `Replay`.
+ */
 import { RheaError } from "@rhea/common";
 import { viewOf } from "./byte-io.js";
 import {
@@ -11,14 +15,14 @@ import {
 } from "./frame-codec.js";
 import { isRecordIntact, recordBytesAt, recordGroupAt, RECORD_HEADER_BYTES } from "./record-codec.js";
 
-/** Where no good frame stands although one was due. */
+/** A position at which a valid frame was expected but not found. */
 export interface DamageSite {
   /** All bytes of the segment. */
   readonly segment: Buffer;
   readonly salt: number;
   readonly path: string;
   readonly offset: number;
-  /** The sequence that was due. */
+  /** The expected frame sequence. */
   readonly sequence: number;
   /** Newest frame that the mark beside the log says was durable; 0 if there is none. */
   readonly markedFrame: number;
@@ -29,9 +33,8 @@ export interface DamageSite {
 }
 
 /**
- * Whether a crash in the middle of the last writes explains a bad place of the newest segment: at most two frames were in flight, so frame
- * k+1 may be there, but it cannot say that k was durable and nothing can stand behind it. Then everything from the place on may be cut. Where
- * frames were not synced, any number may be missing.
+ * Whether a torn write explains invalid frame k of the newest segment, so that the log may be truncated there. At most two frames are in flight: k+1 may
+ * exist, but it must be the last and must not record k as durable. In an unsynced segment any number of frames may be missing.
  */
 export function isTorn(place: DamageSite): boolean {
   const { segment, salt, offset, sequence } = place;
@@ -53,7 +56,7 @@ export interface Salvage {
 }
 
 /**
- * Accounts for every frame from a bad place up to `end`, where the frame `endSequence` (undefined: not known) begins: headers are followed
+ * Accounts for every frame from a damaged position up to `end`, where the frame `endSequence` (undefined: not known) begins: headers are followed
  * forward, lists backward.
  * @throws RheaError CORRUPTION when a frame in between cannot be bounded: any group may have been in it.
  */
@@ -91,9 +94,8 @@ export function boundDamage(place: DamageSite, end: number, endSequence: number 
 }
 
 /**
- * Finds out which records of a damaged frame are good and which groups miss one. A record that also stands elsewhere in the segment does not count:
- * nothing in it says where it belongs, so it may be the copy of a block that a disk wrote to the wrong place. `frames` are all frames of the segment that could
- * be bounded.
+ * Finds the intact records of a damaged frame, and the groups that lost one. A record that also appears elsewhere in the segment does not count, because
+ * it may come from a misdirected write. `frames` are all frames of the segment whose bounds are known.
  * @throws RheaError CORRUPTION when both group lists are damaged.
  */
 export function salvageFrame(place: DamageSite, frame: FrameBounds, frames: readonly FrameBounds[]): Salvage {
@@ -129,7 +131,7 @@ function recordOffsets(view: DataView, frame: FrameBounds): number[] {
   return offsets;
 }
 
-/** Those of some records whose bytes are a record at another place too. */
+/** Returns those of `records` that have an identical record at another offset. */
 function copiesAmong(segment: Buffer, records: readonly number[], frames: readonly FrameBounds[]): Set<number> {
   const view = viewOf(segment);
   const byCrc = new Map<number, number[]>();

@@ -3,13 +3,13 @@ import { getU64, viewOf } from "./byte-io.js";
 import type { LogId } from "./segment-head.js";
 
 /**
- * The durable mark: a small file beside the segments that says up to which frame the log is known to be durable, so that an end that goes missing
- * (a newest file that is deleted or shorter than it was) is told from one that was never written. It is written after the fact and not
- * waited for, so it may lag behind, but it never says too much; it is synced with each new segment, at a close and about once per second.
+ * A high-water mark for the write-ahead log, in a small file beside the segments: the newest frame (write batch) known to be durable. It lets recovery
+ * distinguish a lost tail from one that was never written. It is written asynchronously, so it may lag but never leads. It is synced with each new
+ * segment, on close and about once per second.
  */
 export interface Mark {
   readonly logId: LogId;
-  /** Newest segment whose head is durable. */
+  /** Newest segment whose header is durable. */
   readonly segment: number;
   /** Newest frame that is durable, with all before it. */
   readonly frame: number;
@@ -94,7 +94,7 @@ export async function openDurableMark(options: DurableMarkOptions): Promise<Dura
   }
 }
 
-/** The open mark. One write at a time; what comes meanwhile is gathered. */
+/** Writes the mark, one write at a time. Updates during a write are coalesced. */
 export class DurableMark {
   readonly #options: DurableMarkOptions;
   readonly #file: DiskFile;
@@ -129,7 +129,7 @@ export class DurableMark {
     });
   }
 
-  /** Notes that the head of `segment` and everything up to `frame` are durable; resolves when the mark is too. Rejects with what the disk throws. */
+  /** Notes that the header of `segment` and everything up to `frame` are durable; resolves when the mark is too. Rejects with what the disk throws. */
   async sync(segment: number, frame: number): Promise<void> {
     this.#segment = segment;
     this.#frame = frame;
@@ -144,7 +144,7 @@ export class DurableMark {
     await done;
   }
 
-  /** Waits for the write in hand and closes the file. */
+  /** Waits for the write in progress and closes the file. */
   async close(): Promise<void> {
     this.#isStopped = true;
     await this.#writing;

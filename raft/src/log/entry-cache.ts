@@ -1,3 +1,4 @@
+/** The write-ahead log's cache of recent entries, which serves replication and apply without disk reads. */
 import type { Entry } from "../core/types.js";
 
 /** What an entry in memory costs beside its data. Bytes, a rough figure. */

@@ -1,14 +1,14 @@
 import type { SegmentSet } from "./segment-set.js";
 
-/** The segment of an entry whose bytes were not found (yet): recovery condemns a group that keeps one. */
+/** The segment number of an entry that recovery has not found yet. A group that still has one at the end is marked corrupt. */
 export const MISSING = 0;
 
 const STRIDE = 3;
 const INITIAL_CAPACITY = 16;
 
 /**
- * Where a group's live entries are: a window of indexes in compact arrays, 20 bytes per entry.
- * Keeps the live counts of the segments right. Invariant: holds exactly the indexes first..last.
+ * Maps one group's log indexes to term, segment file, offset and length, in typed arrays of 20 bytes per entry. It also maintains the segments' live
+ * counts. Invariant: holds exactly the indexes first..last.
  */
 export class EntryIndex {
   /** Bytes of the entries' records. */
@@ -21,7 +21,7 @@ export class EntryIndex {
   /** Array slot of `#first`. */
   #head = 0;
   #places: Uint32Array = new Uint32Array(0);
-  /** Below 0: the term of a membership change. */
+  /** The term is negated for a membership change. */
   #terms: Float64Array = new Float64Array(0);
 
   constructor(segments: SegmentSet, first: number) {

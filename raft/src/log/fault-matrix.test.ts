@@ -77,7 +77,7 @@ async function judge(
   return possible.includes(fixture.states.length - 1) ? "right" : "cut";
 }
 
-/** A condemned group is refused by every later process, also when all segments of the damage are purged or rewritten. */
+/** A marked corrupt group is refused by every later process, also when all segments of the damage are purged or rewritten. */
 async function assertStaysCondemned(
   disk: TestDisk,
   opened: RaftLog,

@@ -1,3 +1,7 @@
+/**
+ * The on-disk format of a frame, the write-ahead log's unit of writing: a header, the records, and two copies of a list of the groups that have records
+ * in it. The lists let recovery confine damage to those groups. See docs/internals/raft-log.md.
+ */
 import { crc32 } from "@rhea/common";
 import { ByteReader, getU64, viewOf, type ByteWriter } from "./byte-io.js";
 
@@ -7,7 +11,7 @@ export const FRAME_HEADER_BYTES = 48;
 /** A frame is not larger than this unless a single record is. Bytes. */
 export const MAX_FRAME_BYTES = 1024 * 1024;
 
-/** Version of frames and segment heads. */
+/** Version of frames and segment headers. */
 export const FORMAT_VERSION = 1;
 
 const MAGIC = Buffer.from("RHFR", "latin1");
@@ -85,7 +89,7 @@ export function setFrameHeader(
   out.setU32(44, crc32(out.slice(0, 44)));
 }
 
-/** Reads the header at `offset` of a segment's bytes; undefined unless a good one stands there. */
+/** Reads the header at `offset` of a segment's bytes; undefined unless a good one is there. */
 export function readFrameHeader(
   segment: Buffer,
   view: DataView,
@@ -116,7 +120,7 @@ export function isPayloadIntact(segment: Buffer, header: FrameHeader, salt: numb
   return crc32(segment.subarray(header.offset + FRAME_HEADER_BYTES, end), salt) === header.payloadCrc;
 }
 
-/** Returns all good headers that begin at or after `from`, wherever they stand. */
+/** Returns all good headers that begin at or after `from`, wherever they are. */
 export function findFrameHeaders(segment: Buffer, from: number, salt: number): FrameHeader[] {
   const view = viewOf(segment);
   const found: FrameHeader[] = [];

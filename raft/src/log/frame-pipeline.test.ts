@@ -102,7 +102,7 @@ describe("FramePipeline", () => {
   });
 
   for (const failing of ["write", "datasync"] as const) {
-    it(`stops for good at the first failed ${failing}`, async () => {
+    it(`stops permanently at the first failed ${failing}`, async () => {
       const { disk, log, failures, append, finished } = await gatedLog();
       disk.intercept = (call) => {
         if (call === failing) throw new Error("EIO: bad sector");

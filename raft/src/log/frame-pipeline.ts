@@ -1,3 +1,4 @@
+/** The write path of the write-ahead log. Records are batched into frames, and each frame costs one write and one fdatasync. */
 import { invariant, InvariantError, RheaError, type Clock, type Disk, type DiskFile } from "@rhea/common";
 import { ByteWriter } from "./byte-io.js";
 import type { DurableMark } from "./durable-mark.js";
@@ -29,7 +30,7 @@ export interface PipelineOptions {
   readonly mark: DurableMark;
   /** Sequence of the first frame. */
   readonly nextFrame: number;
-  /** Plans the segment after the newest; its head tells the state after all frames opened so far. */
+  /** Plans the segment after the newest; its header tells the state after all frames opened so far. */
   planSegment(firstFrame: number): { segment: Segment; head: Buffer };
   /** Called when `durableSequence` or the set of usable segments grew. */
   onProgress(): void;
@@ -201,7 +202,7 @@ export class FramePipeline {
     }
     this.#options.onProgress();
     this.#pump();
-    // A write of its own per frame would be felt where frames follow one another, so there only some of them are noted.
+    // Under sustained load, updating the mark for every frame would cost too much.
     if (this.#inFlight.length === 0 || this.durableSequence >= mark.frame + MARKED_EVERY)
       mark.advance(this.durableSequence);
   }
@@ -241,8 +242,8 @@ export class FramePipeline {
   }
 
   /**
-   * Syncs a file once the sync before is over; fails if that one did. The kernel tells a write error to one caller per open file, so of two
-   * syncs at once the wrong one could hear of it, and the other would count lost bytes as durable.
+   * Syncs a file after the previous sync, and fails if that one did. The kernel reports a write error only once per open file, so one of two concurrent
+   * syncs could succeed although its bytes were lost.
    */
   #syncAlone(file: DiskFile): Promise<void> {
     this.#newestSync = this.#newestSync.then(() => file.datasync());
@@ -273,7 +274,7 @@ export class FramePipeline {
     );
   }
 
-  /** Stops everything: whoever waits is refused, and whoever comes. The first failure counts. */
+  /** Rejects all pending and future appends. Only the first failure is reported. */
   fail(error: RheaError): void {
     if (this.failure !== undefined) return;
     this.failure = error;

@@ -10,7 +10,7 @@ export interface Waiter {
   reject(error: RheaError): void;
 }
 
-/** A frame in memory: open (records are added), sealed (waits to be written) or in flight. */
+/** One write batch of the write-ahead log, in memory: open (accepting records), sealed (queued) or in flight. `FramePipeline` owns it. */
 export class Frame {
   readonly sequence: number;
   readonly segment: Segment;
@@ -35,7 +35,7 @@ export class Frame {
     out.skip(FRAME_HEADER_BYTES);
   }
 
-  /** Where the next record will stand in the segment. */
+  /** Where the next record will be in the segment. */
   get position(): number {
     return this.offset + this.out.length;
   }

@@ -1,3 +1,4 @@
+/** Validates write-ahead log records and applies them to the groups' in-memory state. The state `condemned` means "marked corrupt". */
 import { invariant, InvariantError } from "@rhea/common";
 import type { GroupLog, LogRecord } from "./api.js";
 import { MISSING } from "./entry-index.js";
@@ -71,7 +72,7 @@ export class GroupTable {
     group.restartAfter(group.lastIndex, 0);
   }
 
-  /** Takes a group over from a segment head; its entries count as missing until their records are met. */
+  /** Takes a group over from a segment header; its entries count as missing until their records are met. */
   restore(summary: GroupSummary): void {
     const group = this.#obtain(summary.groupId);
     group.lifecycle = summary.lifecycle;

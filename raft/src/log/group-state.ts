@@ -30,7 +30,7 @@ const READ_GAP_BYTES = 4096;
 /** Most bytes read from a file at once. */
 const READ_RUN_BYTES = 1024 * 1024;
 
-/** One group's log in memory. `group-records.ts` changes it; everybody else only reads. */
+/** One group's view of the shared write-ahead log: its hard state, entry index and cached tail. Reads fall back to the segment files. */
 export class GroupState implements GroupLog {
   readonly groupId: number;
   readonly index: EntryIndex;
@@ -99,7 +99,7 @@ export class GroupState implements GroupLog {
     this.tail.dropThrough(index);
   }
 
-  /** Forgets all entries; the log goes on after `index`. */
+  /** Forgets all entries; the log continues after `index`. */
   restartAfter(index: number, term: number): void {
     this.index.reset(index + 1);
     this.tail.clear();
@@ -107,7 +107,7 @@ export class GroupState implements GroupLog {
     this.truncatedTerm = term;
   }
 
-  /** What a segment head says about the group. */
+  /** What a segment header says about the group. */
   summary(): GroupSummary {
     const { groupId, lifecycle, hardState, truncatedIndex, truncatedTerm, lastIndex, pendingInstall } = this;
     return { groupId, lifecycle, hardState, truncatedIndex, truncatedTerm, lastIndex, pendingInstall };

@@ -4,7 +4,8 @@
  * applied data: what may be truncated is the host's to say. Layout and recovery rules: docs/internals/raft-log.md.
  *
  * Who calls whom: write-ahead-log -> frame-pipeline -> frame, and -> group-records -> group-state -> entry-index, entry-cache;
- * open-log -> recovery -> replay -> damage; purger and durable-mark beside them; inspect-log for tools. memory-log is the same border without a disk.
+ * open-log -> recovery -> replay -> damage; purger and durable-mark beside them; inspect-log for tools. memory-log has the same interface without a
+ * disk.
  */
 export { openLog } from "./open-log.js";
 export { openMemoryLog } from "./memory-log.js";

@@ -32,7 +32,7 @@ describe("inspectLog", () => {
     );
   });
 
-  it("judges damage and torn ends as an open would, and writes nothing", async () => {
+  it("checks damage and torn ends as an open would, and writes nothing", async () => {
     const disk = await closedLog();
     flipBit(disk, segmentFile(1), disk.content(segmentFile(1)).indexOf("entry 2"));
     const torn = disk.clone();

@@ -1,3 +1,4 @@
+/** A dry run of log recovery, for `rheactl offline`. */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { GroupTable } from "./group-records.js";
 import { recover } from "./recovery.js";
@@ -5,9 +6,9 @@ import { listSegments } from "./segment-files.js";
 import type { GroupSummary } from "./segment-head.js";
 import { SegmentSet } from "./segment-set.js";
 
-/** One thing that recovery would say. */
+/** A warning or error that recovery would log. */
 export interface LogFinding {
-  /** `warn`: what a crash leaves behind (a torn end that is cut); `error`: damage. */
+  /** `warn`: what a crash leaves behind (a torn end that is truncated); `error`: damage. */
   readonly level: "warn" | "error";
   /** What was found and where, for people. */
   readonly message: string;
@@ -19,16 +20,16 @@ export interface LogInspection {
   readonly segments: number;
   /** Why the whole log would be refused; undefined if it would not. */
   readonly refusal: RheaError | undefined;
-  /** Everything recovery would say: what it would cut and condemn, and why. Empty for a healthy log. */
+  /** What recovery would truncate or mark corrupt, and why. Empty for a healthy log. */
   readonly findings: readonly LogFinding[];
   /** State of every group after recovery, by id; empty if the log would be refused. */
   readonly groups: readonly GroupSummary[];
-  /** Whether the process that wrote it closed it in order. */
+  /** Whether the process that wrote it closed it cleanly. */
   readonly wasClosedCleanly: boolean;
 }
 
 /**
- * Judges the log of a stopped process exactly as the next open would, without writing anything.
+ * Checks the log of a stopped process exactly as the next open would, without writing anything.
  * @throws what the disk throws when the directory cannot be read.
  */
 export async function inspectLog(disk: Disk, directory: string): Promise<LogInspection> {
@@ -67,7 +68,7 @@ function collect(findings: LogFinding[]): Logger {
   return logger;
 }
 
-/** The same disk to readers; whatever would change it does nothing. */
+/** Wraps a disk so that all writes are ignored. */
 function withoutWrites(disk: Disk): Disk {
   const nothing = async (): Promise<void> => undefined;
   const frozen = (file: DiskFile): DiskFile => ({

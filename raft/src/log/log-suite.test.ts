@@ -5,7 +5,7 @@ import { describeRaftLog, type OpenLog } from "./log-suite.js";
 import { openMemoryLog } from "./memory-log.js";
 import { newTestLog, openTestLog } from "./testing/test-log.js";
 
-/** Logs on a disk in memory; an open while one is open goes on from a copy of its files, as after a crash. */
+/** Logs on a disk in memory; an open while one is open continues from a copy of its files, as after a crash. */
 function fileLogs(overrides: Partial<LogOptions>): OpenLog {
   let disk = new TestDisk();
   return async (options) => {

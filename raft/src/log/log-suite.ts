@@ -27,7 +27,7 @@ export function describeRaftLog(name: string, create: () => OpenLog): void {
       assert.ok(found, `group ${groupId}`);
       return found;
     };
-    /** Goes on in the next process, after a close or a crash, and checks that nothing has changed. */
+    /** Continues in the next process, after a close or a crash, and checks that nothing has changed. */
     const restart = async (how: "close" | "crash"): Promise<void> => {
       await log.append([]);
       const before = dumpLog(log);
@@ -169,7 +169,7 @@ export function describeRaftLog(name: string, create: () => OpenLog): void {
       await restart("crash");
     });
 
-    it("starts no condemned group again before it is destroyed; the first reason stays", async () => {
+    it("starts no corrupt group again before it is destroyed; the first reason stays", async () => {
       await log.append([created(7, 20), entries(7, 1, 3)]);
       await log.append([{ kind: "condemned", groupId: 7, reason: "no good" }]);
       await log.append([{ kind: "condemned", groupId: 7, reason: "worse" }]);

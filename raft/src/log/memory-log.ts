@@ -7,7 +7,7 @@ import { ENTRY_SIZE_MARGIN_BYTES, ZERO_HARD_STATE } from "./group-state.js";
 
 /** How to open a log in memory. */
 export interface MemoryLogOptions {
-  /** A log that {@link openMemoryLog} made: this one goes on with its contents, as after a restart. It takes no more appends. */
+  /** A log that {@link openMemoryLog} made: this one continues with its contents, as after a restart. It takes no more appends. */
   readonly earlier?: RaftLog;
   /** As in `LogOptions`; default 0. */
   readonly incarnation?: number;
@@ -35,7 +35,7 @@ class MemoryGroup implements GroupLog {
   truncatedIndex = 0;
   truncatedTerm = 0;
   liveBytes = 0;
-  /** The entry of index i stands at i - truncatedIndex - 1. */
+  /** The entry of index i is at i - truncatedIndex - 1. */
   #entries: Entry[] = [];
 
   constructor(groupId: number) {
@@ -232,7 +232,7 @@ class MemoryLog implements RaftLog {
     await this.#newest;
   }
 
-  /** Ends this log where it stands and begins the next process's. */
+  /** Ends this log where it is and begins the next process's. */
   succeed(incarnation: number): MemoryLog {
     const wasClosedCleanly = this.#state === "closed";
     this.#state = "succeeded";

@@ -20,7 +20,7 @@ const UNSYNCED_WARNING =
 
 /**
  * Opens a process's log, recovering what earlier processes wrote, and begins a new segment. One process at a time: the caller holds the
- * directory's lock. Condemned groups are among `groups()`; the caller must look at each group's lifecycle before it starts it.
+ * directory's lock. Corrupt groups are among `groups()`; the caller must look at each group's lifecycle before it starts it.
  * @throws RheaError CORRUPTION naming file and offset when damage cannot be confined to groups (the store is refused);
  * VERSION_UNSUPPORTED for newer formats; DISK_FAILED when the disk refuses to read or write.
  */
@@ -91,7 +91,7 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
   }
 }
 
-/** Returns what begins segment after segment: their heads tell the state at the time of the call. */
+/** Returns what begins segment after segment: their headers tell the state at the time of the call. */
 function segmentPlanner(
   { directory, incarnation = 0, sync }: LogOptions,
   recovered: Recovered,

@@ -77,7 +77,7 @@ describe("Purger", () => {
 
   it("rewrites the few entries that pin old segments, so that the log stays bounded", async () => {
     const { disk, log } = await newTestLog({ segmentBytes: SEGMENT_BYTES, cacheBytes: 0 });
-    // Groups 2..6 write a little and then rest; group 1 goes on.
+    // Groups 2..6 write a little and then rest; group 1 continues.
     for (let groupId = 2; groupId <= 6; groupId++) await log.append([created(groupId), entries(groupId, 1, 3)]);
     await log.append([created(1)]);
     await churn(log, 1, 1, 600, 2);

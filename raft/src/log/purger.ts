@@ -55,7 +55,7 @@ export class Purger {
     });
   }
 
-  /** Ends after the step in hand. */
+  /** Ends after the step in progress. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;

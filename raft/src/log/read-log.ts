@@ -1,3 +1,4 @@
+/** Dumps the segments, frames (write batches) and records of a write-ahead log, for `rheactl offline`. */
 import { readWholeFile, RheaError, type Disk } from "@rhea/common";
 import type { EntryType } from "../core/types.js";
 import type { LogRecord } from "./api.js";
@@ -25,7 +26,7 @@ import {
 import { listSegments, segmentPath } from "./segment-files.js";
 import { readSegmentHead } from "./segment-head.js";
 
-/** One record as it stands in its file. */
+/** One record as it is in its file. */
 export interface ReadRecord {
   /** Bytes from the start of the file. */
   readonly offset: number;
@@ -46,7 +47,7 @@ export interface ReadRecord {
   readonly state?: LogRecord;
 }
 
-/** What stands in the files of a log, in order. */
+/** What is in the files of a log, in order. */
 export type ReadItem =
   | {
       readonly item: "segment";
@@ -54,7 +55,7 @@ export type ReadItem =
       readonly bytes: number;
       /** `badTable`: its frames can be read, its table of groups cannot; `bad`: nothing of it can be read. */
       readonly head: "good" | "badTable" | "bad";
-      /** Of a good head: groups in its table, and whether its frames were synced one by one. */
+      /** Of a good header: groups in its table, and whether its frames were synced one by one. */
       readonly groups?: number;
       readonly isSynced?: boolean;
     }
@@ -76,7 +77,7 @@ export type ReadItem =
   | { readonly item: "gap"; readonly path: string; readonly offset: number; readonly bytes: number };
 
 /**
- * Reads what stands in a log's files, damaged or not, without judging or writing anything. Holds one segment in memory at a time.
+ * Reads what is in a log's files, damaged or not, without checking or writing anything. Holds one segment in memory at a time.
  * @throws what the disk throws; RheaError VERSION_UNSUPPORTED for a segment of a newer version.
  */
 export async function* readLog(disk: Disk, directory: string): AsyncGenerator<ReadItem, void, undefined> {
@@ -152,7 +153,7 @@ function readRecord(
   }
 }
 
-/** Finds the size and time of what a running process would change, to notice one. Throws NOT_FOUND where there is no log. */
+/** Returns the segments' numbers and sizes, so that a tool can detect a process that still writes. Throws NOT_FOUND if there is no log. */
 export async function logFingerprint(disk: Disk, directory: string): Promise<string> {
   const stat = await disk.stat(directory);
   const sequences = stat?.kind === "directory" ? await listSegments(disk, directory) : [];

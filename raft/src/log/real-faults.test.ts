@@ -90,7 +90,7 @@ describe("the log on a real disk that fails", function () {
     return at;
   };
 
-  it("ENOSPC: stops at the first failed write; what was acknowledged is there once there is room", async function () {
+  it("ENOSPC: stops at the first failed write; what was acknowledged is there once there is free space", async function () {
     const at = mount(this, "a small tmpfs", () => ["-t", "tmpfs", "-o", "size=8m", "none"]);
     const directory = join(at, "log");
     const opened = await open(directory);
@@ -103,7 +103,7 @@ describe("the log on a real disk that fails", function () {
     await assertKept(directory, acknowledged);
   });
 
-  it("ENOSPC at open: refuses to open, changes nothing, and opens once there is room", async function () {
+  it("ENOSPC at open: refuses to open, changes nothing, and opens once there is free space", async function () {
     const at = mount(this, "a small tmpfs", () => ["-t", "tmpfs", "-o", "size=8m", "none"]);
     const directory = join(at, "log");
     const opened = await open(directory);
@@ -139,7 +139,7 @@ describe("the log on a real disk that fails", function () {
     assert.ok(acknowledged > 20, `${acknowledged}`);
     await assertStopped(opened);
     assert.match(String(opened.failures[0]), /failed \((EIO|ENOSPC): .*sync\)/);
-    // With room behind the device, and mounted anew so that nothing is read from memory: everything acknowledged is on it.
+    // With room behind the device, and mounted again so that nothing is read from memory: everything acknowledged is on it.
     run("mount", "-o", "remount,size=128m", backing);
     run("umount", at);
     run("mount", device, at);

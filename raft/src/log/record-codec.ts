@@ -1,3 +1,4 @@
+/** The on-disk format of write-ahead log records. A `condemned` record marks a peer as corrupt. */
 import { crc32, RheaError } from "@rhea/common";
 import type { ConfState, Entry, EntryType, HardState } from "../core/types.js";
 import type { LogRecord, PendingInstall } from "./api.js";
@@ -28,7 +29,7 @@ const ENTRY_TYPES: readonly EntryType[] = ["normal", "confChange", "confChangeV2
 /** Any record but entries: those are written one by one with {@link encodeEntry}. */
 export type StateRecord = Exclude<LogRecord, { kind: "entries" }>;
 
-/** Writes one entry's record. `rewritten`: moved from an old segment, takes nothing behind it away. */
+/** Writes one entry's record. A `rewritten` entry was moved from an old segment, and does not replace the entries after it. */
 export function encodeEntry(out: ByteWriter, salt: number, groupId: number, entry: Entry, rewritten: boolean): void {
   const start = out.skip(ENTRY_OVERHEAD_BYTES);
   out.setU64(start + 16, entry.index);
@@ -38,7 +39,7 @@ export function encodeEntry(out: ByteWriter, salt: number, groupId: number, entr
   finishRecord(out, start, salt, groupId, rewritten ? KIND.rewrittenEntry : KIND.entry);
 }
 
-/** Writes a record that is no entry. `condemnedPeer`: the peer a `condemned` record is about, 0 if unknown. */
+/** Writes a record that is no entry. `corruptPeer`: the peer a `condemned` record is about, 0 if unknown. */
 export function encodeState(out: ByteWriter, salt: number, record: StateRecord, corruptPeer: number): void {
   const start = out.skip(RECORD_HEADER_BYTES);
   switch (record.kind) {
@@ -72,7 +73,7 @@ export function encodeState(out: ByteWriter, salt: number, record: StateRecord, 
   finishRecord(out, start, salt, record.groupId, KIND[record.kind]);
 }
 
-/** Writes the record that says that the process closed its log in order. */
+/** Writes the record that says that the process closed its log cleanly. */
 export function encodeCleanClose(out: ByteWriter, salt: number): void {
   finishRecord(out, out.skip(RECORD_HEADER_BYTES), salt, 0, KIND.cleanClose);
 }

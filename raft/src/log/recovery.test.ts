@@ -181,7 +181,7 @@ describe("recovery after a crash", () => {
 });
 
 describe("recovery from damage", () => {
-  it("condemns only groups that lost a record, and says where, whichever bit of an old frame flips", async () => {
+  it("marks as corrupt only groups that lost a record, and says where, whichever bit of an old frame flips", async () => {
     const disk = await sixFrames();
     const healthy = (await openTestLog(disk.clone())).log;
     const damaged = frameAt(disk, 1, 2); // group 3 only
@@ -202,7 +202,7 @@ describe("recovery from damage", () => {
     }
   });
 
-  it("condemns of a frame of two groups only the one whose record is lost", async () => {
+  it("marks as corrupt of a frame of two groups only the one whose record is lost", async () => {
     const disk = await sixFrames();
     const bytes = disk.content(segmentFile(1));
     const second = frameAt(disk, 1, 1);
@@ -212,7 +212,7 @@ describe("recovery from damage", () => {
     assert.deepEqual(log.group(2)?.hardState, { term: 5, vote: 20, commit: 1 });
   });
 
-  it("condemns when a later frame says that the bad one was durable, even if only one frame follows", async () => {
+  it("marks groups corrupt when a later frame says that the bad one was durable, even if only one frame follows", async () => {
     const disk = await sixFrames();
     flipBit(disk, segmentFile(1), frameAt(disk, 1, -2).offset + 60);
     assert.deepEqual(lifecycles((await openTestLog(disk)).log), { 1: "live", 2: "condemned", 3: "live" });
@@ -256,7 +256,7 @@ describe("recovery from damage", () => {
     });
   });
 
-  it("does not start a condemned group again, over purges and reopening, until it is destroyed", async () => {
+  it("does not start a corrupt group again, over purges and reopening, until it is destroyed", async () => {
     const disk = await sixFrames();
     flipBit(disk, segmentFile(1), frameAt(disk, 1, 2).offset + 60);
     let { log } = await openTestLog(disk, { segmentBytes: 500 });
@@ -292,7 +292,7 @@ describe("recovery from damage", () => {
     assert.deepEqual(dumpLog(again), expected);
   });
 
-  it("condemns a group on the host's word, durably", async () => {
+  it("marks a group corrupt at the host's request, durably", async () => {
     const disk = await sixFrames();
     const { log } = await openTestLog(disk);
     await log.append([{ kind: "condemned", groupId: 2, reason: "applied 9 is after the last index 4" }]);
@@ -364,7 +364,7 @@ describe("recovery from damage", () => {
     await assert.rejects(openTestLog(own), { code: "CORRUPTION", message: /0002\.wal .*holds segment 1/ });
   });
 
-  it("refuses to begin anew when the head of the only segment left is damaged", async () => {
+  it("refuses to start over when the head of the only segment left is damaged", async () => {
     const disk = new TestDisk();
     for (let round = 0; round < 2; round++) {
       const { log } = await openTestLog(disk);
@@ -377,7 +377,7 @@ describe("recovery from damage", () => {
     await assert.rejects(openTestLog(disk), { code: "CORRUPTION", message: /head of the segment is damaged/ });
   });
 
-  it("condemns a group whose entries are in no segment", async () => {
+  it("marks as corrupt a group whose entries are in no segment", async () => {
     const { disk, log } = await newTestLog({ segmentBytes: 300 });
     await log.append([created(1), created(2), entries(1, 1, 3, 1, 5000)]);
     for (let index = 1; index <= 20; index++) await log.append([entries(2, index, index, 1, 40), truncate(2, index)]);

@@ -1,3 +1,4 @@
+/** Recovers the write-ahead log at startup: checks the sequence of segment files and their headers, replays them, and repairs a torn tail. */
 import { RheaError, type Disk, type DiskFile, type Logger } from "@rhea/common";
 import { markPath, readMark, type Mark, type MarkReading } from "./durable-mark.js";
 import { findFrameHeaders } from "./frame-codec.js";
@@ -22,7 +23,7 @@ export interface RecoveryOptions {
   readonly logger: Logger;
   readonly segments: SegmentSet;
   readonly table: GroupTable;
-  /** Told before each segment is replayed: which one, of how many. */
+  /** Called before each segment is replayed: which one, of how many. */
   readonly onRecovering?: ((segment: number, segments: number) => void) | undefined;
 }
 
@@ -50,7 +51,7 @@ interface LoadedSegment {
 type GoodSegment = LoadedSegment & { readonly reading: { readonly head: SegmentHead; readonly bytes: number } };
 
 /**
- * Reads all segments, in order, into `segments` and `table`; cuts a torn end and sets a torn newest segment aside, keeping copies.
+ * Reads all segments, in order, into `segments` and `table`; truncates a torn end and sets a torn newest segment aside, keeping copies.
  * @throws RheaError CORRUPTION (file and offset) when damage cannot be confined to groups; VERSION_UNSUPPORTED; DISK_FAILED when a file cannot be read.
  */
 export async function recover(options: RecoveryOptions): Promise<Recovered> {
@@ -127,8 +128,8 @@ async function recoverSegments(
 }
 
 /**
- * What was only written when the process died counts from now on, so it must not vanish any more. It is written once more before the sync: after a
- * sync that failed, the kernel still shows the bytes but takes them for stored, and a sync alone would do nothing.
+ * Syncs the recovered tail, which raft now treats as durable. The bytes are rewritten first: after a failed fsync the kernel keeps them in the page
+ * cache but marks them clean, so a sync alone would do nothing.
  */
 async function makeDurable({ file, bytes: end }: Segment, bytes: Buffer, from: number): Promise<void> {
   if (from < end) await file?.write(from, [bytes.subarray(from, end)]);
@@ -169,7 +170,7 @@ async function startLoading(
     const file = await disk.open(path, { create: false });
     opened.push(file);
     const reading = file.read(0, await file.size());
-    // Looked at by `takeGood`; if the segment before is refused, nobody looks.
+    // `takeGood` awaits it, unless the previous segment fails first.
     reading.catch(() => undefined);
     return { sequence, path, file, reading };
   } catch (cause) {
@@ -177,7 +178,7 @@ async function startLoading(
   }
 }
 
-/** Waits for a segment and checks its head; a torn one at the end is set aside, and undefined returned. */
+/** Waits for a segment and checks its header; a torn one at the end is set aside, and undefined returned. */
 async function takeGood(
   options: RecoveryOptions,
   loading: LoadingSegment | undefined,
@@ -206,13 +207,13 @@ function unreadableFile(path: string, cause: unknown): RheaError {
   return new RheaError("DISK_FAILED", `${path}: reading the log failed: check the disk`, { cause });
 }
 
-/** Whether a bad head is all that the file holds: nothing was ever written behind it. */
+/** Whether a bad header is all that the file holds: nothing was ever written behind it. */
 function isHeadOnly({ reading, bytes }: LoadedSegment): boolean {
   if (reading.state === "badTable") return bytes.length <= reading.bytes;
   return !mayHoldFrames(bytes);
 }
 
-/** A head that cannot be read hides its salt; so any header that is good under the salt it names itself counts. */
+/** An unreadable segment header hides the CRC salt, so accept any frame header that is valid under its own salt. */
 function mayHoldFrames(bytes: Buffer): boolean {
   for (let at = bytes.indexOf("RHFR", 0, "latin1"); at >= 0; at = bytes.indexOf("RHFR", at + 1, "latin1")) {
     if (at + 32 > bytes.length) return false;

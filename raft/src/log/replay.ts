@@ -27,7 +27,7 @@ import {
 } from "./record-codec.js";
 import { unsupportedVersion, type GroupSummary } from "./segment-head.js";
 
-/** A segment to replay. Its head is good and was given to {@link Replay.head}. */
+/** A segment to replay. Its header is good and was given to {@link Replay.head}. */
 export interface ReplaySegment {
   readonly sequence: number;
   readonly path: string;
@@ -40,13 +40,16 @@ export interface ReplaySegment {
   readonly markedFrame: number;
 }
 
-/** Brings the groups to the state that the segments, given in order, tell. Synchronous; reads only what it is given. */
+/**
+ * Rebuilds the groups' state from the write-ahead log's segments, given in order by `recovery.ts`. A group that lost a record is marked corrupt
+ * (`condemned`), and the others stay usable. Does no I/O.
+ */
 export class Replay {
   /** The sequence of the frame that is due. */
   nextFrame: number;
   /** Whether the newest frame so far is a clean close. */
   endsClean = false;
-  /** Where the frames of the segment replayed last end that the durable mark knows, or its head if it knows none of them. */
+  /** In the last replayed segment, the offset after the frames that the durable mark covers, or after the header if it covers none. */
   markedBytes = 0;
   readonly #table: GroupTable;
   readonly #logger: Logger;
@@ -58,7 +61,7 @@ export class Replay {
     this.nextFrame = nextFrame;
   }
 
-  /** Takes the table of a segment's head: as the state, from the oldest segment; as a check, from any later one. */
+  /** Takes the table of a segment's header: as the state, from the oldest segment; as a check, from any later one. */
   head(groups: readonly GroupSummary[], path: string, isOldest: boolean): void {
     const listed = new Set<number>();
     for (const summary of groups) {
@@ -72,7 +75,7 @@ export class Replay {
     }
   }
 
-  /** Replays a segment's frames. Returns the offset from which on it is to be cut, if its end is torn. */
+  /** Replays a segment's frames. Returns the offset from which on it is to be truncated, if its end is torn. */
   frames(segment: ReplaySegment): number | undefined {
     const { bytes, salt, path, isSynced, markedFrame } = segment;
     this.#view = viewOf(bytes);
@@ -105,7 +108,7 @@ export class Replay {
     }
   }
 
-  /** Ends the replay: condemns groups with holes and takes back commits beyond the last index. */
+  /** Ends the replay: marks groups with missing entries corrupt, and clamps commit indexes to the last index. */
   finish(): void {
     for (const group of this.#table.all()) {
       if (group.lifecycle.state !== "live") continue;
@@ -240,7 +243,7 @@ export class Replay {
     const { groupId, lifecycle } = summary;
     const group = this.#table.get(groupId);
     if (lifecycle.state !== "live") {
-      // The head was written when more was readable: a tombstone or a condemnation in it stands.
+      // The header was written when more of the log was readable, so its tombstones and corruption marks win.
       const isSame = group?.lifecycle.state === lifecycle.state && group.lifecycle.peerId === lifecycle.peerId;
       if (!isSame) this.#table.restore(summary);
       return;

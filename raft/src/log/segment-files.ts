@@ -1,9 +1,9 @@
+/** Names, lists and creates the write-ahead log's segment files, and the `.cut` files that preserve torn tails for inspection. */
 import type { Disk, DiskFile } from "@rhea/common";
 
 const SEGMENT_NAME = /^(\d{16})\.wal$/;
 const CUT_NAME = /^\d{16}-\d+\.cut$/;
 
-/** How many copies of what recovery cut off are kept. */
 const RETAINED_TORN_TAILS = 8;
 
 /** Path of a segment: 16 decimal digits, so that names sort. */
@@ -18,7 +18,7 @@ export async function listSegments(disk: Disk, directory: string): Promise<numbe
   return sequences.sort((a, b) => a - b);
 }
 
-/** Makes a segment that has only a head. Durable, with its name, when it resolves. */
+/** Makes a segment that has only a header. Durable, with its name, when it resolves. */
 export async function createSegmentFile(disk: Disk, directory: string, path: string, head: Buffer): Promise<DiskFile> {
   const file = await disk.open(path, { create: true, exclusive: true });
   try {
@@ -32,7 +32,7 @@ export async function createSegmentFile(disk: Disk, directory: string, path: str
   }
 }
 
-/** Keeps a durable copy of what is about to be cut from a segment at `offset`; drops the oldest copies. Returns its path. */
+/** Keeps a durable copy of what is about to be truncated from a segment at `offset`; drops the oldest copies. Returns its path. */
 export async function saveTornTail(
   disk: Disk,
   directory: string,

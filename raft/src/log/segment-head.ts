@@ -1,10 +1,11 @@
+/** The on-disk format of a log segment's header ("head"). It includes a checkpoint of every group's state, so older segments can be deleted. */
 import { crc32, RheaError } from "@rhea/common";
 import type { GroupLifecycle, GroupLog } from "./api.js";
 import { ByteReader, ByteWriter } from "./byte-io.js";
 import { FORMAT_VERSION } from "./frame-codec.js";
 import { decodeHardState, decodeInstall, encodeHardState, encodeInstall } from "./record-codec.js";
 
-/** Bytes of a head before its table. */
+/** Bytes of a header before its table. */
 export const HEAD_BYTES = 64;
 
 const MAGIC = 0x47534852;
@@ -13,13 +14,13 @@ const STATE_LIVE = 1;
 const STATE_DESTROYED = 2;
 const STATE_CONDEMNED = 3;
 
-/** Names a log for good, so that a segment of another one is noticed. Two 32-bit numbers. */
+/** Names a log permanently, so that a segment of another one is noticed. Two 32-bit numbers. */
 export interface LogId {
   readonly a: number;
   readonly b: number;
 }
 
-/** One group as the table of a head has it: everything but the entries. */
+/** One group as the table of a header has it: everything but the entries. */
 export type GroupSummary = Pick<
   GroupLog,
   "groupId" | "lifecycle" | "hardState" | "truncatedIndex" | "truncatedTerm" | "lastIndex" | "pendingInstall"
@@ -75,16 +76,16 @@ export function encodeSegmentHead(
   return out.slice();
 }
 
-/** A head as read: `bytes` long, frames follow. `intact` false: the fixed part is good, the table is not. */
+/** The result of reading a header. Frames start at offset `bytes`. */
 export type HeadReading =
   | { readonly state: "good"; readonly head: SegmentHead; readonly bytes: number; readonly salt: number }
-  /** The fixed part is good and tells how long the head should be; the table is missing or damaged. */
+  /** The fixed part is good and tells how long the header should be; the table is missing or damaged. */
   | { readonly state: "badTable"; readonly bytes: number; readonly salt: number }
   | { readonly state: "bad" };
 
 /**
- * Reads the head at the start of a segment's bytes.
- * @throws RheaError VERSION_UNSUPPORTED for an intact head of an unknown version.
+ * Reads the header at the start of a segment's bytes.
+ * @throws RheaError VERSION_UNSUPPORTED for an intact header of an unknown version.
  */
 export function readSegmentHead(segment: Buffer, path: string): HeadReading {
   if (segment.length < HEAD_BYTES) return { state: "bad" };

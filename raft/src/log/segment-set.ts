@@ -1,12 +1,13 @@
+/** Tracks the write-ahead log's segment files and their live entries, so that the purger knows which to delete or rewrite. */
 import { invariant, InvariantError, type DiskFile } from "@rhea/common";
 
 /** One file of the log. */
 export interface Segment {
   readonly sequence: number;
   readonly path: string;
-  /** Seed of the CRCs of everything in it but its fixed head. */
+  /** Seed of the CRCs of everything in it but its fixed header. */
   readonly salt: number;
-  /** Undefined until its head is durable: nothing may be written to it, and no older segment may go. */
+  /** Undefined until its header is durable: nothing may be written to it, and no older segment may go. */
   file: DiskFile | undefined;
   /** Where the first frame begins. */
   readonly headBytes: number;

@@ -17,7 +17,7 @@ import {
 } from "./record-codec.js";
 import type { SegmentSet } from "./segment-set.js";
 
-/** Room that a record other than an entry is expected to need; only decides where a frame ends. */
+/** The estimated size of a record other than an entry. It only affects where a frame ends. */
 const STATE_RECORD_BYTES = 256;
 
 /** The parts of an open log; `open-log.ts` puts them together. */
@@ -34,7 +34,10 @@ export interface LogParts {
   readonly newestIncarnation: number;
 }
 
-/** The open log: turns records into frames and changes the state in memory in the same step. */
+/**
+ * The write-ahead log that all raft groups of a process share. An append encodes records into frames (write batches) and updates the in-memory state at
+ * once.
+ */
 export class WriteAheadLog implements RaftLog {
   readonly wasClosedCleanly: boolean;
   readonly newestIncarnation: number;
@@ -165,7 +168,7 @@ export function putRewritten(pipeline: FramePipeline, group: GroupState, entries
   }
 }
 
-/** A failed write was already reported through `onFailed`; closing goes on to the files. */
+/** A failed write was already reported through `onFailed`; closing continues to the files. */
 function ignoreReportedFailure(error: unknown): void {
   if (error instanceof RheaError && error.code === "DISK_FAILED") return;
   throw error;

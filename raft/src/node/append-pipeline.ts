@@ -8,7 +8,7 @@ interface InflightAppend<T> {
   readonly awaited: T[];
 }
 
-/** Writes each turn's records with one append and delivers what waited for it. */
+/** Writes each Ready cycle's records with one append and delivers what waited for it. */
 export class AppendPipeline<T> {
   readonly #log: RaftLog;
   readonly #deliver: (awaited: readonly T[]) => void;

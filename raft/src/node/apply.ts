@@ -31,7 +31,7 @@ export interface SnapshotToLoad {
 /** A task that runs between two batches, such as capturing a snapshot. */
 export interface Pause {
   begin(position: SnapshotPosition): void;
-  /** Called instead when applying has ended for good. */
+  /** Called instead when applying has ended permanently. */
   cancel(): void;
 }
 
@@ -60,12 +60,12 @@ export interface ApplyTarget {
   termOf(index: number): number;
   /** Delivers the core's `storageApplyResp` messages. */
   respond(responses: readonly Message[]): void;
-  /** Asks for another turn: there is more to apply. */
+  /** Schedules another Ready cycle: there is more to apply. */
   wake(): void;
   fail(error: RheaError): void;
 }
 
-/** Figures of applying, since the start. */
+/** Statistics of applying, since the start. */
 export interface ApplyStats {
   /** Calls of `onApply`, the entries in them, their bytes and the ms until they were over. */
   readonly batches: number;

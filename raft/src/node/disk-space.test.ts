@@ -21,7 +21,7 @@ describe("processes that are short of disk space", () => {
     }
   });
 
-  it("lead nothing that others with room can lead, at once and also after an election", async () => {
+  it("lead nothing that others with free space can lead, at once and also after an election", async () => {
     for (const low of cluster.stores) {
       low.host.setDiskSpace("low");
       await cluster.time.advance(400);
@@ -44,7 +44,7 @@ describe("processes that are short of disk space", () => {
     }
   });
 
-  it("keep their leaderships where nobody has more room, and none moves", async () => {
+  it("keep their leaderships where nobody has more free space, and none moves", async () => {
     for (const { host } of cluster.stores) host.setDiskSpace("low");
     await cluster.time.advance(500);
     const terms = () => GROUPS.map((groupId) => cluster.leader(groupId)?.node(groupId).term);

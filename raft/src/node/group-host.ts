@@ -10,7 +10,7 @@ import type { SaveSlots } from "./saved-snapshots/save-slots.js";
 import type { SnapshotSchedule } from "./saved-snapshots/snapshot-schedule.js";
 import type { StoreLoads } from "./messages/store-loads.js";
 
-/** Messages to deliver once a turn's records are durable. */
+/** Messages to deliver once a Ready cycle's records are durable. */
 export interface AwaitedAppend<Group> {
   readonly group: Group;
   readonly responses: readonly Message[];

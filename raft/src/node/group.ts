@@ -390,7 +390,7 @@ export class Group {
     this.host.markForMaintenance(this);
   }
 
-  /** Puts the peer in `error` for good. */
+  /** Puts the peer in `error` permanently. */
   fail(error: RheaError): void {
     if (this.#state === "error" || this.isStopping) return;
     this.host.markDirty(this);

@@ -61,8 +61,8 @@ export interface ReplicatorChange {
   /** The peer that is replicated to. */
   readonly peer: PeerInfo;
   /**
-   * `created`: this peer began to lead, or that one became a member. `online`: it was heard of, within an election timeout. `offline`: it was
-   * not. `error`: a message or snapshot to it was lost; `online` follows when it is heard of again. `destroyed`: it is no member any more, or
+   * `created`: this peer began to lead, or that one became a member. `online`: it was heard from, within an election timeout. `offline`: it was
+   * not. `error`: a message or snapshot to it was lost; `online` follows when it is heard from again. `destroyed`: it is no member any more, or
    * this peer leads no more. `online` and `offline` are noticed within a second.
    */
   readonly state: ReplicatorState;
@@ -113,7 +113,7 @@ export interface RaftHostOptions {
   readonly clusterId: number;
   /** This process's id, as {@link PeerInfo.storeId} names it. */
   readonly storeId: number;
-  /** How often this process has started; must rise at every start after one that took part in something, and be durable before. */
+  /** How often this process has started; must rise at every start after one that participated in raft, and be durable before. */
   readonly incarnation: number;
   /** 16 random bytes that distinguish the boots of one incarnation, followed by the marks of earlier boots. See `bootNonceAfter`. */
   readonly bootNonce: Uint8Array;
@@ -154,7 +154,7 @@ export interface RaftHostOptions {
    * up, or its disk does not answer, it asks a quorum. The same in all processes of a cluster.
    */
   readonly readOnly?: "safe" | "leaseBased" | undefined;
-  /** Called once per turn after all groups have applied: the place to send replies, and to see whether an engine batch is due. */
+  /** Called once per Ready cycle after all groups have applied: the place to send replies, and to see whether an engine batch is due. */
   onTurnApplied?(): void;
   /** May create the group (synchronously; the message is then delivered). */
   onUnknownPeer?(message: UnknownPeerMessage): void;
@@ -163,13 +163,13 @@ export interface RaftHostOptions {
    * It may come with every heartbeat. Once the older peer is known to be removed, destroy it: the next message makes the newer one.
    */
   onNewerPeer?(message: UnknownPeerMessage): void;
-  /** Told when a group's configuration in effect no longer has this process's peer: it serves nobody any more, and may be destroyed. */
+  /** Called when a group's configuration in effect no longer has this process's peer: it serves nobody any more, and may be destroyed. */
   onRemoved?(groupId: number): void;
   /** Epoch and range of a group for its initial messages; default: none. */
   describeGroup?(groupId: number): GroupDescription | undefined;
   /** A failure that must stop the process (the log failed, an invariant broke). */
   onFatal(error: RheaError): void;
-  /** Told of replication from leaders here to their peers, after the turn's records were collected. Must not throw. */
+  /** Notified of replication from leaders here to their peers, after the Ready cycle's records were collected. Must not throw. */
   onReplicatorStateChange?(change: ReplicatorChange): void;
   /** For the simulator. Any exception that it throws is fatal. */
   readonly observer?: RaftObserver | undefined;
@@ -178,7 +178,7 @@ export interface RaftHostOptions {
 /** How much disk space a process has: enough, less than its reserve, or next to nothing. */
 export type DiskSpace = "enough" | "low" | "none";
 
-/** Figures of the host for heartbeats and metrics. */
+/** Statistics of the host for heartbeats and metrics. */
 export interface HostStats {
   /** Groups with a peer in this process. */
   readonly groups: number;
@@ -186,9 +186,9 @@ export interface HostStats {
   readonly leaders: number;
   /** Ready cycles since the start. */
   readonly turns: number;
-  /** Raft messages sent, heartbeats apart. */
+  /** Raft messages sent, excluding heartbeats. */
   readonly messagesSent: number;
-  /** Raft messages received, heartbeats apart. */
+  /** Raft messages received, excluding heartbeats. */
   readonly messagesReceived: number;
   /** Rounds that confirmed reads. */
   readonly readIndexRounds: number;
@@ -228,7 +228,7 @@ export interface RaftHost {
    * record is durable; an interrupted snapshot install is finished first. `start`: the position after which the log begins. Default: (1, 1)
    * for a group's first peers (voters are given and the state machine saves snapshots), so that later peers, which begin at (0, 0), get a
    * snapshot with data and members. Applied index 0 stands for 1 then.
-   * @throws RheaError CORRUPTION for a condemned peer or an applied index that the log does not reach; ALREADY_EXISTS when the group runs
+   * @throws RheaError CORRUPTION for a peer marked corrupt or an applied index that the log does not reach; ALREADY_EXISTS when the group runs
    * or has another peer here; OPERATION_REFUSED for a peer id at or below a destroyed one.
    */
   createGroup(options: GroupOptions, start?: { readonly index: number; readonly term: number }): RaftNode;
@@ -236,16 +236,16 @@ export interface RaftHost {
   group(groupId: number): RaftNode | undefined;
   /** Returns all peers of this process. */
   groups(): Iterable<RaftNode>;
-  /** Stops a group and writes its tombstone; resolves when that is durable. The embedder then clears its data. */
+  /** Stops a group and writes its tombstone; resolves when that is durable. The application then clears its data. */
   destroyGroup(groupId: number, proof: { readonly confVer: number; readonly version: number }): Promise<void>;
   /** For the stale-disk check: reports that the placement driver knows no newer incarnation of this process and has durably recorded this one. */
   admit(): void;
-  /** Takes note of the stores that the placement driver lists: all at first, then those that change. */
+  /** Records the stores that the placement driver lists: all at first, then those that change. */
   meet(stores: readonly ListedStore[]): void;
   /** Returns the groups that wait for the stale-disk check ({@link AdmissionSettings}), and the stores that they wait for. */
   waitingGroups(): readonly WaitingGroup[];
   /**
-   * Before this process stops: hands all leaderships to other voters. Resolves when none is left that somebody could take, or after
+   * Before this process stops: transfers all leaderships to other voters. Resolves when none is left that somebody could take, or after
    * `timeoutMs`. From the call on this process takes no leadership, and the others are told.
    */
   transferAllLeaders(timeoutMs: number): Promise<void>;
@@ -254,11 +254,11 @@ export interface RaftHost {
    * with "none" it is sent no entries that its groups can do without. Default "enough".
    */
   setDiskSpace(space: DiskSpace): void;
-  /** Whether a majority of a group's voters is short of disk space, so that its leader had better take no writes that need any. */
+  /** Whether a majority of a group's voters is short of disk space, so that its leader should take no writes that need any. */
   isShortOfSpace(groupId: number): boolean;
-  /** Returns the present figures. */
+  /** Returns the present statistics. */
   stats(): HostStats;
-  /** Returns a dump to read: identity, figures, links, log, a line for each group (500 at most, those with a problem first). */
+  /** Returns a dump to read: identity, statistics, links, log, a line for each group (500 at most, those with a problem first). */
   describe(): string;
   /** Stops timers, streams and groups. The log is closed by its owner. */
   close(): Promise<void>;

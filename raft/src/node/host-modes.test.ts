@@ -33,9 +33,9 @@ describe("raft host: reads by lease", () => {
     equal(await read(leader), false);
   });
 
-  it("ask a quorum first after a rest, and after the process stood still", async () => {
+  it("ask a quorum first after quiescing, and after the process stood still", async () => {
     const leader = cluster.leader() as TestStore;
-    await cluster.time.until("it rests", () => leader.host.stats().quietGroups === 1);
+    await cluster.time.until("it quiesces", () => leader.host.stats().quietGroups === 1);
     equal(await read(leader), true);
     await cluster.time.advance(430);
     equal(await read(leader), false);
@@ -97,7 +97,7 @@ describe("raft host: who leads, who is told", () => {
     for (const groupId of groups) equal((await cluster.elected(groupId, cluster.store(2))).storeId, 1);
   });
 
-  it("leaders of groups at rest are handed over too when the disk of their process does not answer", async () => {
+  it("leaders of quiesced groups are transferred too when the disk of their process does not answer", async () => {
     await cluster.start(3, [7, 8]);
     for (const groupId of [7, 8]) await cluster.write("one", cluster.stores, groupId);
     const stalled = cluster.leader(7) as TestStore;
@@ -176,7 +176,7 @@ describe("raft host: who leads, who is told", () => {
   });
 });
 
-describe("raft host: long turns", () => {
+describe("raft host: long Ready cycles", () => {
   it("sends heartbeats on every late tick", async () => {
     const cluster = new TestCluster();
     await cluster.start(3);

@@ -4,7 +4,7 @@ import { TestCluster } from "./testing/test-store.js";
 const COUNT = 1_000;
 
 describe("raft host: a thousand groups in one process", () => {
-  it("elect, write, survive the restart of a process and of all, and rest @slow", async () => {
+  it("elect, write, survive the restart of a process and of all, and quiesce @slow", async () => {
     const cluster = new TestCluster();
     const groups = Array.from({ length: COUNT }, (_, i) => 1_000 + i);
     await cluster.start(3, groups);

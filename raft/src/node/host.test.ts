@@ -31,7 +31,7 @@ describe("raft host: proposals, failures and restarts", () => {
     ok(leader.machine().eventsOf("leads").length > 0);
   });
 
-  it("puts all proposals of a turn into one append and applies them in one batch", async () => {
+  it("puts all proposals of a Ready cycle into one append and applies them in one batch", async () => {
     const leader = await cluster.elected();
     await cluster.write("warm");
     const batches: number[] = [];
@@ -214,7 +214,7 @@ describe("raft host: proposals, failures and restarts", () => {
     equal(first.host.stats().leaders, 0);
   });
 
-  it("refuses to start a group whose state machine is ahead of its log, for good", async () => {
+  it("refuses to start a group whose state machine is ahead of its log, permanently", async () => {
     await cluster.write("one");
     const store = cluster.store(3);
     const data = store.data.get(7);

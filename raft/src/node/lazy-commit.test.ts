@@ -35,7 +35,7 @@ describe("raft host: what follows a commit", () => {
 
   afterEach(() => cluster.assertNoFatal());
 
-  it("followers apply a lazy entry later, but before the group rests", async () => {
+  it("followers apply a lazy entry later, but before the group quiesces", async () => {
     propose("lazy");
     await cluster.time.advance(SOON_MS);
     equal(whoApplied("lazy").length, 1);
@@ -57,7 +57,7 @@ describe("raft host: what follows a commit", () => {
     deepEqual(order, ["write", "datasync", "apply"]);
   });
 
-  it("a follower that missed the word of a lazy commit does not rest without it", async () => {
+  it("a follower that missed the announcement of a lazy commit does not quiesce without it", async () => {
     propose("lazy");
     await cluster.time.advance(SOON_MS);
     cluster.net.isolate(followers[0].name, cluster.names);
@@ -74,7 +74,7 @@ describe("raft host: what follows a commit", () => {
     await cluster.time.until("both applied", () => followers.every((store) => store.hasApplied("lazy")));
   });
 
-  it("one urgent task among the lazy ones of a turn is told at once", async () => {
+  it("one urgent task among the lazy ones of a Ready cycle is told at once", async () => {
     for (const text of ["lazy", "urgent", "lazy"]) propose(text, text === "lazy");
     await cluster.time.advance(SOON_MS);
     equal(whoApplied("urgent").length, 3);

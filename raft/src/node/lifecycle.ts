@@ -30,7 +30,7 @@ export function appliedAtStart({ truncatedIndex }: GroupLog, { applied = 0, snap
 
 /**
  * Returns the records that create a peer, or undefined if it already exists.
- * @throws RheaError CORRUPTION for a condemned peer, ALREADY_EXISTS when another peer lives here, OPERATION_REFUSED for a peer id at or
+ * @throws RheaError CORRUPTION for a peer marked corrupt, ALREADY_EXISTS when another peer lives here, OPERATION_REFUSED for a peer id at or
  * below a destroyed one.
  */
 export function createdRecords(
@@ -68,7 +68,7 @@ export function mayBeCreated(lifecycle: GroupLifecycle | undefined, peerId: Peer
 }
 
 /**
- * Says why a peer with this applied index must not take part: a state machine beyond its log, or a log that misses entries, could forget
+ * Says why a peer with this applied index must not participate: a state machine beyond its log, or a log that misses entries, could forget
  * what it acknowledged. Undefined if it may.
  */
 export function whyAppliedDoesNotFit(log: GroupLog, applied: number): string | undefined {

@@ -7,7 +7,7 @@ const DEFAULTS: HostLimits = {
   heartbeatTicks: 2,
   maxMessageBytes: 1024 * 1024,
   maxInflightMessages: 256,
-  // Enough for 800 MB/s where an answer takes 10 ms. All of it may wait in the follower's memory for its disk.
+  // Enough for 800 MB/s where a response takes 10 ms. All of it may wait in the follower's memory for its disk.
   maxInflightBytes: 8 * 1024 * 1024,
   maxUncommittedBytes: 64 * 1024 * 1024,
   maxPendingProposals: 16_384,

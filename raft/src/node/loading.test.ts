@@ -22,7 +22,7 @@ describe("a peer whose state machine is loading", () => {
     }
   });
 
-  it("is known to a resting leader, and handed no leadership until it is done", async () => {
+  it("is known to a quiesced leader, and handed no leadership until it is done", async () => {
     const [node, { peerId }] = [leader.node(31), loading.node(31)];
     const seen = () => [node.isAllQuiet, node.status().progress.find(({ isLoading }) => isLoading)?.peerId];
     deepEqual(seen(), [false, peerId]);
@@ -39,7 +39,7 @@ describe("a peer whose state machine is loading", () => {
     deepEqual([fit.node(31).isLeader, fit.node(31).term], [true, term + 1]);
   });
 
-  it("leads while all are loading, and hands over to the first that is done", async () => {
+  it("leads while all are loading, and transfers leadership to the first that is done", async () => {
     for (const store of [fit, leader]) {
       store.node(31).setLoading(true);
       await cluster.time.advance(2_000);

@@ -14,15 +14,15 @@ export interface SnapshotOptions {
   readonly storage: SnapshotStorage;
   /** Ms between two; default 3,600,000. 0: none by time. The first one comes after half to all of it, and none where nothing was applied. */
   readonly intervalMs?: number;
-  /** Entries applied since the newest at which another is saved; default 100,000, up to a quarter more by chance. 0: none by count. */
+  /** Entries applied since the newest at which another is saved; default 100,000, up to a quarter more at random. 0: none by count. */
   readonly logEntries?: number;
-  /** Bytes applied since the newest at which another is saved; default 64 MiB, up to a quarter more by chance. 0: none by bytes. */
+  /** Bytes applied since the newest at which another is saved; default 64 MiB, up to a quarter more at random. 0: none by bytes. */
   readonly logBytes?: number;
   /** Snapshots kept; at least 1, the default. The log is kept above the oldest of them, so that it can stand in for a damaged newer one. */
   readonly keep?: number;
 }
 
-/** How to start one group. Its log (`created` record) must not be destroyed or condemned. */
+/** How to start one group. Its log (`created` record) must not be destroyed or marked corrupt. */
 export interface GroupOptions {
   /** The group, a whole number above 0. */
   readonly groupId: number;
@@ -43,7 +43,7 @@ export interface GroupOptions {
   /** Campaign at once instead of waiting for a timeout (a split's child at the leader). */
   readonly campaignAtOnce?: boolean;
   /**
-   * This peer's election priority, where `peers` does not say it: -1 (default) none, 0 never elected unless leadership is handed to it, above
+   * This peer's election priority, where `peers` does not say it: -1 (default) none, 0 never elected unless leadership is transferred to it, above
    * that it campaigns only if no voter has a higher one, or none of those got elected for some election timeouts.
    */
   readonly priority?: number;
@@ -57,11 +57,11 @@ export interface PeerStatus extends PeerInfo {
   readonly state: "probe" | "replicate" | "snapshot";
   /** Bytes that it has of a snapshot from this leader; 0 without one, and some time after it has caught up. */
   readonly snapshotBytes: number;
-  /** Ms since it was last heard of; 0 for the leader itself. */
+  /** Ms since it was last heard from; 0 for the leader itself. */
   readonly lastActiveMs: number;
   /** Whether it replicates and is at most a few entries behind the commit index. */
   readonly isCaughtUp: boolean;
-  /** Whether leadership may be handed to it: not while it is loading, or its process stops, cannot be reached, or is shorter of disk space than this one. */
+  /** Whether leadership may be transferred to it: not while it is loading, or its process stops, cannot be reached, or is shorter of disk space than this one. */
   readonly takesLeadership: boolean;
   /** See {@link RaftNode.setLoading}. */
   readonly isLoading: boolean;
@@ -85,9 +85,9 @@ export interface UserLog {
   readonly data: Uint8Array;
 }
 
-/** Figures of one node. Counts and sums are since the start of the node; ms are summed. */
+/** Statistics of one node. Counts and sums are since the start of the node; ms are summed. */
 export interface NodeMetrics {
-  /** The id of the group that these figures describe. */
+  /** The id of the group that these statistics describe. */
   readonly groupId: number;
   /** The id of the group's peer in this process. */
   readonly peerId: PeerId;
@@ -109,7 +109,7 @@ export interface NodeMetrics {
     readonly pending: number;
     /** Their bytes. */
     readonly pendingBytes: number;
-    /** Now waiting for room. */
+    /** Now waiting for capacity. */
     readonly waitingForRoom: number;
     /** Accepted in total. */
     readonly proposed: number;
@@ -148,9 +148,9 @@ export interface NodeMetrics {
     readonly state: PeerStatus["state"];
     /** Entries that it is not known to have. */
     readonly lag: number;
-    /** Append messages on their way. */
+    /** Append messages in flight. */
     readonly inflight: number;
-    /** Ms since it was heard of. */
+    /** Ms since it was heard from. */
     readonly silentMs: number;
   }[];
 }
@@ -191,7 +191,7 @@ export interface ChangeOptions {
   readonly withoutCatchUp?: boolean;
   /** Entries that a learner may lack when it is promoted (JRaft's catchupMargin). Default 1,000. */
   readonly catchUpMargin?: number;
-  /** Ms without progress after which a learner is given up; ten times as long while it waits for a snapshot, whose bytes count as progress. Default 10 election timeouts. */
+  /** Ms without progress after which a learner is abandoned; ten times as long while it waits for a snapshot, whose bytes count as progress. Default 10 election timeouts. */
   readonly catchUpTimeoutMs?: number;
 }
 
@@ -217,12 +217,12 @@ export interface RaftNode {
    */
   apply(task: Task): void;
   /**
-   * Resolves once everything committed before the call is applied here; one shared round per group and turn. On followers it asks the
-   * leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: without an answer for two election timeouts, or if what it has to
+   * Resolves once everything committed before the call is applied here; one shared round per group and Ready cycle. On followers it asks the
+   * leader. Rejects with NOT_LEADER, SHUTTING_DOWN, or LEADER_NOT_AVAILABLE: without a response for two election timeouts, or if what it has to
    * show is not applied here within ten.
    */
   readIndex(): Promise<void>;
-  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to share a batch, and followers that have heard of them get none. Does nothing on a follower. */
+  /** Ends the wait of {@link Task.lazyCommit} for the committed entries up to `index`. The message waits up to 4 ms to share a batch, and followers that already know get none. Does nothing on a follower. */
   announceCommit(index: number): void;
   /**
    * Says that the state machine cannot serve for a while, as when it builds an index. Meanwhile this peer votes and stores entries, but is handed no
@@ -244,11 +244,11 @@ export interface RaftNode {
   /**
    * Makes `peers` the voters in one joint change, after the new ones among them have caught up as learners. Peers named with role learner
    * become learners (voters are demoted), voters that are not named are removed, learners that are not named stay. A leader that does not
-   * stay a voter hands leadership over within the change.
+   * stay a voter transfers leadership within the change.
    */
   changePeers(peers: readonly PeerInfo[], options?: ChangeOptions): Promise<void>;
   /**
-   * Takes a configuration by force, at a peer of a group that lost its quorum for good: whatever the lost peers had and this one has not is
+   * Takes a configuration by force, at a peer of a group that lost its quorum permanently: whatever the lost peers had and this one has not is
    * gone. To be asked at one surviving peer only, the one whose log reaches furthest; refused where a leader is known (it waits an election
    * timeout for one) and for a list without this peer as a voter. Durable before it takes effect. Peers of the old configuration that come
    * back are not heard by the new one; a listed one that had committed what is gone stops with STALE_IDENTITY. Resolves when the
@@ -263,20 +263,20 @@ export interface RaftNode {
   resetLearners(peers: readonly PeerInfo[]): Promise<void>;
   /** Promotes a learner once it has caught up. NOT_FOUND where it is no member. */
   learnerToFollower(peerId: PeerId, options?: ChangeOptions): Promise<void>;
-  /** The voters that this leader heard of within an election timeout, itself among them. Throws NOT_LEADER elsewhere. */
+  /** The voters that this leader heard from within an election timeout, itself among them. Throws NOT_LEADER elsewhere. */
   listAlivePeers(): readonly PeerInfo[];
-  /** The learners that this leader heard of within an election timeout. Throws NOT_LEADER elsewhere. */
+  /** The learners that this leader heard from within an election timeout. Throws NOT_LEADER elsewhere. */
   listAliveLearners(): readonly PeerInfo[];
   /** Resolves when the target leads; `any`: the voter that follows closest. TRANSFER_FAILED after an election timeout. */
   transferLeadershipTo(peerId: PeerId | "any"): Promise<void>;
   /**
-   * Resolves when this peer takes part: its snapshot is loaded, an interrupted install finished. Rejects with its error, or SHUTTING_DOWN.
+   * Resolves when this peer participates: its snapshot is loaded, an interrupted install finished. Rejects with its error, or SHUTTING_DOWN.
    * Before, it leads nothing and answers nobody.
    */
   started(): Promise<void>;
   /**
-   * Saves a snapshot of at least what is applied now, on any peer, and resolves with its index once it is durable; the log is cut behind it.
-   * Without the `snapshots` option the log is cut as far as the state machine's `durableIndex` allows, which is the index answered.
+   * Saves a snapshot of at least what is applied now, on any peer, and resolves with its index once it is durable; the log is truncated behind it.
+   * Without the `snapshots` option the log is truncated as far as the state machine's `durableIndex` allows, which is the index answered.
    * Rejects with OPERATION_REFUSED where there is neither, with what `onSnapshotSave` rejected with, DISK_FULL, DISK_FAILED or SHUTTING_DOWN.
    */
   snapshot(): Promise<{ readonly index: number }>;
@@ -284,13 +284,13 @@ export interface RaftNode {
   listPeers(): readonly PeerInfo[];
   /**
    * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the next one.
-   * Throws INVALID_ARGUMENT for an index that this peer does not know to be committed, NOT_FOUND where the log was cut or holds no user entry
+   * Throws INVALID_ARGUMENT for an index that this peer does not know to be committed, NOT_FOUND where the log was truncated or holds no user entry
    * from there on.
    */
   readCommittedUserLog(index: number): UserLog;
   /** Returns the state at a glance. */
   status(): NodeStatus;
-  /** Returns figures since the start; cheap enough for every scrape. */
+  /** Returns statistics since the start; cheap enough for every scrape. */
   metrics(): NodeMetrics;
   /** Returns some lines for a person to read. */
   describe(): string;

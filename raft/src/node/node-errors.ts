@@ -1,4 +1,4 @@
-/** The errors a node answers with; messages name the group and what to do. */
+/** The errors a node responds with; messages name the group and what to do. */
 import { RheaError } from "@rhea/common";
 import type { PeerId } from "../core/types.js";
 import type { PeerLocation } from "./group-host.js";
@@ -86,7 +86,7 @@ export function takesNoLeadership(groupId: number, peerId: PeerId, storeId: numb
   });
 }
 
-/** A reset by force is not for a group that has a leader. */
+/** A forced reset is not for a group that has a leader. */
 export function hasLeader(groupId: number, { peerId, storeId }: PeerLocation): RheaError {
   const why = `peer ${peerId} on store ${storeId} leads it: change its peers there`;
   return new RheaError("OPERATION_REFUSED", `group ${groupId}: cannot force a reset of its peers: ${why}`, {

@@ -57,7 +57,7 @@ describe("raft node: what its user sees", () => {
     ok(leader.lines.some((line) => line.includes("not my day")));
   });
 
-  it("lets proposals wait for room, in order, until their deadline", async () => {
+  it("lets proposals wait for capacity, in order, until their deadline", async () => {
     await cluster.start(3, [7], { maxPendingProposals: 2 });
     const leader = await cluster.elected();
     await cluster.write("first");
@@ -185,7 +185,7 @@ describe("raft node: what its user sees", () => {
     match(text, /3 made, 0 dropped/);
   });
 
-  it("acknowledges nothing that its earlier life in this process has on its way to the disk", async () => {
+  it("acknowledges nothing that its earlier incarnation in this process has on its way to the disk", async () => {
     await cluster.start(3);
     await cluster.write("one");
     const [leader, follower] = await cluster.leaderFirst();
@@ -238,7 +238,7 @@ describe("raft node: what its user sees", () => {
     deepEqual(store.texts(), ["one", "two", "three"]);
   });
 
-  describe("an exception of the state machine puts the node in error for good", () => {
+  describe("an exception of the state machine puts the node in error permanently", () => {
     for (const kind of ["thrown", "rejected"] as const) {
       it(`${kind} by onApply: with the entry's index, and the others go on`, async () => {
         await cluster.start(3);

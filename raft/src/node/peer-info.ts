@@ -15,7 +15,7 @@ export interface PeerInfo {
   readonly address?: string;
 }
 
-/** Epoch and range that initial messages of a group carry, so that the receiver can judge whether to create a peer. */
+/** Epoch and range that initial messages of a group carry, so that the receiver can decide whether to create a peer. */
 export interface GroupDescription {
   /** Counts membership changes and splits. */
   readonly epoch: { readonly confVer: number; readonly version: number };

@@ -36,7 +36,7 @@ export class ReadyCycle {
     return this.#dirty.length > 0;
   }
 
-  /** Whether a turn is collecting from its groups, so that its flush is still to come. */
+  /** Whether a Ready cycle is collecting from its groups, so that its flush is still to come. */
   get isCollecting(): boolean {
     return this.#isCollecting;
   }

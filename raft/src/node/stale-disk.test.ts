@@ -3,7 +3,7 @@ import { RaftMethods } from "@rhea/proto";
 import { readIdentity } from "../identity/identity.js";
 import { TestCluster, voter, type TestStore } from "./testing/test-store.js";
 
-describe("raft host: a restarted store proves that its disk is no older image", () => {
+describe("raft host: a restarted store proves that its disk is not stale", () => {
   let cluster: TestCluster;
   let a: TestStore;
   let b: TestStore;
@@ -47,7 +47,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of cluster.stores) deepEqual(store.texts(), ["first", "second"]);
   });
 
-  it("never takes part with an older disk, whoever restarts with it, and nothing acknowledged is lost", async () => {
+  it("never takes part with a stale disk, whoever restarts with it, and nothing acknowledged is lost", async () => {
     await bringBackOldDisk();
     await a.open();
     await c.open();
@@ -62,7 +62,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     for (const store of [b, c]) deepEqual(store.texts(), ["first", "acknowledged", "later"]);
   });
 
-  it("never takes part with an older disk, however often it is started before somebody comes who knows better", async () => {
+  it("never takes part with a stale disk, however often it is started before somebody comes who knows better", async () => {
     await bringBackOldDisk();
     for (let starts = 0; starts < 3; starts++) {
       await a.open();
@@ -85,7 +85,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   });
 
   for (const disk of ["older", "newest"]) {
-    it(`is known for the ${disk} disk also after it has taken part in another group, on PD's word alone`, async () => {
+    it(`is known for the ${disk} disk also after it has taken part in another group, on PD's confirmation alone`, async () => {
       cluster.addGroup(8, [voter(1)]);
       await cluster.write("alone", [a], 8);
       a.kill();
@@ -106,7 +106,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     });
   }
 
-  it("stays unproven until PD has spoken, though no group waits: an older disk may not know all of its groups", async () => {
+  it("stays unproven until PD has spoken, though no group waits: a stale disk may not know all of its groups", async () => {
     const unproven = async () =>
       (await readIdentity({ disk: a.disk, logDirectory: "log", dataDirectory: "data" }))?.log.unproven;
     a.kill();
@@ -150,7 +150,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     ok(waiting.node().isLeader);
   });
 
-  it("is not let in by PD alone, which may not know a life that began while it was away", async () => {
+  it("is not let in by PD alone, which may not know an incarnation that began while it was away", async () => {
     await bringBackOldDisk();
     await a.open();
     a.host.admit();
@@ -222,7 +222,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
   }
 
   for (const how of ["files", "blocks"] as const) {
-    it(`takes neither PD's word nor that of a store that was away for an image of its ${how}, however often it starts`, async () => {
+    it(`takes neither PD's confirmation nor that of a store that was away for an image of its ${how}, however often it starts`, async () => {
       c.kill();
       cluster.isPdAway = true;
       if (how === "blocks") await cluster.time.advance(3_000);
@@ -332,7 +332,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     deepEqual(advice, ["start PD or these stores", "start one of these stores"]);
   });
 
-  it("ends the wait by a person's word, on the store that was meant only", async () => {
+  it("ends the wait at an administrator's request, on the store that was meant only", async () => {
     for (const store of cluster.stores) store.kill();
     await b.open();
     await c.open();
@@ -350,7 +350,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     await cluster.write("second", [b, c]);
   });
 
-  it("counts nothing of a life before it is noted durably", async () => {
+  it("counts nothing of an incarnation before it is noted durably", async () => {
     await cluster.time.advance(100);
     c.kill();
     const leader = await cluster.elected();
@@ -365,7 +365,7 @@ describe("raft host: a restarted store proves that its disk is no older image", 
     ok(silentMs() < 1_000);
   });
 
-  it("goes on with PD's word among stores of a version that cannot answer", async () => {
+  it("goes on with PD's confirmation among stores of a version that cannot answer", async () => {
     for (const store of cluster.stores) store.kill();
     await a.open();
     cluster.admission = undefined;

@@ -17,7 +17,7 @@ export interface Task {
   readonly onCommitted?: (index: number, term: number) => void;
   /**
    * What to do when the proposals of the group or of the process are at their bounds. `reject`, the default: SERVER_BUSY at once. `wait`:
-   * behind those that wait already, until there is room; SERVER_BUSY reaches `onDropped` at the deadline, and `apply` throws it where too
+   * behind those that wait already, until there is capacity; SERVER_BUSY reaches `onDropped` at the deadline, and `apply` throws it where too
    * many wait.
    */
   readonly onBusy?: "reject" | "wait";
@@ -64,18 +64,18 @@ export interface CommittedConfChange {
 export interface StateMachine {
   /**
    * Applies committed entries, in order, in batches. A returned promise holds back this group's later entries until it
-   * resolves. Throwing puts the group in `error` for good.
+   * resolves. Throwing puts the group in `error` permanently.
    */
   onApply(entries: readonly CommittedEntry[]): void | Promise<void>;
   /** Validates a committed change at its log position. False rejects it. The result must be the same on every replica. */
   onConfChange?(change: CommittedConfChange): boolean;
-  /** Told after the change took effect. */
+  /** Called after the change took effect. */
   onConfigurationCommitted?(confState: ConfState, peers: readonly PeerInfo[], index: number): void;
   /** A proposal made here that will not be applied with its context: overwritten, or leadership was lost (`maybeApplied`). */
   onDropped?(context: unknown, error: RheaError): void;
-  /** Told that this peer was elected. What earlier terms committed may not be applied yet: call `readIndex` first. */
+  /** Notified that this peer was elected. What earlier terms committed may not be applied yet: call `readIndex` first. */
   onLeaderStart?(term: number): void;
-  /** Told that this peer leads no more, and why. */
+  /** Notified that this peer leads no more, and why. */
   onLeaderStop?(reason: string): void;
   /** This peer, no leader itself, follows this leader from now on, in this term. */
   onStartFollowing?(leader: PeerId, term: number): void;
@@ -85,7 +85,7 @@ export interface StateMachine {
   onLeaderChange?(leader: PeerId, term: number): void;
   /**
    * Writes a snapshot of the applied state into `directory`. State in memory has to be captured before the first `await`, as `onApply` goes
-   * on meanwhile, and the answer is then `writer.saved()`; a state machine with durable storage of its own answers with what it saved,
+   * on meanwhile, and the response is then `writer.saved()`; a state machine with durable storage of its own responds with what it saved,
    * which must reach at least its `durableIndex`. A rejection fails this one attempt only.
    */
   onSnapshotSave?(directory: string, writer: SnapshotWriter): Promise<SavedSnapshot>;
@@ -96,8 +96,8 @@ export interface StateMachine {
   onSnapshotLoad?(files: SnapshotFiles, snapshot: SavedSnapshot): Promise<void>;
   /** The applied index up to which the state machine's own storage is durable: the log is needed only above it. */
   durableIndex?(): number;
-  /** Told once why this peer went to `error`; it stays there until a restart. */
+  /** Called once with the reason why this peer went to `error`; it stays there until a restart. */
   onError?(error: RheaError): void;
-  /** Told that the group stops here; nothing is called afterwards. */
+  /** Notified that the group stops here; nothing is called afterwards. */
   onShutdown?(): void;
 }

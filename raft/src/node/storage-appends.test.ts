@@ -8,7 +8,7 @@ import { StorageAppends } from "./storage-appends.js";
 
 const entry = (index: number, type: EntryType = "normal"): Entry => ({ term: 2, index, type, data: EMPTY_BYTES });
 
-describe("a group's orders to store", () => {
+describe("a group's storage appends", () => {
   const order = (orders: StorageAppends, entries: readonly Entry[], hardState?: HardState): readonly LogRecord[] => {
     const records: LogRecord[] = [];
     const message = makeMessage({ type: "storageAppend", to: LOCAL_APPEND_THREAD, from: 1, entries, ...hardState });

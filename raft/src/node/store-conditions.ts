@@ -28,7 +28,7 @@ export interface StoreConditionsOptions {
   readonly storeId: number;
   readonly links: Links;
   readonly groups: () => Iterable<Group>;
-  /** Asks for a turn, in which links send what they have. */
+  /** Schedules a Ready cycle, in which links send what they have. */
   readonly schedule: () => void;
   /** A voter that is silent for longer counts as down. */
   readonly activeWithinMs: number;

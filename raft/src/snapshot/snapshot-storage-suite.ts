@@ -87,7 +87,7 @@ export function describeSnapshotStorage(name: string, make: () => Reopen): void 
       equal([first.directory].includes(fourth), false);
     });
 
-    it("removes what it is told to, for good", async () => {
+    it("removes what it is told to, permanently", async () => {
       const stored = await saveSnapshot(storage, 5, { a: "1" });
       const kept = await saveSnapshot(storage, 6, { a: "2" });
       await storage.remove(stored.directory);

@@ -101,12 +101,12 @@ export class StaleDiskCheck {
     this.#isRecorded = options.settings?.noteTakingPart === undefined;
   }
 
-  /** Whether a group's peer may take part now. */
+  /** Whether a group's peer may participate now. */
   mayStart(groupId: number): boolean {
     return this.#isRecorded && (this.#state === "open" || this.#decide(groupId).kind === "admitted");
   }
 
-  /** Calls `begin`, which must not throw, once the group's peer may take part. */
+  /** Calls `begin`, which must not throw, once the group's peer may participate. */
   hold(groupId: number, begin: () => void): void {
     this.#waiting.set(groupId, begin);
     if (this.#state !== "probing") return;

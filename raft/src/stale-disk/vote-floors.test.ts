@@ -21,7 +21,7 @@ describe("the votes of a copied disk", () => {
       ["the leader of the longest log", { type: "app", term: 6 }, false, false],
     ];
   for (const [what, message, ...shunned] of CASES) {
-    it(`judge ${what}`, () => {
+    it(`check ${what}`, () => {
       const judge = (index: number) => floorsWith({ term: 6, index }).mustDrop(7, makeMessage({ to: 1, ...message }));
       deepEqual([judge(19), judge(20)], shunned);
     });

@@ -21,7 +21,7 @@ export interface LocalIdentity {
   readonly featureLevel: number;
   /** `host:port` at which this process is reached; empty: it does not say. */
   readonly address: string;
-  /** Newest durable frame of the log; undefined: not said. */
+  /** Newest durable frame of the log; undefined: unspecified. */
   readonly durableFrame: () => number | undefined;
 }
 
@@ -31,7 +31,7 @@ export class Handshaker {
   readonly #incarnations: LifeBook;
   readonly #nameOf: ((storeId: number) => string | undefined) | undefined;
   readonly #addresses = new Map<number, string>();
-  /** Number of the first frame that this process writes; 0: not said. */
+  /** Number of the first frame that this process writes; 0: unspecified. */
   readonly #logEnd: number;
 
   /** `incarnations` is the registry of other stores' boots. `nameOf` returns the name that a store's certificate must have. */

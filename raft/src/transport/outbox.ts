@@ -39,7 +39,7 @@ export class Outbox {
   #bytes = 0;
   #empty = 0;
 
-  /** `limitBytes` bounds the entries waiting; heartbeats and answers are always taken. */
+  /** `limitBytes` bounds the entries waiting; heartbeats and acks are always taken. */
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
   }
@@ -115,7 +115,7 @@ export class Outbox {
     return true;
   }
 
-  /** Takes the next batch out: all heartbeats and answers, and (unless `heartbeatsOnly`) as many messages as fit. `nowMs`: monotonic. */
+  /** Takes the next batch out: all heartbeats and acks, and (unless `heartbeatsOnly`) as many messages as fit. `nowMs`: monotonic. */
   takeBatch(heartbeatsOnly: boolean, nowMs: number): RaftBatchInit {
     const isHeartbeat = this.#heartbeats.length > 0 || this.#digest !== undefined;
     const batch = {

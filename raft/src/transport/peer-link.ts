@@ -38,7 +38,7 @@ export interface LinkOptions extends Pick<Environment, "net" | "clock" | "schedu
   resolve(storeId: number): string | undefined;
   /** A message could not be sent. */
   onDropped(message: RaftMessageInit): void;
-  /** The stream broke, so that anything sent lately may be lost. */
+  /** The stream broke, so that anything sent recently may be lost. */
   onBroken(storeId: number): void;
   /** The process at the other end is certainly gone: a connection that worked was reset, and the next one was refused. */
   onGone(storeId: number): void;
@@ -55,7 +55,7 @@ export interface LinkStats {
   readonly storeId: number;
   /** `idle` dials with the next message; `waiting` is backing off after a failure. */
   readonly state: "idle" | "connecting" | "open" | "waiting" | "closed";
-  /** Messages that have not left, heartbeats apart. */
+  /** Messages that have not left, excluding heartbeats. */
   readonly queuedMessages: number;
   /** Their bytes, and those given to the connection. */
   readonly queuedBytes: number;

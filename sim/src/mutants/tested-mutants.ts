@@ -41,7 +41,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: 'if (this.#own.space === "enough" && !this.#own.loading.has(groupId)) return false;',
     replace: "return false;",
     breaks: "a store below its disk reserve keeps its leaderships",
-    test: ["raft/src/node/disk-space.test.ts", "lead nothing that others with room can lead"],
+    test: ["raft/src/node/disk-space.test.ts", "lead nothing that others with free space can lead"],
   },
   {
     name: "diskFullIsFinal",

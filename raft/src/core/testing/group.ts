@@ -72,7 +72,7 @@ export class Group {
     return this.get(id).raw;
   }
 
-  /** Starts a peer again from its disk, with an empty state machine that applies everything anew; writes that waited are lost. */
+  /** Starts a peer again from its disk, with an empty state machine that applies everything again; writes that waited are lost. */
   restart(id: PeerId): void {
     const member = this.get(id);
     member.applied.length = 0;
@@ -226,7 +226,7 @@ export class Group {
 
   #start(id: PeerId, storage: MemoryStorage, applied: number): RawNode {
     const options = { ...this.#options, ...this.#each(id) };
-    // A fixed sequence per peer, so that a run can be repeated; equal timeouts for ever would let a peer that cannot win elections
+    // A fixed sequence per peer, so that a run can be repeated; equal timeouts forever would let a peer that cannot win elections
     // keep those that could from trying.
     const { int: random } = createRandom(id);
     return new RawNode({ electionTick: 10, heartbeatTick: 1, random, ...options, id, storage, applied });

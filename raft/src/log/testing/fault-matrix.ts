@@ -125,7 +125,7 @@ export interface Target {
   readonly end: number;
 }
 
-/** The classes of bytes of a segment's head. */
+/** The classes of bytes of a segment's header. */
 export function headTargets(disk: TestDisk, path: string): Target[] {
   const reading = readSegmentHead(disk.content(path), path);
   assert.ok(reading.state === "good");
@@ -168,7 +168,7 @@ export function frameTargets(disk: TestDisk, path: string, frame: FrameHeader): 
 /** What happens to a target. */
 export interface Fault {
   readonly what: string;
-  /** The ways in which it can happen, each for a copy of the world's disk. */
+  /** The ways in which it can happen, each for a copy of the fixture's disk. */
   variants(fixture: Fixture, target: Target): ((disk: TestDisk) => void)[];
 }
 

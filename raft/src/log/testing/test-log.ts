@@ -18,7 +18,7 @@ export interface TestLog {
   readonly failures: RheaError[];
 }
 
-/** Opens a log with a clock that stands still. */
+/** Opens a log with a frozen clock. */
 export async function openTestLog(disk: TestDisk, overrides: Partial<LogOptions> = {}): Promise<TestLog> {
   const failures: RheaError[] = [];
   const log = await openLog({

@@ -22,7 +22,7 @@ export interface RequestTarget {
   leaderHint(): PeerLocation;
   /** Called when a deposed leader stops waiting for the outcome of its proposals. */
   onProposalsAbandoned(): void;
-  /** Asks for a turn. */
+  /** Schedules a Ready cycle. */
   wake(): void;
 }
 

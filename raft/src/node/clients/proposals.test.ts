@@ -136,7 +136,7 @@ describe("proposal queue", () => {
     equal(queue.count, 1);
   });
 
-  it("lets those that wait for room in, in their order, and before who comes later", () => {
+  it("lets those that wait for capacity in, in their order, and before who comes later", () => {
     submit(["a", "b", "c", "d"], 3, 10);
     queue.add(task("e"), 1_000);
     queue.add(task("f"), 1_000);
@@ -165,7 +165,7 @@ describe("proposal queue", () => {
     equal(queue.hasWaiting, false);
   });
 
-  it("bounds how many wait for room", () => {
+  it("bounds how many wait for capacity", () => {
     submit(["a", "b", "c", "d"], 3, 10);
     for (let i = 0; i < 4; i++) queue.add(task(`w${i}`), 1_000);
     throws(() => queue.add(task("one too many"), 1_000), { code: "SERVER_BUSY" });
@@ -184,7 +184,7 @@ describe("proposal queue", () => {
     deepEqual([budget.count, budget.bytes], [0, 0]);
   });
 
-  it("shares the bounds of the process: another group's room is waited for", () => {
+  it("shares the bounds of the process: another group's capacity is waited for", () => {
     const budget = new ProposalBudget(2, 1_000);
     const other = make(budget);
     queue = make(budget);

@@ -21,7 +21,7 @@ interface Tracked {
 /** Fills consumed slots, so that their data can be garbage-collected. */
 const SETTLED: Tracked = { index: 0, term: 0, task: { data: new Uint8Array() }, sinceMs: 0 };
 
-/** A proposal that waits for room. */
+/** A proposal that waits for capacity. */
 interface Parked {
   readonly task: Task;
   /** Monotonic. */
@@ -33,13 +33,13 @@ export interface ProposalQueueOptions {
   readonly limits: Pick<HostLimits, "maxPendingProposals" | "maxProposalBytes">;
   /** The limit shared by all groups of the process. */
   readonly budget: ProposalBudget;
-  /** Asks for a turn, as there may be room now. */
+  /** Schedules a Ready cycle, as there may be capacity now. */
   readonly onCapacity: () => void;
-  /** Told when a proposal ends without being applied with its context. */
+  /** Called when a proposal ends without being applied with its context. */
   readonly onDropped: (context: unknown, error: RheaError) => void;
 }
 
-/** Figures of the queue, since the start. */
+/** Statistics of the queue, since the start. */
 export type ProposalStats = Omit<NodeMetrics["proposals"], "pending" | "pendingBytes" | "waitingForRoom">;
 
 /**
@@ -66,7 +66,7 @@ export class ProposalQueue {
     this.#options = options;
   }
 
-  /** Proposals that wait for the turn or are in the log. */
+  /** Proposals that wait for the Ready cycle or are in the log. */
   get count(): number {
     return this.#waiting.length + this.#tracked.length - this.#head;
   }
@@ -75,7 +75,7 @@ export class ProposalQueue {
     return this.#bytes;
   }
 
-  /** Proposals that wait for room. */
+  /** Proposals that wait for capacity. */
   get parked(): number {
     return this.#parked.length;
   }
@@ -235,7 +235,7 @@ export class ProposalQueue {
     else this.#options.budget.leave(this.#options.onCapacity);
   }
 
-  /** Proposes tasks as consecutive entries; false when there is no room for that many, but there may be for some. */
+  /** Proposes tasks as consecutive entries; false when there is no capacity for that many, but there may be for some. */
   #propose(raw: RawNode, tasks: readonly Task[], term: number, sinceMs: number): boolean {
     let index: number;
     try {

@@ -92,13 +92,13 @@ export class ReadRounds {
     for (const round of ready) round.done.resolve();
   }
 
-  /** Lets a tick pass and rejects what has waited `limit` ticks for an answer, or five times as long in all for being applied. */
+  /** Lets a tick pass and rejects what has waited `limit` ticks for a response, or five times as long in all for being applied. */
   tick(limit: number, why: (isAnswered: boolean) => RheaError): void {
     this.#inflight = tickRounds(this.#inflight, limit, () => why(false));
     this.#confirmed = tickRounds(this.#confirmed, 5 * limit, () => why(true));
   }
 
-  /** Rejects all that has no answer yet; with `everything` also what waits to be applied. */
+  /** Rejects all that has no response yet; with `everything` also what waits to be applied. */
   reject(error: RheaError, everything: boolean): void {
     const gone = [
       ...(this.#next === undefined ? [] : [this.#next]),

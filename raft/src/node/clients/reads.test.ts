@@ -23,7 +23,7 @@ describe("raft host: linearizable reads", () => {
     }
   });
 
-  it("serves all reads of a turn by one round", async () => {
+  it("serves all reads of a Ready cycle by one round", async () => {
     await cluster.write("one");
     const leader = cluster.leader() as TestStore;
     const before = leader.host.stats().readIndexRounds;
@@ -118,7 +118,7 @@ describe("raft host: linearizable reads", () => {
     release();
   });
 
-  it("completes within the turn where one voter decides alone", async () => {
+  it("completes within the Ready cycle where one voter decides alone", async () => {
     const store = cluster.store(1);
     cluster.addGroup(9, [voter(1, 91)]);
     await cluster.write("x", [store], 9);

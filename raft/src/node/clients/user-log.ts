@@ -7,7 +7,7 @@ const READ_BYTES = 1024 * 1024;
 
 /**
  * Returns the committed user entry at `index` or, where that is none (a membership change, the begin of a term), the next one.
- * @throws RheaError INVALID_ARGUMENT for an index that is not committed yet, NOT_FOUND where the log was cut, or holds no user entry from
+ * @throws RheaError INVALID_ARGUMENT for an index that is not committed yet, NOT_FOUND where the log was truncated, or holds no user entry from
  * there on.
  */
 export function readUserLog(log: GroupLog, index: number, committed: number): UserLog {

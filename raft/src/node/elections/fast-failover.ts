@@ -66,7 +66,7 @@ export class FastFailover {
     if (this.#options.takesLeadership()) this.#try(groups, ATTEMPTS);
   }
 
-  /** Lets groups campaign, spread over about a tick; again later where another candidate was heard of meanwhile. */
+  /** Lets groups campaign, spread over about a tick; again later where another candidate was heard from meanwhile. */
   #try(orphans: readonly Group[], attempts: number): void {
     if (attempts === 0 || orphans.length === 0) return;
     const { rng, limits } = this.#options;

@@ -87,7 +87,7 @@ describe("processes that stop", () => {
     for (const groupId of more) await cluster.elected(groupId);
     const outcome = leave(first);
     await cluster.time.until("it has left", () => outcome.doneMs < Infinity);
-    // A group that rests would know at once how long its leader has been silent.
+    // A quiesced group would know at once how long its leader has been silent.
     for (const groupId of [...GROUPS, ...more]) await cluster.write("awake", cluster.stores, groupId);
     cluster.net.isolate(third.name, cluster.names);
     await cluster.time.advance(6_000);

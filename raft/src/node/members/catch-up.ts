@@ -5,7 +5,7 @@ import type { Deliveries } from "../snapshots/deliveries.js";
 
 /** Entries a learner may lack when it is made a voter. */
 const DEFAULT_MARGIN = 1_000;
-/** Election timeouts without progress after which a learner is given up. */
+/** Election timeouts without progress after which a learner is abandoned. */
 const DEFAULT_ELECTION_TIMEOUTS = 10;
 /** A snapshot shows no progress while it is being saved or queued, so it gets this multiple of the timeout. */
 const SNAPSHOT_TIMEOUT_FACTOR = 10;
@@ -25,7 +25,7 @@ interface Watched {
 
 /** Watches the learners of one request. */
 export class CatchUp {
-  /** Ticks without progress after which a learner is given up. */
+  /** Ticks without progress after which a learner is abandoned. */
   readonly timeoutTicks: number;
   readonly #margin: number;
   readonly #electionMs: number;
@@ -41,7 +41,7 @@ export class CatchUp {
       catchUpTimeoutMs === undefined ? DEFAULT_ELECTION_TIMEOUTS * electionTicks : Math.ceil(catchUpTimeoutMs / tickMs);
   }
 
-  /** Whether a peer follows, was heard of within an election timeout, and lacks no more than the margin. */
+  /** Whether a peer follows, was heard from within an election timeout, and lacks no more than the margin. */
   isCaughtUp(peerId: PeerId, { progress, lastIndex }: RaftStatus, silentMs: number): boolean {
     const of = progress.get(peerId);
     if (of?.state !== "replicate" || silentMs > this.#electionMs) return false;

@@ -5,7 +5,7 @@ import type { PeerInfo } from "../api.js";
 
 // Form 1: version byte, count, then per peer id (8 bytes), store id (8 bytes) and role (0 voter, 1 learner).
 // Form 2: version byte, flags (1: the whole configuration, by force), count, then per peer as in form 1, priority (4 bytes, signed; the lowest
-// number: not said), length of the address (2 bytes) and the address. Written only where form 1 cannot say it, so that older processes read on.
+// number: unspecified), length of the address (2 bytes) and the address. Written only where form 1 cannot say it, so that older processes read on.
 const PLAIN = 1;
 const FULL = 2;
 const RESET = 1;
@@ -16,7 +16,7 @@ const NO_PRIORITY = -(2 ** 31);
 /** What a membership change says beside its ids. */
 export interface ChangeContext {
   readonly peers: readonly PeerInfo[];
-  /** The peers are the whole configuration from here on, whatever it was: a reset by force. */
+  /** The peers are the whole configuration from here on, whatever it was: a forced reset. */
   readonly isReset: boolean;
 }
 

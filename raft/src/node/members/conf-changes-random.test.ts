@@ -147,7 +147,7 @@ describe("raft host: random changes of the configuration among failures", () => 
         },
         60_000,
       );
-      // Requests that were under way end, and what they brought in and gave up is out again.
+      // Requests that were in progress end, and what they brought in and gave up is out again.
       await cluster.time.advance(5_000);
       const leader = await cluster.elected();
       leader.propose("end");

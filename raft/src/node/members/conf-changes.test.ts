@@ -215,7 +215,7 @@ describe("raft host: changes of the configuration", () => {
   it("does not say that a change failed which the next leader commits", async () => {
     await cluster.addStore();
     const [leader, a, b] = await cluster.leaderFirst();
-    // The leader's entry reaches one follower, but no answer comes back.
+    // The leader's entry reaches one follower, but no response comes back.
     cluster.net.sim.intercept = (path, from, to, bytes) =>
       path.includes("Messages") && to === leader.name && from !== leader.name ? undefined : bytes;
     const request = begun(leader.node().addPeer(learner(4)));

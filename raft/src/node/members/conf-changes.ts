@@ -26,9 +26,9 @@ export interface ChangeTarget {
   readonly host: { readonly limits: HostLimits; readonly tick: number };
   /** @throws RheaError the peer's own error, or SHUTTING_DOWN, where it does not run. */
   requireCore(): RawNode;
-  /** Monotonic ms since a peer was heard of. */
+  /** Monotonic ms since a peer was heard from. */
   silentMs(peerId: PeerId): number;
-  /** Asks for a turn. */
+  /** Schedules a Ready cycle. */
   wake(): void;
 }
 
@@ -75,7 +75,7 @@ export class ConfChanges {
 
   /**
    * Begins to bring the configuration to what is wanted; undefined if it is there already. The first step is made at once.
-   * @throws RheaError CONF_CHANGE_BUSY while another request is under way, or the members are not known yet.
+   * @throws RheaError CONF_CHANGE_BUSY while another request is in progress, or the members are not known yet.
    */
   start(wanted: (present: CurrentConfig) => DesiredConfig, options: ChangeOptions): Promise<void> | undefined {
     const { groupId, peerId: self, members, confState } = this.#target;
@@ -110,7 +110,7 @@ export class ConfChanges {
     }
   }
 
-  /** Everything up to `applied` is applied: goes on with what waited for it. */
+  /** Everything up to `applied` is applied: continues with what waited for it. */
   onApplied(applied: number): void {
     const operation = this.#operation;
     if (operation === undefined) {

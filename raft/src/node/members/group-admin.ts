@@ -1,4 +1,4 @@
-/** The administration of one group at one peer: changes of members, transfers of leadership, and the reset by force. */
+/** The administration of one group at one peer: changes of members, transfers of leadership, and the forced reset. */
 import { RheaError } from "@rhea/common";
 import { FIRST_RESET_TERM, type RawNode } from "../../core/index.js";
 import type { Entry, Message, PeerId } from "../../core/types.js";
@@ -44,7 +44,7 @@ export class GroupAdmin {
     this.#reset = new GroupReset(group);
   }
 
-  /** Whether nothing is under way. */
+  /** Whether nothing is in progress. */
   get isIdle(): boolean {
     return this.#changes.isIdle && this.#transfers.isIdle && this.#reset.awaitedIndex === 0;
   }
@@ -90,7 +90,7 @@ export class GroupAdmin {
     this.#transfers.fail("its process does not accept leadership");
   }
 
-  /** The members of a role that were heard of within an election timeout; the leader is one. */
+  /** The members of a role that were heard from within an election timeout; the leader is one. */
   listAlive(role: PeerInfo["role"]): readonly PeerInfo[] {
     this.#requireLeader();
     const { members, host } = this.#group;

@@ -25,9 +25,9 @@ export interface ResetTarget {
   readonly host: { readonly options: RaftHostOptions; readonly limits: HostLimits };
   requireCore(): RawNode;
   leaderHint(): PeerLocation;
-  /** Whether nothing is on its way to the disk and all that is committed is applied. */
+  /** Whether nothing is being written and all that is committed is applied. */
   isDrained(): boolean;
-  /** Stops the core for good; nothing is received or sent until {@link ResetTarget.restart}. */
+  /** Stops the core permanently; nothing is received or sent until {@link ResetTarget.restart}. */
   halt(): void;
   /** Starts the core from what the log has now, unless the peer was stopped meanwhile. */
   restart(): void;

@@ -6,7 +6,7 @@ import type { ConfChangeV2, ConfState, Entry, PeerId } from "../../core/types.js
 import type { CommittedConfChange, PeerInfo } from "../api.js";
 import { decodeChangeContext } from "./change-context.js";
 
-/** A change that does nothing: what stands in the log when a committed change is refused. */
+/** A change that does nothing: what is in the log when a committed change is refused. */
 export const NO_CHANGE: ConfChangeV2 = {
   transition: "auto",
   changes: [{ type: "addNode", nodeId: 0 }],
@@ -15,7 +15,7 @@ export const NO_CHANGE: ConfChangeV2 = {
 
 const NO_PRIORITIES: ReadonlyMap<PeerId, number> = new Map();
 
-/** The members of one group, kept in step with its configuration. */
+/** The members of one group, kept in sync with its configuration. */
 export class MemberList {
   #peers: readonly PeerInfo[];
   #byId = new Map<PeerId, PeerInfo>();

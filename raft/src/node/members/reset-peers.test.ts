@@ -210,7 +210,7 @@ describe("messages after a reset, at a peer of the old history", () => {
     return makeMessage({ type: "snap", to: 2, snapshot }, 1, T + 1);
   };
 
-  it("are judged by what is committed there", () => {
+  it("are checked by what is committed there", () => {
     // Indexes 5..9 with terms 1 1 2 2 2; the reset's entry is at 8.
     const log = logOf(5, 1, 1, 2, 2, 2);
     const cases: readonly [string, Message, number, string][] = [

@@ -1,4 +1,4 @@
-/** When and from where the other peers of a group were heard of last. */
+/** When and from where the other peers of a group were heard from last. */
 import type { PeerId } from "../../core/types.js";
 import type { HostLimits } from "../api.js";
 import type { MemberList } from "../members/membership.js";

@@ -23,11 +23,11 @@ export interface LinksOptions {
   readonly identities: Handshaker;
   /** Where a store is reached. */
   readonly resolve: (storeId: number) => string | undefined;
-  /** Asks for a turn, which ends with {@link Links.flush}. */
+  /** Schedules a Ready cycle, which ends with {@link Links.flush}. */
   readonly schedule: () => void;
   /** A message of this group to this peer could not be sent. */
   readonly onDropped: (groupId: number, toPeer: PeerId) => void;
-  /** A stream broke: what was sent lately may be lost. */
+  /** A stream broke: what was sent recently may be lost. */
   readonly onBroken: (storeId: number) => void;
   /** The process at the other end is certainly gone. */
   readonly onGone: (storeId: number) => void;

@@ -39,7 +39,7 @@ export class MessageRouter {
     this.#logger = seldomLogger(options.host.logger, options.host.clock);
   }
 
-  /** Messages taken in, heartbeats and their answers not among them. */
+  /** Messages taken in, heartbeats and their responses not among them. */
   get messages(): number {
     return this.#messages;
   }
@@ -114,7 +114,7 @@ export class MessageRouter {
     }
   }
 
-  /** The group a message is for; one that is not here may be created by the embedder. */
+  /** The group a message is for; one that is not here may be created by the application. */
   #groupFor(fromStore: number, wire: RaftMessage | HeartbeatItem): Group | undefined {
     const { host, groups } = this.#options;
     const { groupId, toPeer } = wire;

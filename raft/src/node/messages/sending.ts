@@ -1,4 +1,4 @@
-/** Puts a group's message into the outbox to its store: heartbeats and their answers as items, the rest as messages. */
+/** Puts a group's message into the outbox to its store: heartbeats and their responses as items, the rest as messages. */
 import { InvariantError } from "@rhea/common";
 import { decodeReadSequence } from "../../core/index.js";
 import type { Message, PeerId } from "../../core/types.js";

@@ -47,7 +47,7 @@ describe("raft host: transport", () => {
 
   afterEach(() => cluster.assertNoFatal());
 
-  it("refuses handshakes of other clusters, versions, addressees and older lives, with typed errors", async () => {
+  it("refuses handshakes of other clusters, versions, addressees and older incarnations, with typed errors", async () => {
     await cluster.start(1);
     const store = cluster.store(1);
     equal((await ping(good)).handshake?.storeId, 1);
@@ -60,7 +60,7 @@ describe("raft host: transport", () => {
     ok(store.lines.some((line) => line.includes("STALE_IDENTITY")));
   });
 
-  it("remembers no life and no log that a store cannot have: the store of that id would be refused for ever", async () => {
+  it("remembers no incarnation and no log that a store cannot have: the store of that id would be refused forever", async () => {
     await cluster.start(1);
     for (const absurd of [{ incarnation: 2 ** 53 - 1 }, { bootNonce: Buffer.alloc(40_000) }, { storeId: 0 }])
       equal((await ping({ ...good, ...absurd })).error?.code, "INVALID_ARGUMENT");
@@ -70,7 +70,7 @@ describe("raft host: transport", () => {
     equal((await ping({ ...good, incarnation: 6, logEnd: 20 })).handshake?.storeId, 1);
   });
 
-  it("hears nothing more of a life once a newer one is known, though its stream still stands", async () => {
+  it("hears nothing more of an incarnation once a newer one is known, though its stream still stands", async () => {
     cluster.admission = "members";
     await cluster.start(1);
     const { host } = cluster.store(1);
@@ -113,7 +113,7 @@ describe("raft host: transport", () => {
     ok(said().every((line, at) => line.includes('"heldBack":4') === at > 1));
   });
 
-  it("says once a minute that it cannot reach a store, and at once when that begins anew", async () => {
+  it("says once a minute that it cannot reach a store, and at once when that starts over", async () => {
     await cluster.start(3);
     const [leader, away] = await cluster.leaderFirst(7);
     const said = (): number => leader.lines.filter((line) => line.includes("cannot reach store")).length;
@@ -159,7 +159,7 @@ describe("raft host: transport", () => {
     }
   });
 
-  it("asks for the reads of all groups of a turn in one message per store", async () => {
+  it("asks for the reads of all groups of a Ready cycle in one message per store", async () => {
     const groups = Array.from({ length: 20 }, (_, i) => 100 + i);
     await cluster.start(3, groups);
     const first = cluster.store(1);
@@ -219,7 +219,7 @@ describe("raft host: transport", () => {
     deepEqual(store.unknown, []);
   });
 
-  it("takes no numbers from a message that cannot be: they would be written down for ever", async () => {
+  it("takes no numbers from a message that cannot be: they would be written down forever", async () => {
     await cluster.start(3);
     await cluster.write("one");
     const store = cluster.store(1);

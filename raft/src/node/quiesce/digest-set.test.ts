@@ -20,7 +20,7 @@ function differing(mine: DigestSet<QuiescePoint>, theirs: DigestSet<QuiescePoint
   return found.sort((a, b) => a - b);
 }
 
-describe("sets of resting groups", () => {
+describe("sets of quiesced groups", () => {
   it("are the same whatever the order in which they came to be, also after entries came and went", () => {
     const seed = Number(process.env["SEED"] ?? 7);
     const rng = createRandom(seed);

@@ -5,7 +5,7 @@ import type { PeerId } from "../../core/types.js";
 export const BUCKETS = 64;
 const ENTRY_BYTES = 9;
 
-/** What both sides must agree on about one resting group. */
+/** What both sides must agree on about one quiesced group. */
 export interface QuiescePoint {
   readonly groupId: number;
   readonly leader: PeerId;

@@ -7,7 +7,7 @@ const BATCHES = RaftMethods.Messages.path;
 describe("raft host: groups in which nothing happens", () => {
   let cluster: TestCluster;
   const resting = (store: TestStore): number => store.host.stats().quietGroups;
-  /** All groups of all open stores rest. */
+  /** All groups of all open stores are quiesced. */
   const isQuiet = (): boolean =>
     cluster.stores.every((store) => !store.isOpen || resting(store) === store.host.stats().groups);
   const untilQuiet = (): Promise<void> => cluster.time.until("all rest", isQuiet);
@@ -21,7 +21,7 @@ describe("raft host: groups in which nothing happens", () => {
   const termsOf = (groups: readonly number[]) => groups.map((groupId) => cluster.leader(groupId)?.node(groupId).term);
 
   for (const turnMs of [160, 310, 460]) {
-    it(`come to rest although their followers' processes take ${turnMs} ms to come to their turns`, async () => {
+    it(`quiesce although their followers' processes take ${turnMs} ms to run a Ready cycle`, async () => {
       const groups = Array.from({ length: 200 }, (_, i) => 100 + i);
       const { scheduler } = cluster.time;
       let isBusy = false;
@@ -94,7 +94,7 @@ describe("raft host: groups in which nothing happens", () => {
     deepEqual([kinds, isQuiet()], [new Array<boolean>(20).fill(true), true]);
   });
 
-  it("rest after a while: nothing is said of them, and their leaders stay", async () => {
+  it("quiesce after a while: nothing is said of them, and their leaders stay", async () => {
     const groups = Array.from({ length: 50 }, (_, i) => 100 + i);
     await startResting(groups);
     const terms = termsOf(groups);
@@ -105,7 +105,7 @@ describe("raft host: groups in which nothing happens", () => {
     ok(isQuiet());
   });
 
-  it("show their members as active while they rest", async () => {
+  it("show their members as active while quiesced", async () => {
     await startResting([7], "one");
     await cluster.time.advance(30_000);
     const { progress } = (cluster.leader() as TestStore).node().status();
@@ -113,7 +113,7 @@ describe("raft host: groups in which nothing happens", () => {
     for (const { lastActiveMs } of progress) ok(lastActiveMs <= 400, `${lastActiveMs} ms`);
   });
 
-  it("wake for a proposal and for reads on any peer, and rest again", async () => {
+  it("wake for a proposal and for reads on any peer, and quiesce again", async () => {
     await cluster.start(3);
     await cluster.write("one");
     for (const [i, store] of cluster.stores.entries()) {
@@ -140,7 +140,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
-  it("wake a few at a time when a store is silent: a short pause leaves most at rest, and a long one none @slow", async function () {
+  it("wake a few at a time when a store is silent: a short pause leaves most quiesced, and a long one none @slow", async function () {
     this.timeout(60_000);
     const groups = Array.from({ length: 1_280 }, (_, i) => 100 + i);
     for (let count = 0; count < 3; count++) await cluster.addStore();
@@ -172,7 +172,7 @@ describe("raft host: groups in which nothing happens", () => {
     gone.kill();
     for (const groupId of groups) await cluster.elected(groupId, gone);
     ok(cluster.time.nowMs - since < 800, `took ${cluster.time.nowMs - since} ms`);
-    // Two of three are a quorum: they rest without the third, which is dialled now and then.
+    // Two of three are a quorum: they quiesce without the third, which is dialled now and then.
     await untilQuiet();
     const counts = listen();
     await cluster.time.advance(20_000);
@@ -192,7 +192,7 @@ describe("raft host: groups in which nothing happens", () => {
     await cluster.time.until("stepped down", () => !leader.node().isLeader, 2_500);
   });
 
-  it("do not rest while a reachable follower lacks entries or does not answer", async () => {
+  it("do not quiesce while a reachable follower lacks entries or does not answer", async () => {
     await cluster.start(3);
     await cluster.write("one");
     const [leader, slow] = await cluster.leaderFirst();
@@ -222,7 +222,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
-  it("come to rest although their agreements and digests are lost, doubled and late", async () => {
+  it("quiesce although their agreements and digests are lost, doubled and late", async () => {
     const groups = Array.from({ length: 30 }, (_, i) => 100 + i);
     const seed = Number(process.env["SEED"] ?? 3);
     cluster = new TestCluster(seed);
@@ -283,7 +283,7 @@ describe("raft host: groups in which nothing happens", () => {
     await cluster.write("y", cluster.others(gone), 7);
   });
 
-  it("of one peer rest alone", async () => {
+  it("of one peer quiesce alone", async () => {
     await cluster.start(1);
     await cluster.write("one");
     await untilQuiet();
@@ -291,7 +291,7 @@ describe("raft host: groups in which nothing happens", () => {
     await untilQuiet();
   });
 
-  it("take membership changes and transfers from rest", async () => {
+  it("take membership changes and transfers while quiesced", async () => {
     await cluster.start(3);
     await cluster.write("one");
     const fourth = await cluster.addStore();

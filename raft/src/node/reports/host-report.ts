@@ -10,12 +10,12 @@ export interface HostReport {
   readonly storeId: number;
   readonly incarnation: number;
   readonly stats: HostStats;
-  /** The log's figures, as they are. */
+  /** The log's statistics, as they are. */
   readonly log: object;
   readonly groups: Iterable<{ status(): NodeStatus; readonly quiescence: { readonly quiesced: object | undefined } }>;
 }
 
-/** Writes a dump of a host: some lines of figures, a line for each link and, up to 500, for each group. */
+/** Writes a dump of a host: some lines of statistics, a line for each link and, up to 500, for each group. */
 export function describeHost({ clusterId, storeId, incarnation, stats, log, groups }: HostReport): string {
   const { links, ...counters } = stats;
   const lines = [`raft host of store ${storeId}, cluster ${clusterId}, incarnation ${incarnation}`];
@@ -52,7 +52,7 @@ function groupLine(status: NodeStatus, isQuiesced: boolean): string {
     .filter((peer) => peer.peerId !== peerId)
     .map((peer) => `${peer.peerId}:${peer.state}:${peer.match}`);
   const tail = [
-    ...(isQuiesced ? ["rests"] : []),
+    ...(isQuiesced ? ["quiesced"] : []),
     ...(followers.length > 0 ? [`followers ${followers.join(" ")}`] : []),
     ...(error === undefined ? [] : [`error ${error.code}: ${error.message}`]),
   ];

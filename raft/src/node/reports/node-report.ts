@@ -21,7 +21,7 @@ export interface NodeStats {
 
 const NO_SNAPSHOTS: SnapshotStats = { saved: 0, failed: 0, saveMs: 0, newestIndex: 0, newestBytes: 0 };
 
-/** Puts the figures of a node together. */
+/** Puts the statistics of a node together. */
 export function nodeMetrics(stats: NodeStats): NodeMetrics {
   const { status, raft, log, proposals, apply, snapshots = NO_SNAPSHOTS, snapshotsSent, snapshotsNotSent } = stats;
   const { groupId, peerId, state, term, leader, committed, applied, lastIndex, truncatedIndex } = status;
@@ -66,7 +66,7 @@ export function describeNode(status: NodeStatus, metrics: NodeMetrics): string {
     `group ${groupId} peer ${peerId}: ${state}, term ${term}, ${leader === 0 ? "no leader known" : `leader ${leader}`}`,
     `members: ${members.length === 0 ? "not known yet" : members.join(", ")}`,
     `log: ${log.firstIndex}..${log.lastIndex} (${log.bytes} bytes), committed ${committed}, applied ${applied}`,
-    `proposals: ${proposals.pending} pending (${proposals.pendingBytes} bytes), ${proposals.waitingForRoom} waiting for room; ` +
+    `proposals: ${proposals.pending} pending (${proposals.pendingBytes} bytes), ${proposals.waitingForRoom} waiting for capacity; ` +
       `since the start ${proposals.proposed} made, ${proposals.dropped} dropped, ${proposals.busy} refused as busy, ` +
       `${mean(proposals.latencyMs, proposals.applied)} ms each`,
     `apply: ${apply.entries} entries (${apply.bytes} bytes) in ${apply.batches} batches, ${mean(apply.ms, apply.batches)} ms each`,

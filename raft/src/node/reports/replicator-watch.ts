@@ -17,7 +17,7 @@ export interface ReplicatorView {
   readonly nowMs: number;
   /** Silence after which a peer is offline. Ms. */
   readonly silenceMs: number;
-  /** Monotonic ms at which a peer was heard of last. */
+  /** Monotonic ms at which a peer was heard from last. */
   heardMs(peerId: PeerId): number;
 }
 

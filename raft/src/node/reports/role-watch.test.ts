@@ -56,7 +56,7 @@ describe("role watch", () => {
     );
   });
 
-  it("notices a leadership that came back in another term between two looks", () => {
+  it("notices a leadership that came back in another term between two updates", () => {
     equal(update(3, 1, "leader"), "leads");
     equal(update(5, 1, "leader"), "stops, leads");
   });

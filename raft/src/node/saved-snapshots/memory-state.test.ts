@@ -306,7 +306,7 @@ describe("raft host: state machines in memory", () => {
     return { leader, behind };
   }
 
-  it("sends a member that is behind what is stored, without saving anew", async () => {
+  it("sends a member that is behind what is stored, without saving again", async () => {
     const { leader, behind } = await leaveBehind();
     leader.machine().duringSave = () => Promise.reject(new Error("it must not be saved anew"));
     await behind.open(LIMITS);

@@ -30,17 +30,17 @@ export interface NodeSnapshotsOptions {
   readonly progress: { readonly applied: number; readonly appliedBytes: number };
   /** Runs something between two batches of entries. */
   betweenBatches(pause: Pause): void;
-  /** A snapshot was stored: the log may be cut. */
+  /** A snapshot was stored: the log may be truncated. */
   onStored(): void;
 }
 
 /** What a group's storage held when it was opened. */
 export interface OpenedSnapshots {
-  /** The newest whole snapshot that the log goes on from, if there is one. */
+  /** The newest whole snapshot that the log continues from, if there is one. */
   readonly newest: StoredSnapshot | undefined;
   /** Why others are not usable. */
   readonly unusable: readonly string[];
-  /** Set if a snapshot proves that the log has forgotten entries: the peer must not take part. */
+  /** Set if a snapshot proves that the log has forgotten entries: the peer must not participate. */
   readonly lost: string | undefined;
 }
 
@@ -123,7 +123,7 @@ export class NodeSnapshots implements ScheduledGroup {
     return this.#options.progress.appliedBytes - this.#bytesAtNewest;
   }
 
-  /** Opens the storage and finds the newest whole snapshot that the log goes on from. */
+  /** Opens the storage and finds the newest whole snapshot that the log continues from. */
   async open(log: GroupLog): Promise<OpenedSnapshots> {
     const { storage, groupId, peerId, logger } = this.#options;
     const { snapshots, damaged } = await storage.open({ groupId, peerId });

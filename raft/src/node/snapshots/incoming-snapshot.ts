@@ -67,7 +67,7 @@ export class IncomingSnapshot {
     return this.#state === "delivered";
   }
 
-  /** Goes on with this connection. This end may not have noticed yet that the one before is broken. */
+  /** Continues with this connection. This end may not have noticed yet that the one before is broken. */
   attach(stream: ChunkStream): void {
     const before = this.#stream;
     this.#stream = stream;

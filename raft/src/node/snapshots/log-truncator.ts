@@ -18,7 +18,7 @@ export class LogTruncator {
     this.#limits = limits;
   }
 
-  /** Takes note of where the leader's log begins; 0 for a new leader, which has not said so yet. */
+  /** Records where the leader's log begins; 0 for a new leader, which has not reported it yet. */
   setLeaderTruncatedIndex(index: number): void {
     this.#leaderTruncatedIndex = index;
   }

@@ -227,7 +227,7 @@ describe("raft host: a snapshot over connections that break", () => {
     equal(adding.error, undefined);
   });
 
-  it("begins anew under another leader, whose snapshot takes the place of what has come", async () => {
+  it("starts over under another leader, whose snapshot takes the place of what has come", async () => {
     await scene.start(2 * MIB);
     const { cluster, leader, to } = scene;
     await scene.cutOffHalfway();

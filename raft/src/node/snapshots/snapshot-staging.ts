@@ -36,7 +36,7 @@ export class SnapshotStaging {
 
   /**
    * Makes an empty staging directory for a snapshot of so many bytes that comes, and returns its name.
-   * @throws RheaError DISK_FULL if it would not leave some space, with all others that are under way
+   * @throws RheaError DISK_FULL if it would not leave some space, with all others that are in progress
    */
   async receive(bytes: number): Promise<string> {
     const name = this.#nextName("receive");

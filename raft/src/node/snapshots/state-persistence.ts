@@ -22,7 +22,7 @@ export interface PersistedGroup {
   readonly host: Pick<GroupHost<never>, "options" | "saveSlots" | "snapshotSchedule" | "registry">;
   /** Schedules a Ready cycle without unquiescing the group. */
   scheduleMaintenance(): void;
-  /** Cuts the log as far as it may be. */
+  /** Truncates the log as far as it may be. */
   considerTruncation(): void;
 }
 
@@ -49,12 +49,12 @@ export class StatePersistence {
     return this.#snapshots === undefined && this.#group.log.pendingInstall === undefined;
   }
 
-  /** Figures of saved snapshots; undefined without the option. */
+  /** Statistics of saved snapshots; undefined without the option. */
   get stats(): SnapshotStats | undefined {
     return this.#snapshots?.stats;
   }
 
-  /** Up to where the state is safe without the log, and can be sent; undefined if the log is never cut. */
+  /** Up to where the state is safe without the log, and can be sent; undefined if the log is never truncated. */
   get durableIndex(): number | undefined {
     const { stateMachine } = this.#group;
     if (stateMachine.onSnapshotSave === undefined) return undefined;
@@ -96,7 +96,7 @@ export class StatePersistence {
     begin();
   }
 
-  /** The group takes part: snapshots are saved when they are due. */
+  /** The group participates: snapshots are saved when they are due. */
   onStarted(): void {
     if (this.#snapshots !== undefined) this.#group.host.snapshotSchedule.add(this.#snapshots);
   }
@@ -142,7 +142,7 @@ export class StatePersistence {
     await this.#snapshots?.settle();
   }
 
-  /** Removes all stored snapshots: the peer is gone for good. */
+  /** Removes all stored snapshots: the peer is gone permanently. */
   async discard(): Promise<void> {
     await this.#snapshots?.discardAll();
   }

@@ -43,7 +43,7 @@ type Outcome = { readonly kind: "done" } | { readonly kind: "broken" | "failed";
 
 interface Connection {
   readonly stream: RpcStream<SnapshotReply, SnapshotChunkInit>;
-  /** What the receiver has, by its last answer here. */
+  /** What the receiver has, by its last response here. */
   writtenBytes: number | undefined;
   outcome: Outcome | undefined;
 }

@@ -20,7 +20,7 @@ export interface TruncationInput {
   readonly liveBytes: number;
   readonly maxEntries: number;
   readonly maxBytes: number;
-  /** On a leader: the progress of the other members that were heard of lately. */
+  /** On a leader: the progress of the other members that were heard from recently. */
   readonly followers: readonly Follower[] | undefined;
   /** On a follower: where its leader's log begins, as the last heartbeat said. */
   readonly leaderTruncatedIndex: number;
@@ -34,7 +34,7 @@ const SNAPSHOT_SLACK = 4;
 const UNSAVED_SLACK = 16;
 
 /**
- * Returns the index up to which the log may be cut; not above `truncatedIndex` when there is nothing to cut. A leader keeps what its
+ * Returns the index up to which the log may be truncated; not above `truncatedIndex` when there is nothing to truncate. A leader keeps what its
  * live followers lack, up to the limits; a follower keeps what its leader keeps, so that it can take over without sending snapshots.
  */
 export function truncationTarget(input: TruncationInput): number {

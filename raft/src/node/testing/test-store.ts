@@ -155,7 +155,7 @@ export class TextMachine implements StateMachine {
   }
 }
 
-/** One store of the world; `open` starts a process on its disk, `kill` ends it as SIGKILL does. */
+/** One store of the cluster; `open` starts a process on its disk, `kill` ends it as SIGKILL does. */
 export class TestStore {
   readonly storeId: number;
   readonly cluster: TestCluster;
@@ -355,7 +355,7 @@ export class TestStore {
   }
 }
 
-/** As many stores as the world has: a test takes no more. */
+/** As many stores as the cluster has: a test takes no more. */
 type LeaderFirst = [TestStore, TestStore, TestStore, TestStore, TestStore];
 
 /** Some stores, a net and a clock. */
@@ -368,7 +368,7 @@ export class TestCluster {
   /** Set: state machines keep their state in memory, with this option. */
   snapshots: Omit<SnapshotOptions, "storage"> | undefined;
   readonly addresses = new Map<number, string>();
-  /** Set: restarted stores opened from now on have to prove that their disk is no older image. */
+  /** Set: restarted stores opened from now on have to prove that their disk is not stale. */
   admission: AdmissionSettings["authority"] | undefined;
   isPdAway = false;
   /** What all hosts opened from now on are given beside the usual. */

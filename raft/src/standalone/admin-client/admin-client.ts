@@ -9,13 +9,13 @@ import { planRebalance, type LedGroup } from "./rebalance.js";
 
 /** What a client of the CliService needs. */
 export interface CliServiceOptions {
-  /** The way to the processes. */
+  /** Connects to the groups' processes. */
   readonly net: Net;
   /** Time, for the limits of calls. */
   readonly clock: Clock;
   /** Timers between rounds. */
   readonly scheduler: Scheduler;
-  /** Ms for a whole call, from looking for the leader to its answer; default 30,000: a new voter may need a while to catch up. */
+  /** Ms for a whole call, from looking for the leader to its response; default 30,000: a new voter may need a while to catch up. */
   readonly timeoutMs?: number;
   /** Ms that one process is given to say who leads; default 1,000. */
   readonly attemptTimeoutMs?: number;
@@ -52,7 +52,7 @@ export type MembersChange<Named> = (
  * Administration of groups. `configuration` names members to ask, not necessarily all, and may be old. Calls for the leader go wherever it is,
  * and are repeated while there is none; they resolve with the group's members as they are then. What is as asked for already is success.
  * All reject with a RheaError: LEADER_NOT_AVAILABLE (none was found in time; says what each process answered), UNAVAILABLE or
- * DEADLINE_EXCEEDED (the leader does not answer: repeat), CONF_CHANGE_BUSY (another change goes on), OPERATION_REFUSED, TRANSFER_FAILED,
+ * DEADLINE_EXCEEDED (the leader does not answer: repeat), CONF_CHANGE_BUSY (another change is in progress), OPERATION_REFUSED, TRANSFER_FAILED,
  * NOT_FOUND, INVALID_ARGUMENT.
  */
 export interface CliService {
@@ -77,7 +77,7 @@ export interface CliService {
   resetLearners: MembersChange<GivenConfiguration>;
   /** Makes a voter of a learner that has caught up. */
   learnerToFollower: MembersChange<PeerInfo>;
-  /** Hands leadership to a voter; `any`: to the one that follows closest. */
+  /** Transfers leadership to a voter; `any`: to the one that follows closest. */
   transferLeader(
     groupId: number,
     configuration: GivenConfiguration,
@@ -86,15 +86,15 @@ export interface CliService {
   ): Promise<void>;
   /** Makes one peer save a snapshot; resolves with the index it reaches. Asked once, not repeated. */
   snapshot(groupId: number, peer: PeerInfo, options?: CliCallOptions): Promise<{ readonly index: number }>;
-  /** Returns the leader, as confirmed by the leader itself: another peer's answer could be stale. */
+  /** Returns the leader, as confirmed by the leader itself: another peer's response could be stale. */
   getLeader(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<PeerInfo>;
   /** Asks the leader for the group's voters. */
   getPeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
-  /** The voters that the leader heard of within an election timeout. */
+  /** The voters that the leader heard from within an election timeout. */
   getAlivePeers(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
   /** Asks the leader for the group's learners. */
   getLearners(groupId: number, configuration: GivenConfiguration, options?: CliCallOptions): Promise<Configuration>;
-  /** The learners that the leader heard of within an election timeout. */
+  /** The learners that the leader heard from within an election timeout. */
   getAliveLearners(
     groupId: number,
     configuration: GivenConfiguration,
@@ -106,7 +106,7 @@ export interface CliService {
     configuration: GivenConfiguration,
     options?: CliCallOptions,
   ): Promise<RebalanceResult>;
-  /** Closes the connections; calls under way fail. */
+  /** Closes the connections; calls in progress fail. */
   close(): void;
 }
 
@@ -140,7 +140,7 @@ export function createCliService(options: CliServiceOptions): CliService {
     getLearners: list(CliMethods.GetLearners),
     getAliveLearners: list(CliMethods.GetAliveLearners),
     async getLeader(groupId, configuration, given) {
-      // Who leads is asked of the leader itself: another one's word may be old.
+      // Ask the leader itself, because another peer's view may be stale.
       const { leader } = await client.callLeader(CliMethods.GetPeers, groupId, configuration, {}, given);
       if (leader !== null) return peerFromWire(leader);
       throw new RheaError("LEADER_NOT_AVAILABLE", `group ${groupId} lost its leader during the call: retry`);
@@ -157,7 +157,7 @@ export function createCliService(options: CliServiceOptions): CliService {
   };
 }
 
-/** The ways to a group's leader and to one peer, and the calls that take several rounds. */
+/** Sends calls to a group's leader or to one peer, and implements those that take several requests. */
 class Client {
   readonly #options: Required<CliServiceOptions>;
   readonly #calls: LeaderCalls;

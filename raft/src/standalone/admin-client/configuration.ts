@@ -15,7 +15,7 @@ const PEER = /^(\[[^\]\s]+\]|[^:\s[\],/]+):(\d{1,5})(?::(\d{0,16}))?(?::(-?\d{1,
 
 /**
  * Reads one peer: `host:port`, `host:port:index`, `host:port:index:priority` (the index may be empty), with `/learner` behind it for one that
- * does not vote. Priority as in JRaft: -1 not judged, 0 never elected, else the higher the sooner.
+ * does not vote. Priority as in JRaft: -1 none, 0 never elected, else the higher the sooner.
  * @throws RheaError INVALID_ARGUMENT that says what is wrong with which part.
  */
 export function parsePeer(text: string): PeerInfo {

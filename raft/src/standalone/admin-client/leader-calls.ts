@@ -1,6 +1,6 @@
 /**
- * Calls to the leader of a group, by whoever knows some of its members' addresses: asks them who leads, goes there, follows hints, and tries
- * again until the time given is over. Everything that is called this way may be repeated.
+ * Sends an admin RPC to a group's leader, given some members' addresses: discovers the leader, follows redirects, and retries until the deadline. Only
+ * for idempotent calls.
  */
 import { RheaError, sleep, type Environment, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { CliMethods, type CliRequest, type CliRequestInit, type CliResponse, type CliResponseInit } from "@rhea/proto";
@@ -16,7 +16,7 @@ export interface LeaderCallsOptions extends Pick<Environment, "net" | "clock" | 
   readonly retryMs: number;
 }
 
-/** Hints followed one after the other without a rest: a group that passes callers round in circles is electing. */
+/** Redirects followed without a backoff. Circular redirects mean that an election is in progress. */
 const MAX_HOPS = 3;
 
 type Errors = Map<string, RheaError>;
@@ -120,7 +120,7 @@ export class LeaderCalls {
   }
 
   #mayRepeat(error: RheaError): boolean {
-    // Another change goes on: that is for the caller to know. A transfer that failed as well.
+    // Another change is in progress: that is for the caller to know. A transfer that failed as well.
     if (error.code === "CONF_CHANGE_BUSY" || error.code === "TRANSFER_FAILED") return false;
     return error.retryable && !this.#isClosed;
   }

@@ -10,7 +10,7 @@ export interface RouteTable {
   updateConfiguration(groupId: number, configuration: GivenConfiguration): void;
   /** The members of a group as known; undefined for a group that is not known. */
   configuration(groupId: number): Configuration | undefined;
-  /** Takes a leader's address that a process gave in an answer; undefined: it does not lead. */
+  /** Takes a leader's address that a process gave in a response; undefined: it does not lead. */
   updateLeader(groupId: number, leader: PeerInfo | undefined): void;
   /** The leader as last heard; undefined if unknown. */
   selectLeader(groupId: number): PeerInfo | undefined;

@@ -1,4 +1,4 @@
-/** The border of an embedded server: one process of a few raft groups, as an application starts it. */
+/** The public API of a standalone raft server, which runs a few groups inside an application's process. */
 import type { Environment, RheaError, RpcServer } from "@rhea/common";
 import type { LogStats } from "../../log/index.js";
 import type {
@@ -27,15 +27,15 @@ export interface RaftServerGroup {
    * and no member can join later. They need a state machine with `onSnapshotSave` and `onSnapshotLoad`; without those there are none.
    */
   readonly snapshots?: Omit<SnapshotOptions, "storage"> | false;
-  /** This peer's election priority, if it is not said in `peers`: -1 (default) not judged, 0 never a leader, else the higher the sooner. */
+  /** This peer's election priority, if it is unspecified in `peers`: -1 (default) none, 0 never a leader, else the higher the sooner. */
   readonly priority?: number;
-  /** Told once this process's peer was removed from the group and its data here are cleared. It can be added again, under a new peer id. */
+  /** Called once this process's peer was removed from the group and its data here are cleared. It can be added again, under a new peer id. */
   onRemoved?(): void;
 }
 
 /** How to start a server. */
 export interface RaftServerOptions {
-  /** The directory of this process alone; made if absent. What it holds decides whether the process starts anew or goes on. */
+  /** The directory of this process alone; made if absent. What it holds decides whether the process starts fresh or continues. */
   readonly dataDirectory: string;
   /** Where the log is, for a disk of its own. Default: `log` in the data directory. */
   readonly logDirectory?: string;
@@ -44,13 +44,13 @@ export interface RaftServerOptions {
   /** `host:port` to listen on. Default: {@link RaftServerOptions.address}. */
   readonly listen?: string;
   /**
-   * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of their processes. Looked at
+   * The first members, `"a:7411,b:7411,c:7411/learner"` or what `parseConfiguration` gives: the same text in each of their processes. Examined
    * only by groups that are new in an empty directory; later the groups themselves know who is in them.
    */
   readonly peers?: string | readonly PeerInfo[];
   /**
    * True in a process that is added to running groups (`addPeer`, `addLearners`): new groups wait here until their leader calls, and `peers` is
-   * not looked at. A process that lost its directory starts so too, after its old peer was removed. Default false.
+   * not examined. A process that lost its directory starts so too, after its old peer was removed. Default false.
    */
   readonly join?: boolean;
   /** The groups served here. */
@@ -64,7 +64,7 @@ export interface RaftServerOptions {
   /** True: nobody administers this process's groups from outside (CliService); its own nodes still can. Default false. */
   readonly disableCli?: boolean;
   /**
-   * False: the log is not synchronised, and a power cut loses acknowledged entries and votes. A process that had one must not go on with its log: it
+   * False: the log is not synchronised, and a power cut loses acknowledged entries and votes. A process that had one must not continue with its log: it
    * is replaced like one whose directory is lost. A warning at start. Default true.
    */
   readonly sync?: boolean;
@@ -79,7 +79,7 @@ export interface RaftServerOptions {
    * listen at `address`.
    */
   readonly server?: RpcServer;
-  /** Told how replication from leaders in this process to each of their peers goes. Must not throw. */
+  /** Notified how replication from leaders in this process to each of their peers goes. Must not throw. */
   onReplicatorStateChange?(change: ReplicatorChange): void;
   /**
    * Called once, when the process must stop: its disk failed, its directory is gone, or an invariant broke. Nothing is served any more then;
@@ -103,10 +103,10 @@ export interface RaftServer {
    * CORRUPTION for a peer whose log is damaged.
    */
   node(groupId: number): RaftNode;
-  /** Returns the figures of its log; those of the rest are `host.stats()` and each node's. */
+  /** Returns the statistics of its log; those of the rest are `host.stats()` and each node's. */
   logStats(): LogStats;
   /** Returns everything about its groups, its log and its connections as text for people. */
   describe(): string;
-  /** Hands leaderships to others (up to two election timeouts), stops serving, makes everything durable, gives the directory free. */
+  /** Transfers leadership to others (up to two election timeouts), stops serving, makes everything durable, gives the directory free. */
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * The groups of an embedded server in this process: each begins anew, goes on from storage, or waits until its leader calls. The log decides,
- * never the options: a peer that lived here once never begins again from the first members.
+ * Starts the groups of a standalone raft server. Each is bootstrapped, restarted from storage, or waits to be added by its leader. The log decides
+ * which, never the options: a peer that has existed here is never bootstrapped again.
  */
 import { RheaError, type Environment } from "@rhea/common";
 import { EMPTY_CONF_STATE } from "../../core/index.js";
@@ -13,7 +13,7 @@ import type { GroupSettings, Settings } from "./settings.js";
 export interface ServedGroupsOptions extends Pick<Environment, "disk" | "scheduler" | "logger"> {
   readonly settings: Settings;
   readonly log: RaftLog;
-  /** How long a removed peer lives on, so that those who wait for its last words get them; ms. */
+  /** How long a removed peer keeps running, so that its last responses are delivered. */
   readonly removalGraceMs: number;
   readonly onFatal: (error: RheaError) => void;
 }
@@ -30,7 +30,7 @@ export class ServedGroups {
     this.#groups = new Map(options.settings.groups.map((group) => [group.groupId, group]));
   }
 
-  /** Starts the groups that live here or begin here. Throws what a first start must not go on with; a damaged peer only stays away. */
+  /** Restarts or bootstraps the groups. A failed bootstrap throws; a damaged peer is only left stopped. */
   async start(host: RaftHost): Promise<void> {
     this.#host = host;
     const { log, logger } = this.#options;

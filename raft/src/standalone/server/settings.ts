@@ -1,4 +1,4 @@
-/** Checks what an embedder gave and fills in what it left out, before anything is touched. */
+/** Checks what an application gave and fills in what it left out, before anything is touched. */
 import { RheaError } from "@rhea/common";
 import { firstPeers, parseConfiguration, parsePeer } from "../admin-client/index.js";
 import type { PeerInfo } from "../../node/api.js";

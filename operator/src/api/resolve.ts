@@ -56,7 +56,7 @@ export interface DesiredAutoscale {
   readonly targetMemoryPercent?: number;
   /** Queueing delay or memory must exceed its target for this long before a store is added. */
   readonly scaleOutDelayMs: number;
-  /** Fewer stores must do for this long before one goes. */
+  /** Fewer stores must suffice for this long before one is removed. */
   readonly scaleInDelayMs: number;
   /** Time between two changes of the number of stores. */
   readonly cooldownMs: number;

@@ -66,7 +66,7 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
   }
 }
 
-/** Says in words why a process does not run. */
+/** Describes the state of a process, usually why it is not running. */
 export function describeProcessState({ process }: Pick<MemberRecord, "process">): string {
   switch (process.kind) {
     case "pending":

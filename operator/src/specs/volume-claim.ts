@@ -30,7 +30,7 @@ export function extraClaimMetadata(user: MetadataSpec | undefined): ObjectMeta {
 /**
  * Builds the claim of a member's volume.
  *
- * @param isOwned whether it goes with the RheaCluster (deletionPolicy Delete); otherwise it stays and is adopted again
+ * @param isOwned whether it is garbage-collected with the RheaCluster (deletionPolicy Delete); otherwise it is retained
  */
 export function buildVolumeClaim(
   cluster: ClusterIdentity,

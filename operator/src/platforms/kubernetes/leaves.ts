@@ -13,13 +13,10 @@ import {
 } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 
-/** Whoever runs a tool inside the pod, or through a port-forward, comes by these. */
+/** Names for tools that connect from inside the pod or through a port-forward. */
 const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
 
-/**
- * Lists the certificates that a cluster needs: of all members, those that are about to be made among them, and of clients. A member that
- * leaves for good needs none any more.
- */
+/** Lists the leaf certificates that a cluster needs: for its members, including those about to be added but not removed ones, and for its clients. */
 export function wantedLeaves(
   { identity, desired, heldRollout }: ClusterObjects,
   { pds, stores, view }: Observed,
@@ -35,7 +32,7 @@ export function wantedLeaves(
     actions.flatMap((action) => (action.kind === kind && "name" in action ? [action.name] : []));
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
-  // A version without users takes any certificate for an administrator's: a user's first one waits until PD has the user and all run the same.
+  // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the user and no rollout is pending.
   const isRolledOut = heldRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));

@@ -7,7 +7,7 @@ import type { Relocation } from "./relocation.js";
 import type { Programs } from "./platform-options.js";
 
 export interface LocalClusterOptions {
-  /** Everything of the cluster lies below this directory. Made if absent. */
+  /** Holds the cluster's data, logs and settings. Created if absent. */
   readonly dataDir: string;
   /** A file, watched for changes, or a fixed cluster. */
   readonly source: ClusterSource;

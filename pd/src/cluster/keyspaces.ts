@@ -27,8 +27,8 @@ export function keyspaceClaim(region: RegionView, settings: ClusterSettings, now
   const { regionId, approximateKeys, approximateSize, quietSinceMs } = region;
   if (approximateKeys + approximateSize > 0) return `region ${regionId} holds keyspace ${name}: delete that first`;
   const neededMs = Math.max(settings.mergeAfterMs, MIN_IDLE_MS);
-  const quietMs = quietSinceMs < 0 ? 0 : nowMs - quietSinceMs;
-  if (quietMs >= neededMs) return undefined;
-  const quiet = `it has been quiet for ${Math.floor(quietMs / 1000)} s of ${neededMs / 1000} s`;
-  return `region ${regionId} is kept for keyspace ${name}: ${quiet}, then PD merges it by itself`;
+  const idleMs = quietSinceMs < 0 ? 0 : nowMs - quietSinceMs;
+  if (idleMs >= neededMs) return undefined;
+  const idle = `it has been idle for ${Math.floor(idleMs / 1000)} s of ${neededMs / 1000} s`;
+  return `region ${regionId} is kept for keyspace ${name}: ${idle}, then PD merges it by itself`;
 }

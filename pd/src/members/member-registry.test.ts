@@ -15,7 +15,7 @@ const told = (incarnation: number, address: string, over: Partial<MemberView> = 
   ...over,
 });
 
-describe("MemberBook", () => {
+describe("MemberRegistry", () => {
   it("prefers a member's later incarnation, and keeps an address that an entry omits", () => {
     const registry = new MemberRegistry(silentLogger);
     registry.learn([told(2, "new:1")]);

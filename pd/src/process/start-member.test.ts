@@ -243,7 +243,7 @@ describe("PD's members", () => {
   });
 
   story(
-    "are not sent away by one of them that lost its disk and began anew by itself: it is the one that goes",
+    "are not sent away by one of them that lost its disk and reinitialized by itself: it is the one that goes",
     async () => {
       const addresses = new Map([...group.running].map(([name, { address }]) => [name, address]));
       const startAgain = (name: string) => group.start(name, { address: addresses.get(name) ?? "" });

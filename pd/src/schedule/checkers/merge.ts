@@ -31,8 +31,8 @@ export const mergeChecker: Checker = (region, context) => {
   );
   const plan = targets.length === 0 ? undefined : planBestMerge(region, targets, context);
   if (plan?.kind !== "steps") return undefined;
-  const quietS = Math.floor((nowMs - region.quietSinceMs) / 1000);
-  const state = `has ${mebibytes(approximateSize)} and ${approximateKeys} keys, and has been quiet for ${quietS} s`;
+  const idleS = Math.floor((nowMs - region.quietSinceMs) / 1000);
+  const state = `has ${mebibytes(approximateSize)} and ${approximateKeys} keys, and has been idle for ${idleS} s`;
   const reason = `${describeRegion(region)} ${state}: ${plan.fact}`;
   return { kind: "merge", steps: plan.steps, priority: PRIORITY.balance, reason };
 };

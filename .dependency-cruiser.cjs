@@ -15,8 +15,9 @@ const ARROWS = {
   backup: ["client", "etcd", "common", "proto"],
   embedded: ["client", "store", "pd", "raft", "common", "proto"],
   history: ["common"],
-  operator: ["client", "common", "proto"],
-  cli: ["backup", "client", "operator", "history", "etcd", "common", "proto"],
+  dashboard: ["client", "common"],
+  operator: ["dashboard", "client", "common", "proto"],
+  cli: ["backup", "dashboard", "client", "operator", "history", "etcd", "common", "proto"],
   sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);
@@ -112,6 +113,13 @@ module.exports = {
       to: { path: "^raft/src/standalone/" },
     },
     {
+      name: "web-runs-in-a-browser",
+      comment: "The dashboard's page imports only its own files, the API's types and browser libraries.",
+      severity: "error",
+      from: { path: "^dashboard/src/web/" },
+      to: { pathNot: ["^dashboard/src/(?:web/|api\\.ts$|value-text\\.ts$)", "node_modules/(?:preact|uplot)/"] },
+    },
+    {
       name: "resolvable",
       comment: "An import that cannot be resolved.",
       severity: "error",
@@ -151,7 +159,7 @@ module.exports = {
     enhancedResolveOptions: {
       exportsFields: ["exports"],
       conditionNames: ["rhea-source", "import", "node", "default", "types"],
-      extensions: [".ts", ".mjs", ".js", ".cjs", ".json", ".d.ts"],
+      extensions: [".ts", ".tsx", ".mjs", ".js", ".cjs", ".json", ".d.ts"],
     },
   },
 };

@@ -18,6 +18,8 @@ const PROGRAMS = [
 const DEVELOPMENT = /(?:^|\/)(?:testing|conformance)\/|\.test\.js$|-suite\.js$/;
 /** Bundles of the programs that run on a user's machine, never in a pod. */
 const UNUSED_BUNDLES = ["bin/rhea.js", "bin/kubectl-rhea.js"];
+/** The page of `rheactl dashboard`. */
+const WEB_BUNDLES = ["web/main.js", "web/main.css"];
 
 /** @typedef {Map<string, import("./tar.mjs").Entry>} Entries */
 
@@ -94,6 +96,7 @@ function builtFiles(root, folder) {
     const base = join(root, folder, output);
     if (!existsSync(base)) continue;
     for (const name of readdirSync(base, { recursive: true, encoding: "utf8" })) {
+      if (WEB_BUNDLES.includes(name)) files.set(`${output}/${name}`, readFileSync(join(base, name)));
       if (!name.endsWith(".js") || DEVELOPMENT.test(name) || UNUSED_BUNDLES.includes(name)) continue;
       if (output === "dist" && !existsSync(join(root, folder, "src", name.replace(/\.js$/, ".ts")))) {
         if (!existsSync(join(root, folder, "src", name))) continue;

@@ -23,6 +23,7 @@ const CHECKS = [
     commands: [
       ["tsc", "-b", ".", ...tools],
       ["tsc", "-p", "scripts"],
+      ["tsc", "-p", "dashboard/src/web"],
       // Reads the declarations that tsc has just written.
       ["node", "--conditions=rhea-source", "--import=tsx", "scripts/surface.mjs"],
     ],

@@ -9,6 +9,7 @@ import { packageFiles } from "../images/packages.mjs";
 import { tar } from "../images/tar.mjs";
 import { emitDeclarations } from "./package/declarations.mjs";
 import { ROOT, setupOrExit } from "./setup.mjs";
+import { WEB_OUTPUTS } from "./setup/sources.mjs";
 
 /**
  * @typedef {{ name: string, folder: string, description: string }} Package
@@ -120,8 +121,11 @@ function rheactlFiles() {
   const [name, description, bin] = ["rheactl", "The command line of Rhea", { rheactl: "bin/rheactl.mjs" }];
   return new Map([
     ["package.json", json({ name, version, description, license, type, engines, bin, exports: {}, dependencies })],
-    [bin.rheactl, Buffer.from('#!/usr/bin/env node\nimport "../dist/bin/rheactl.js";\n')],
-    ["dist/bin/rheactl.js", read("cli/dist/bin/rheactl.js")],
+    [bin.rheactl, Buffer.from('#!/usr/bin/env node\nimport "../cli/dist/bin/rheactl.js";\n')],
+    // The bundle finds the dashboard's page by a relative path.
+    ["cli/dist/bin/rheactl.js", read("cli/dist/bin/rheactl.js")],
+    [WEB_OUTPUTS.script, read(WEB_OUTPUTS.script)],
+    [WEB_OUTPUTS.style, read(WEB_OUTPUTS.style)],
     ["THIRD_PARTY_NOTICES", read("dist/THIRD_PARTY_NOTICES")],
   ]);
 }

@@ -10,11 +10,12 @@ if (["ci", "install"].includes(command) && calledFrom === ROOT) process.exit(0);
 
 await setupOrExit({ build: false });
 // Not at the top: a fresh clone has esbuild only now.
-const { PROGRAMS, bundle } = await import("./setup/bundle.mjs");
+const { PROGRAMS, WEB_ENTRIES, bundle, bundleWeb } = await import("./setup/bundle.mjs");
 const { writeOutput } = await import("./setup/compile.mjs");
 
 const bundles = await Promise.all([
   ...PROGRAMS.map((source) => bundle(ROOT, source)),
+  ...WEB_ENTRIES.map((source) => bundleWeb(ROOT, source)),
   bundle(ROOT, "client/src/env-node/rhea-package.ts", "dist/client.js"),
 ]);
 bundles.forEach(writeOutput);

@@ -2,6 +2,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Admin, RheaClient } from "@rhea/client";
 import type { TlsFiles } from "@rhea/common";
+import type { DashboardOptions } from "@rhea/dashboard";
 import type * as OfflineCommands from "./offline/index.js";
 
 /** How to reach the cluster. */
@@ -51,6 +52,8 @@ export interface CliEnvironment {
   isVolumeGone?(store: string): Promise<boolean>;
   /** The `kubectl rhea` command that the user ran, for advice that repeats it. */
   readonly commandLine?: readonly string[];
+  /** How the dashboard names that cluster, addresses it in commands and reads its operator's status. */
+  readonly dashboard?: Pick<DashboardOptions, "name" | "commandLine" | "operatorStatus">;
   connect(target: Target): Promise<RheaClient>;
   /** Creates a client with its own connections, for environments where `connect` returns a shared one. */
   connectAnother?(target: Target): Promise<RheaClient>;

@@ -115,6 +115,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addRepairCommands(program, run);
   addKeptCommands(program, run);
   addOfflineCommands(program, cli);
+  addDashboardCommand(program, run);
   addToolCommands(program, run, cli);
   return program;
 }
@@ -359,6 +360,14 @@ function addKeptCommands(program: Command, run: Runner): void {
     .option("--hours <n>", "only for this many hours from now")
     .action(run(keptKeep));
   kept.command("drop <store> <id>").description("delete the data now").action(run(keptDrop));
+}
+
+function addDashboardCommand(program: Command, run: Runner): void {
+  program
+    .command("dashboard")
+    .description("serve a read-only web dashboard with your credentials and print its URL, until Ctrl-C")
+    .option("--listen <address>", "host:port on loopback; port 0 is any free one", "127.0.0.1:0")
+    .action(run(lazy(async () => (await import("./commands/dashboard.js")).dashboard)));
 }
 
 function addToolCommands(program: Command, run: Runner, cli: CliEnvironment): void {

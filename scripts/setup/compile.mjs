@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { build } from "esbuild";
-import { PROGRAMS, bundle } from "./bundle.mjs";
-import { outputOf } from "./sources.mjs";
+import { PROGRAMS, WEB_ENTRIES, bundle, bundleWeb } from "./bundle.mjs";
+import { WEB_SOURCES, outputOf } from "./sources.mjs";
 
 /**
  * Replaces a file atomically, and only if it differs: a running cluster may start a member from it at any time.
@@ -24,7 +24,9 @@ export function writeOutput({ path, text }) {
  * @param {readonly string[]} sources paths from the root
  */
 export async function compile(root, sources) {
-  const modules = sources.filter((source) => source.endsWith(".ts") && !PROGRAMS.includes(source));
+  const modules = sources.filter(
+    (source) => source.endsWith(".ts") && !PROGRAMS.includes(source) && !source.startsWith(WEB_SOURCES),
+  );
   const [{ outputFiles }, ...bundles] = await Promise.all([
     build({
       absWorkingDir: root,
@@ -37,6 +39,7 @@ export async function compile(root, sources) {
       logLevel: "silent",
     }),
     ...PROGRAMS.filter((source) => sources.includes(source)).map((source) => bundle(root, source)),
+    ...WEB_ENTRIES.filter((source) => sources.includes(source)).map((source) => bundleWeb(root, source)),
   ]);
   [...outputFiles, ...bundles].forEach(writeOutput);
 }

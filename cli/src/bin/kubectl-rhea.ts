@@ -1,4 +1,5 @@
 /** The main of `kubectl rhea`: kubectl runs any `kubectl-rhea` in the PATH. */
+import { resolve } from "node:path";
 import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
 import { createKubeClient, createPortForward, loadKubeConfig } from "@rhea/operator/kube";
 import { runPlugin, type KubeAccess, type KubeChoice } from "../kubernetes/index.js";
@@ -18,6 +19,10 @@ async function openKube({ namespace, ...choice }: KubeChoice): Promise<KubeAcces
   const chosen = namespace ?? endpoint.namespace;
   return {
     namespace: chosen,
+    contextFlags: [
+      ...(choice.kubeconfig === undefined ? [] : ["--kubeconfig", resolve(choice.kubeconfig)]),
+      ...(endpoint.context === "inClusterContext" ? [] : ["--context", endpoint.context]),
+    ],
     client,
     forward: (pod, port, socket) => forward(chosen, pod, port, socket),
     close: () => client.close(),

@@ -13,6 +13,7 @@ import {
   type RegionRoute,
   type StoreInfo,
 } from "@rhea/client";
+import { healthText } from "@rhea/dashboard/cluster";
 import { bytesText, durationText, keyText } from "../output.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { rangeOf, type RangeOptions } from "./data.js";
@@ -212,14 +213,6 @@ function peersText(region: NonNullable<RegionRoute["region"]>, health: RegionHea
       return marks.length === 0 ? String(storeId) : `${storeId}(${marks.join(",")})`;
     })
     .join(" ");
-}
-
-/** A region's health in a word or two. */
-export function healthText(health: RegionHealth | undefined, region: RegionRoute["region"]): string {
-  if (health === undefined) return "unknown";
-  if (!health.hasQuorum) return "no quorum";
-  const learners = region?.peers.filter(({ role }) => peerRoleName(role) === "learner").length ?? 0;
-  return health.fullyReplicated && learners >= health.wantedLearners ? "healthy" : "under-replicated";
 }
 
 function regionJson(route: RegionRoute, health: RegionHealth | undefined): object {

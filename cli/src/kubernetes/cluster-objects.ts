@@ -11,6 +11,8 @@ const CLUSTER_LABEL = "rheakv.io/cluster";
 export interface KubeAccess {
   /** The namespace asked for, or that of the context. */
   readonly namespace: string;
+  /** Flags that select the same Kubernetes cluster again, even after the current context has changed. */
+  readonly contextFlags?: readonly string[];
   readonly client: Pick<KubeClient, "find" | "list" | "mergePatch" | "delete" | "podLog">;
   /** Carries a byte stream to a port of a pod. */
   forward(pod: string, port: number, socket: Duplex): Promise<{ close(): Promise<void> }>;

@@ -9,6 +9,7 @@ import { warn } from "../notes.js";
 import { runCli } from "../program.js";
 import { findRheaCluster, listPods, type FoundCluster, type KubeAccess } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
+import { dashboardOptions } from "./dashboard.js";
 import { makePrivateFolder } from "./private-folder.js";
 import { openTunnel } from "./tunnel.js";
 
@@ -62,6 +63,7 @@ export async function connectCluster(
     ...cli,
     target,
     dial: target.dial,
+    dashboard: dashboardOptions(kube, name),
     connect: (wanted) => sharedFor(wanted).client(),
     connectAnother: (wanted) => cli.connect(wanted),
     connectAdmin: (wanted) =>

@@ -28,6 +28,7 @@ const FORWARDED_COMMANDS: Readonly<Record<string, string>> = {
   pd: "manage the placement driver: pd NAME rebuild after it has lost all its data",
   keyspace: "manage etcd keyspaces: keyspace NAME list",
   verify: "compare the replicas of regions: verify NAME [REGION...]",
+  dashboard: "serve a read-only web dashboard and print its URL: dashboard NAME [--listen HOST:PORT]",
   top: "watch the stores, the busiest regions and running operations",
   bench: "measure throughput and latency, through the port-forward",
   check: "check that random reads and writes are linearizable",

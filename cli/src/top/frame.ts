@@ -1,7 +1,7 @@
 /** One frame of `top` as lines of text. Pure. */
+import type { Rates } from "@rhea/dashboard/cluster";
 import { OPERATION_HEADERS, operationRow } from "../commands/cluster.js";
 import { bytesText, renderTable } from "../output.js";
-import type { Rates } from "../rates.js";
 import type { TopView } from "./view.js";
 
 interface Size {
@@ -49,13 +49,14 @@ function tablesOf({ stores, regions, operations }: TopView): string[][] {
 
 /** Shortens the longest tables until all fit into `rows` lines; each says how many rows it leaves out. */
 function fit(tables: readonly string[][], rows: number): string[] {
-  const heightAt = (most: number): number => tables.reduce((sum, { length }) => sum + Math.min(length, most), 0);
-  let most = Math.min(rows, Math.max(0, ...tables.map(({ length }) => length)));
+  const heightAt = (maxLines: number): number =>
+    tables.reduce((sum, { length }) => sum + Math.min(length, maxLines), 0);
+  let maxLines = Math.min(rows, Math.max(0, ...tables.map(({ length }) => length)));
   // An empty line, the header, one row and the count of the others.
-  while (most > 4 && heightAt(most) > rows) most--;
-  most = Math.max(most, 4);
+  while (maxLines > 4 && heightAt(maxLines) > rows) maxLines--;
+  maxLines = Math.max(maxLines, 4);
   return tables.flatMap((lines) =>
-    lines.length <= most ? lines : [...lines.slice(0, most - 1), `... and ${lines.length - most + 1} more`],
+    lines.length <= maxLines ? lines : [...lines.slice(0, maxLines - 1), `... and ${lines.length - maxLines + 1} more`],
   );
 }
 

@@ -3,11 +3,11 @@ import { RheaError } from "@rhea/common";
 import type { Admin, RegionHealth, RegionRoute, StoreInfo } from "@rhea/client";
 import { Keyboard, rheactl } from "../testing/command-run.js";
 import { renderFrame } from "./frame.js";
-import { viewOf, type Look } from "./view.js";
+import { viewOf, type ClusterState } from "./view.js";
 
 const COUNTS = { keysWritten: 1_000, keysRead: 500, bytesWritten: 102_400, bytesRead: 0 };
 
-function lookAt(regionCount: number, name = "store-0"): Look {
+function stateWith(regionCount: number, name = "store-0"): ClusterState {
   const ids = Array.from({ length: regionCount }, (_, at) => at + 1);
   const stats = { ...COUNTS, intervalStart: 1_000, intervalEnd: 3_000, usedSize: 2_048, available: 2 ** 30 };
   const store = { store: { storeId: 7, name, state: 0 }, stats, leaderCount: 3, regionCount, lastHeartbeatMsAgo: 5 };
@@ -43,7 +43,7 @@ function lookAt(regionCount: number, name = "store-0"): Look {
 
 describe("a frame of top", () => {
   it("shows rates only from fresh reports, and the busiest regions first", () => {
-    assert.deepEqual(renderFrame(viewOf(lookAt(4), 3)), [
+    assert.deepEqual(renderFrame(viewOf(stateWith(4), 3)), [
       "stores: 2   regions: 4 (1 under-replicated, 0 without a quorum)   operations: 0",
       "keys written: 200/s (20.0 KiB/s)   keys read: 100/s (0 B/s)",
       "",
@@ -59,7 +59,7 @@ describe("a frame of top", () => {
   });
 
   it("fits any window, and says how many rows it leaves out", () => {
-    const view = viewOf(lookAt(100), 100);
+    const view = viewOf(stateWith(100), 100);
     for (let rows = 1; rows < 30; rows++) {
       const lines = renderFrame(view, "notice", { columns: 40, rows });
       assert.ok(lines.length === rows && lines.every(({ length }) => length <= 40), `${rows} rows`);
@@ -69,7 +69,7 @@ describe("a frame of top", () => {
 
   it("passes no control character of a name on to the terminal", () => {
     assert.ok(
-      !renderFrame(viewOf(lookAt(1, "a\x1b[2J"), 1))
+      !renderFrame(viewOf(stateWith(1, "a\x1b[2J"), 1))
         .join("")
         .includes("\x1b"),
     );
@@ -77,9 +77,9 @@ describe("a frame of top", () => {
 });
 
 describe("rheactl top", () => {
-  /** A PD that gives one region a page; `before` runs at each look. */
+  /** A PD that gives one region a page; `before` runs at each poll. */
   const pd = (before: () => unknown = () => undefined) => {
-    const { stores, routes, health } = lookAt(3);
+    const { stores, routes, health } = stateWith(3);
     const admin: Partial<Admin> = {
       stores: async () => {
         await before();
@@ -111,7 +111,7 @@ describe("rheactl top", () => {
       return screen;
     };
     const ended = await rheactl("top", { ...pd(before), onInterrupt: keyboard.onInterrupt, openScreen });
-    assert.deepEqual([open, keyboard.listeners.size], [0, 0], "the terminal is given back");
+    assert.deepEqual([open, keyboard.listeners.size], [0, 0], "the terminal is restored");
     return { ...ended, frames };
   };
 
@@ -122,11 +122,11 @@ describe("rheactl top", () => {
     assert.match((await rheactl("top -o yaml", { ...pd(), openScreen })).out, /^regionCount: 3\n/);
   });
 
-  it("keeps the last view while PD is away, says so, and goes on when it is back", async () => {
-    let looks = 0;
+  it("keeps the last view while PD is unreachable, says so, and resumes afterwards", async () => {
+    let polls = 0;
     const { code, frames } = await watch(
-      () => ++looks === 2 && Promise.reject(new RheaError("DEADLINE_EXCEEDED", "refused")),
-      () => looks === 4,
+      () => ++polls === 2 && Promise.reject(new RheaError("DEADLINE_EXCEEDED", "refused")),
+      () => polls === 4,
     );
     assert.equal(code, 0);
     assert.match(
@@ -136,16 +136,16 @@ describe("rheactl top", () => {
     assert.match(frames.at(-1)?.[0] ?? "", /^stores: 2/);
   });
 
-  it("says that PD is silent before the call has timed out", async () => {
-    let looks = 0;
+  it("says that PD is unreachable before the call has timed out", async () => {
+    let polls = 0;
     const { code } = await watch(
-      () => ++looks === 2 && new Promise(() => undefined),
+      () => ++polls === 2 && new Promise(() => undefined),
       (firstLines) => firstLines.includes("PD does not answer; this is 5 s old"),
     );
-    assert.deepEqual([code, looks], [0, 2]);
+    assert.deepEqual([code, polls], [0, 2]);
   });
 
-  it("ends with an error that will not pass", async () => {
+  it("exits on an error that is not transient", async () => {
     const { code, err } = await watch(
       () => Promise.reject(new RheaError("PERMISSION_DENIED", "only for admin")),
       () => false,

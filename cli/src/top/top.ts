@@ -1,17 +1,18 @@
-/** `top`: asks PD again and again, and draws what it says. */
+/** `rheactl top`: polls PD and redraws the terminal. */
 import { RheaError } from "@rhea/common";
 import type { Admin } from "@rhea/client";
+import { scanRegions } from "@rhea/dashboard/cluster";
 import { operationJson } from "../commands/cluster.js";
 import { interruptible, isTransient, printText, wholeNumber, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import type { CliEnvironment, Screen } from "../environment.js";
 import { durationText } from "../output.js";
 import { renderFrame } from "./frame.js";
-import { viewOf, type Look, type TopView } from "./view.js";
+import { viewOf, type ClusterState, type TopView } from "./view.js";
 
-/** Drawing does not wait for PD, so the frame follows the window's size and admits its age. */
+/** Drawing does not wait for PD, so the frame follows the window's size and shows the age of its data. */
 const DRAW_MS = 200;
-/** An answer that is this late is called missing. */
+/** PD is reported as unreachable once its response is this late. */
 const LATE_MS = 2_000;
 
 export interface TopOptions {
@@ -28,7 +29,7 @@ export async function top(context: CommandContext, options: TopOptions): Promise
   const admin = await context.admin();
   const { openScreen } = cli;
   if (options.once === true || output !== "table" || openScreen === undefined) {
-    const view = viewOf(await look(admin), limit);
+    const view = viewOf(await poll(admin), limit);
     const json = { ...view, operations: view.operations.map(operationJson) };
     await printText(context, json, `${renderFrame(view).join("\n")}\n`);
     return;
@@ -36,7 +37,7 @@ export async function top(context: CommandContext, options: TopOptions): Promise
   await interruptible(cli, async (stop) => {
     const screen = openScreen(() => stop.abort());
     try {
-      await watch(cli, screen, async () => viewOf(await look(admin, stop.signal), limit), intervalMs, stop.signal);
+      await watch(cli, screen, async () => viewOf(await poll(admin, stop.signal), limit), intervalMs, stop.signal);
     } finally {
       stop.abort();
       screen.close();
@@ -44,40 +45,28 @@ export async function top(context: CommandContext, options: TopOptions): Promise
   });
 }
 
-async function look(admin: Admin, signal?: AbortSignal): Promise<Look> {
+async function poll(admin: Admin, signal?: AbortSignal): Promise<ClusterState> {
   const stores = await admin.stores({ signal });
   const operations = await admin.operations({ signal });
-  const pages = [];
-  let startKey: Uint8Array | undefined;
-  do {
-    const page = await admin.regions({ startKey, withHealth: true, signal });
-    pages.push(page);
-    startKey = page.routes.at(-1)?.region?.endKey;
-  } while (startKey !== undefined && startKey.length > 0);
-  return {
-    stores,
-    operations,
-    routes: pages.flatMap(({ routes }) => routes),
-    health: pages.flatMap(({ health }) => health),
-  };
+  return { stores, operations, ...(await scanRegions(admin, signal)) };
 }
 
-/** Keeps the last view on the screen while PD is away. Throws an error that will not pass. */
+/** Keeps the last view on the screen while PD is unreachable. Throws any error that is not transient. */
 async function watch(
   cli: CliEnvironment,
   screen: Screen,
-  ask: () => Promise<TopView>,
+  load: () => Promise<TopView>,
   intervalMs: number,
   signal: AbortSignal,
 ): Promise<void> {
   const last: { view?: TopView; atMs: number; error?: RheaError | undefined } = { atMs: cli.now() };
-  /** When to ask next; never while a question is open. */
+  /** When to poll next; Infinity while a poll is in flight. */
   let dueMs = cli.now();
   while (!signal.aborted) {
     if (last.error !== undefined && !isTransient(last.error) && last.error.code !== "PD_RECORDS_LOST") throw last.error;
     if (cli.now() >= dueMs) {
       dueMs = Infinity;
-      void ask()
+      void load()
         .then(
           (view) => Object.assign(last, { view, atMs: cli.now(), error: undefined }),
           (thrown: unknown) => (last.error = RheaError.from(thrown)),
@@ -85,10 +74,10 @@ async function watch(
         .then(() => (dueMs = cli.now() + intervalMs));
     }
     const ageMs = cli.now() - last.atMs;
-    const isMissing = last.view === undefined || last.error !== undefined || ageMs > intervalMs + LATE_MS;
+    const isStale = last.view === undefined || last.error !== undefined || ageMs > intervalMs + LATE_MS;
     const what = last.view === undefined ? "waiting for PD" : `PD does not answer; this is ${durationText(ageMs)} old`;
     const notice = last.error === undefined ? what : `${what}: ${last.error.message}`;
-    screen.draw(renderFrame(last.view, isMissing ? notice : undefined, screen.size()));
+    screen.draw(renderFrame(last.view, isStale ? notice : undefined, screen.size()));
     await cli.sleep(DRAW_MS, signal);
   }
 }

@@ -1,11 +1,11 @@
-/** What `top` shows, from what PD says. Pure. */
-import { storeStateName, type Operation, type ScanRegionsResponse, type StoreInfo } from "@rhea/client";
-import { healthText } from "../commands/cluster.js";
+/** Builds the model that `rheactl top` renders, or prints as JSON, from PD's responses. Pure. */
+import { storeStateName, type Operation, type StoreInfo } from "@rhea/client";
+import { fromLatin1 } from "@rhea/common";
+import { storeRates, sumRates, summarizeRegions, type RegionScan } from "@rhea/dashboard/cluster";
 import { keyText } from "../output.js";
-import { ratesBy, regionRates, storeRates } from "../rates.js";
 
-/** PD's answers to one look. */
-export interface Look extends Pick<ScanRegionsResponse, "routes" | "health"> {
+/** PD's responses to one poll. */
+export interface ClusterState extends RegionScan {
   readonly stores: readonly StoreInfo[];
   readonly operations: readonly Operation[];
 }
@@ -18,7 +18,7 @@ function storeView(info: StoreInfo) {
     state: storeStateName(store?.state ?? 0),
     notes: [
       ...(info.diskLost ? ["disk lost"] : []),
-      ...(info.connected ? [] : ["silent"]),
+      ...(info.connected ? [] : ["silent"]), // disconnected; the word is part of the JSON output
       ...(info.connected && stats?.isBusy === true ? ["busy"] : []),
     ],
     leaders: info.leaderCount,
@@ -30,33 +30,30 @@ function storeView(info: StoreInfo) {
 }
 
 /** The stores, the `limit` busiest regions (among equals the unhealthy, then the largest), and sums over all regions. */
-export function viewOf({ stores, routes, health, operations }: Look, limit: number) {
-  const healthOf = new Map(health.map((each) => [each.regionId, each]));
-  const regions = routes.flatMap(({ region, leader }) => {
-    if (region === null) return [];
-    const state = healthOf.get(region.regionId);
-    return {
-      regionId: region.regionId,
-      startKey: region.startKey,
-      leaderStoreId: leader?.storeId ?? null,
-      health: healthText(state, region),
-      bytes: state?.approximateSize ?? 0,
-      keys: state?.approximateKeys ?? 0,
-      perSecond: regionRates(state),
-    };
-  });
+export function viewOf({ stores, operations, ...scan }: ClusterState, limit: number) {
+  const regions = summarizeRegions(scan);
   type Region = (typeof regions)[number];
   const load = ({ perSecond }: Region): number => perSecond.keysWritten + perSecond.keysRead;
-  const isIll = (region: Region): number => Number(region.health !== "healthy");
-  regions.sort((a, b) => load(b) - load(a) || isIll(b) - isIll(a) || b.bytes - a.bytes);
+  const isUnhealthy = (region: Region): number => Number(region.health !== "healthy");
+  regions.sort((a, b) => load(b) - load(a) || isUnhealthy(b) - isUnhealthy(a) || b.bytes - a.bytes);
   return {
     regionCount: regions.length,
     underReplicated: regions.filter((region) => region.health === "under-replicated").length,
     withoutQuorum: regions.filter((region) => region.health === "no quorum").length,
     // Over regions, not stores: each replica counts a write.
-    perSecond: ratesBy((name) => regions.reduce((sum, { perSecond }) => sum + perSecond[name], 0)),
+    perSecond: sumRates(regions.map(({ perSecond }) => perSecond)),
     stores: stores.map(storeView),
-    regions: regions.slice(0, limit).map((region) => ({ ...region, startKey: keyText(region.startKey) })),
+    regions: regions
+      .slice(0, limit)
+      .map(({ regionId, start, leaderStoreId, health, bytes, keys, perSecond }) => ({
+        regionId,
+        startKey: keyText(fromLatin1(start)),
+        leaderStoreId,
+        health,
+        bytes,
+        keys,
+        perSecond,
+      })),
     operations,
   };
 }

@@ -1,5 +1,6 @@
 /** Starts or adopts the cluster and shows it, in the foreground or with `--once`. */
 import { relative, resolve } from "node:path";
+import type { Dashboard } from "@rhea/dashboard";
 import {
   defaultClusterFile,
   renderHints,
@@ -8,6 +9,7 @@ import {
   type LocalStatus,
 } from "../platforms/process/index.js";
 import type { Installation, Options } from "./command.js";
+import { startLocalDashboard } from "./dashboard.js";
 import { createScreen } from "./screen.js";
 import { stopRequest } from "./stop-request.js";
 
@@ -27,9 +29,11 @@ export async function runCluster(
   process.stdout.on("error", () => undefined); // a closed terminal or pipe must not cut the orderly stop short
   const screen = createScreen(process.stdout);
   const shownDataDir = resolve(dataDir) === resolve(defaultDataDir) ? undefined : dataDir;
+  let dashboard: Dashboard | undefined;
   const render = (status: LocalStatus, columns?: number) => [
     ...renderStatus(status, process.cwd(), columns),
     "",
+    ...(dashboard === undefined ? [] : [`dashboard: ${dashboard.url}`]),
     ...renderHints(status, once ? undefined : file, shownDataDir, commands),
   ];
   const isLive = screen.isLive && !once;
@@ -54,6 +58,7 @@ export async function runCluster(
     if (once) throw error;
   });
   try {
+    if (!once) dashboard = await startLocalDashboard(cluster, commands.rheactl);
     const status = await Promise.race([ready, stopped]);
     if (status !== undefined && !isLive) {
       const scaling = once ? [`to scale it, set stores.replicas in ${file} and run the same command again`] : [];
@@ -62,7 +67,7 @@ export async function runCluster(
     if (!once) await Promise.race([stopped, cluster.failure]);
   } finally {
     screen.close();
-    await (once ? cluster.detach() : cluster.stop());
+    await Promise.all([dashboard?.close(), once ? cluster.detach() : cluster.stop()]);
   }
 }
 

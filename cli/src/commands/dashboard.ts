@@ -1,0 +1,41 @@
+/** `rheactl dashboard`, which `kubectl rhea dashboard` also runs. */
+import { once } from "node:events";
+import { startDashboard } from "@rhea/dashboard";
+import type { Target } from "../environment.js";
+import { renderRecord, write } from "../output.js";
+import { interruptible, type CommandContext } from "./context.js";
+
+/** Flags that select this cluster and identity from any directory. */
+function connectionFlags({ pd, clusterId, tls }: Target): string[] {
+  return [
+    "--pd",
+    pd.join(","),
+    ...(clusterId === undefined ? [] : ["--cluster-id", String(clusterId)]),
+    ...(tls === undefined ? [] : ["--ca-file", tls.caFile, "--cert-file", tls.certFile, "--key-file", tls.keyFile]),
+  ];
+}
+
+/** Prints the URL and serves until Ctrl-C. It also starts while the cluster is down. */
+export async function dashboard(context: CommandContext, options: { readonly listen: string }): Promise<void> {
+  const { cli, output } = context;
+  const target = await context.target();
+  // This sends nothing, but rejects malformed addresses and unreadable certificates.
+  if (target.pd.length > 0) (await cli.connectAdmin(target)).close();
+  await interruptible(cli, async ({ signal }) => {
+    const stopped = once(signal, "abort");
+    const server = await startDashboard({
+      listen: options.listen,
+      connectAdmin: () => cli.connectAdmin(target),
+      connectClient: () => cli.connect(target),
+      commandLine: (args) => ["rheactl", ...connectionFlags(target), ...args],
+      dial: target.dial,
+      ...cli.dashboard,
+    });
+    try {
+      await write(cli.stdout, `${output === "table" ? server.url : renderRecord(output, { url: server.url })}\n`);
+      await stopped;
+    } finally {
+      await server.close();
+    }
+  });
+}

@@ -1,0 +1,3 @@
+/** Region health and traffic rates, derived from PD's responses. Shared by the dashboard and `rheactl top`, `stores` and `regions`. */
+export { followerRates, regionRates, storeRates, sumRates, type Rates } from "./rates.js";
+export { healthText, scanRegions, summarizeRegions, type RegionScan } from "./regions.js";

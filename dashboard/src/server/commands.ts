@@ -1,0 +1,11 @@
+/** Builds the commands that the page offers for copying. */
+import type { Command } from "../api.js";
+import type { DashboardOptions } from "./options.js";
+
+export type CommandBuilder = (label: string, ...args: readonly (string | number)[]) => Command;
+
+const quote = (word: string): string => (/^[\w./:,@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+export function commandBuilder(commandLine: DashboardOptions["commandLine"]): CommandBuilder {
+  return (label, ...args) => ({ label, line: commandLine(args.map(String)).map(quote).join(" ") });
+}

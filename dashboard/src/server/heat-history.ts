@@ -1,0 +1,55 @@
+import type { HeatMap } from "../api.js";
+import type { Rates } from "../cluster/rates.js";
+import type { RegionSummary } from "../cluster/regions.js";
+import { rangeLabel } from "./key-text.js";
+
+const MAX_COLUMNS = 60;
+const MAX_ROWS = 40;
+/** Regions report their traffic about this often. */
+const COLUMN_MS = 5_000;
+
+type RangeTraffic = Pick<RegionSummary, "start" | "end" | "perSecond">;
+
+/** Recent traffic for the heat map. It is recorded by key range, not region id, so it survives splits and merges. */
+export class HeatHistory {
+  #columns: { readonly atMs: number | null; readonly ranges: readonly RangeTraffic[] }[] = [];
+
+  /** Adds a column, after a gap marker if the previous column is older than `maxGapMs`. */
+  record(regions: readonly RegionSummary[], atMs: number, maxGapMs: number): void {
+    const lastMs = this.#columns.at(-1)?.atMs ?? undefined;
+    if (lastMs !== undefined && Math.abs(atMs - lastMs) < COLUMN_MS) return;
+    if (lastMs !== undefined && atMs - lastMs > maxGapMs) this.#columns.push({ atMs: null, ranges: [] });
+    const ranges = regions
+      .filter(({ perSecond }) => perSecond.keysRead + perSecond.keysWritten > 0)
+      .map(({ start, end, perSecond }) => ({ start, end, perSecond }));
+    this.#columns = [...this.#columns, { atMs, ranges }].slice(-MAX_COLUMNS);
+  }
+
+  /** Groups adjacent current regions into rows. The traffic of a range that has since split is divided evenly among its rows. */
+  render(regions: readonly RegionSummary[], measure: (rates: Rates) => number): HeatMap {
+    const perRow = Math.max(1, Math.ceil(regions.length / MAX_ROWS));
+    const rows = Array.from({ length: Math.ceil(regions.length / perRow) }, (_, row) => {
+      const group = regions.slice(row * perRow, (row + 1) * perRow);
+      return {
+        start: group[0]?.start ?? "",
+        end: group.at(-1)?.end ?? "",
+        keyspace: group.length === 1 ? group[0]?.keyspace : undefined,
+        regions: group.length,
+        values: this.#columns.map(() => 0),
+      };
+    });
+    for (const [column, { ranges }] of this.#columns.entries()) {
+      for (const { start, end, perSecond } of ranges) {
+        const overlapping = rows.filter(
+          (row) => (end === "" || row.start < end) && (row.end === "" || start < row.end),
+        );
+        for (const { values } of overlapping)
+          values[column] = (values[column] ?? 0) + measure(perSecond) / overlapping.length;
+      }
+    }
+    return {
+      times: this.#columns.map(({ atMs }) => atMs),
+      rows: rows.map((row) => ({ ...row, ...rangeLabel(row) })),
+    };
+  }
+}

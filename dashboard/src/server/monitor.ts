@@ -1,0 +1,133 @@
+import type { Admin, ClusterInfoResponse, Operation, StoreInfo } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import type { OperatorReport, OperatorStatus, Sample, Status, StoreRow } from "../api.js";
+import { sumRates } from "../cluster/rates.js";
+import { scanRegions, summarizeRegions, type RegionSummary } from "../cluster/regions.js";
+import { Cached, waitBriefly } from "./cached.js";
+import { HeatHistory } from "./heat-history.js";
+import type { DashboardOptions } from "./options.js";
+import { Scraper } from "./scraper.js";
+import type { StoreMetrics } from "./store-metrics.js";
+import { applyLiveness, isLive, storeRow } from "./stores.js";
+
+/** Minimum polling intervals. */
+const INTERVAL_MS = { stores: 900, operations: 1_900, regions: 1_900, info: 4_000, operator: 1_900, metrics: 5_000 };
+/** Region scans and scrapes cost the cluster CPU time in proportion to its regions, so their intervals grow by as much. */
+const MS_PER_REGION = { regions: 3, metrics: 6 };
+const PD_CALL = { timeoutMs: 3_000 };
+const MAX_OPERATIONS = 50;
+const HISTORY_MS = 600_000;
+
+/** The last known state of the cluster, for administrators. */
+export interface Snapshot {
+  readonly info: ClusterInfoResponse;
+  readonly stores: readonly StoreRow[];
+  readonly regions: readonly RegionSummary[];
+  readonly operations: readonly Operation[];
+  readonly operator: OperatorReport;
+}
+
+/** Samples further apart than this have a gap between them: no page was visible, or the source was unreachable. */
+const maxGapMs = (intervalMs: number): number => 2 * intervalMs + 10_000;
+
+function append(series: readonly Sample[], values: Omit<Sample, "atMs">, intervalMs: number): Sample[] {
+  const atMs = Date.now();
+  const recent = series.filter((sample) => sample.atMs > atMs - HISTORY_MS && sample.atMs < atMs);
+  const lastMs = recent.at(-1)?.atMs ?? atMs;
+  const gap = atMs - lastMs > maxGapMs(intervalMs) ? [{ atMs: lastMs + 1, reads: null, writes: null }] : [];
+  return [...recent, ...gap, { atMs, ...values }];
+}
+
+/** Polls PD, the stores' metrics and the operator on behalf of all open pages, and retains a short history. */
+export class Monitor {
+  role: Status["role"];
+  throughput: readonly Sample[] = [];
+  latency: readonly Sample[] = [];
+  readonly heat = new HeatHistory();
+  readonly info: Cached<ClusterInfoResponse> = new Cached(async () => (await this.#admin()).clusterInfo(PD_CALL));
+  readonly stores: Cached<StoreInfo[]> = new Cached(async () => (await this.#admin()).stores(PD_CALL));
+  readonly regions = new Cached(() => this.#loadRegions());
+  readonly metrics = new Cached(() => this.#loadMetrics());
+  readonly scraper: Scraper;
+  readonly #operations = new Cached(() => this.#loadOperations());
+  readonly #operator: Cached<OperatorStatus> | undefined;
+  readonly #admin: () => Promise<Admin>;
+
+  constructor(admin: () => Promise<Admin>, { operatorStatus, dial }: DashboardOptions) {
+    this.#admin = admin;
+    this.#operator = operatorStatus && new Cached(operatorStatus);
+    this.scraper = new Scraper(dial);
+  }
+
+  /** Reloads whatever is due. Every request for cluster state calls it first. */
+  refresh(): Promise<void> {
+    return waitBriefly([
+      this.info.refresh(INTERVAL_MS.info),
+      this.stores.refresh(INTERVAL_MS.stores),
+      this.#operator?.refresh(INTERVAL_MS.operator) ?? Promise.resolve(),
+      this.#refreshAdminState(),
+    ]);
+  }
+
+  /** Undefined before PD has responded, and for anyone but an administrator. */
+  snapshot(): Snapshot | undefined {
+    const { info, regions, operator } = this;
+    if (!info.value || !regions.value || !this.stores.value) return undefined;
+    const stores = this.stores.value
+      .map(storeRow)
+      .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+    const operations = this.#operations.value ?? [];
+    return { info: info.value, stores, regions: applyLiveness(regions.value, stores), operations, operator };
+  }
+
+  get operator(): OperatorReport {
+    if (this.#operator === undefined)
+      return { reason: "Only the dashboards of kubectl rhea, rhea and npm start can read the operator's status." };
+    const { value, isFresh, error } = this.#operator;
+    if (value !== undefined && isFresh) return { status: value };
+    return { reason: `The operator's status is unavailable: ${error?.message ?? "no response yet"}.` };
+  }
+
+  async #refreshAdminState(): Promise<void> {
+    // PD logs and counts every denied call, so a user is probed only once.
+    if (this.role !== "user") await this.#operations.refresh(INTERVAL_MS.operations);
+    if (this.role !== "admin") return;
+    await this.regions.refresh(this.#intervalMs("regions"));
+    void this.metrics.refresh(this.scraper.isBaseline ? INTERVAL_MS.metrics : this.#intervalMs("metrics"));
+  }
+
+  #intervalMs(source: keyof typeof MS_PER_REGION): number {
+    return Math.max(INTERVAL_MS[source], MS_PER_REGION[source] * (this.regions.value?.length ?? 0));
+  }
+
+  /** Only administrators may list operations, so the response also tells the caller's role. */
+  async #loadOperations(): Promise<Operation[]> {
+    try {
+      const operations = await (
+        await this.#admin()
+      ).operations({ ...PD_CALL, includeFinished: true, limit: MAX_OPERATIONS });
+      this.role = "admin";
+      return operations;
+    } catch (thrown) {
+      if (RheaError.from(thrown).code === "PERMISSION_DENIED") this.role = "user";
+      throw thrown;
+    }
+  }
+
+  async #loadRegions(): Promise<RegionSummary[]> {
+    const regions = summarizeRegions(await scanRegions(await this.#admin()));
+    const { keysRead, keysWritten } = sumRates(regions.map(({ perSecond }) => perSecond));
+    const intervalMs = this.#intervalMs("regions");
+    this.throughput = append(this.throughput, { reads: keysRead, writes: keysWritten }, intervalMs);
+    this.heat.record(regions, Date.now(), maxGapMs(intervalMs));
+    return regions;
+  }
+
+  async #loadMetrics(): Promise<StoreMetrics> {
+    const stores = (this.stores.value ?? []).filter(isLive).flatMap(({ store }) => store ?? []);
+    const intervalMs = this.#intervalMs("metrics");
+    const metrics = await this.scraper.scrape(stores, maxGapMs(intervalMs));
+    this.latency = append(this.latency, metrics.p99Ms, intervalMs);
+    return metrics;
+  }
+}

@@ -1,0 +1,72 @@
+import type { Admin, RheaClient } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import type { Responses } from "../api.js";
+import type { Rates } from "../cluster/rates.js";
+import { commandBuilder } from "./commands.js";
+import { Monitor } from "./monitor.js";
+import type { DashboardOptions } from "./options.js";
+import { choiceParam } from "./query.js";
+import { activityView } from "./views/activity.js";
+import { keysView, valueView } from "./views/keys.js";
+import { KeyspacesView } from "./views/keyspaces.js";
+import { overviewView } from "./views/overview.js";
+import { placementView } from "./views/placement.js";
+import { statusView } from "./views/status.js";
+
+type Routes = {
+  readonly [Name in keyof Responses]: (query: URLSearchParams, signal: AbortSignal) => Promise<Responses[Name]>;
+};
+
+const HEAT_METRICS: Record<string, (rates: Rates) => number> = {
+  all: ({ keysRead, keysWritten }) => keysRead + keysWritten,
+  reads: ({ keysRead }) => keysRead,
+  writes: ({ keysWritten }) => keysWritten,
+  bytes: ({ bytesRead, bytesWritten }) => bytesRead + bytesWritten,
+};
+
+/** The JSON routes under `api/`. Region boundaries are keys, so everything except status and the key browser needs an administrator. */
+export function createRoutes(
+  admin: () => Promise<Admin>,
+  client: () => Promise<RheaClient>,
+  options: DashboardOptions,
+): Routes {
+  const monitor = new Monitor(admin, options);
+  const command = commandBuilder(options.commandLine);
+  const keyspaces = new KeyspacesView(admin, command);
+  const refreshAsAdmin = async () => {
+    await monitor.refresh();
+    if (monitor.role === "user")
+      throw new RheaError("PERMISSION_DENIED", "This view needs an administrator's certificate.");
+  };
+  const snapshot = async () => {
+    await refreshAsAdmin();
+    const current = monitor.snapshot();
+    if (current === undefined) throw new RheaError("UNAVAILABLE", "Waiting for PD's first response.");
+    return current;
+  };
+  return {
+    async status() {
+      await monitor.refresh();
+      return statusView(monitor, options.name, command);
+    },
+    overview: async () => overviewView(await snapshot(), monitor),
+    placement: async (query) => ({
+      ...placementView(await snapshot(), query, command),
+      regionsAgeMs: monitor.regions.ageMs,
+    }),
+    heat: async (query) => monitor.heat.render((await snapshot()).regions, choiceParam(query, "metric", HEAT_METRICS)),
+    async activity() {
+      await refreshAsAdmin();
+      return activityView(monitor, command);
+    },
+    keyspaces: async (query) => keyspaces.render(await snapshot(), monitor, query),
+    async keys(query, signal) {
+      await monitor.refresh();
+      return keysView(
+        { client: await client(), query, signal, command },
+        monitor.info.value?.config?.users?.list ?? [],
+      );
+    },
+    value: async (query, signal) => valueView({ client: await client(), query, signal, command }),
+  };
+}

@@ -1,0 +1,60 @@
+import { get, type IncomingMessage } from "node:http";
+import { text } from "node:stream/consumers";
+import type { Store } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { aggregateMetrics, parseMetrics, type Scrape, type StoreMetrics } from "./store-metrics.js";
+
+const TIMEOUT_MS = 3_000;
+
+/** A store registers the address that its status server is bound to. A wildcard or loopback host means the store's own host. */
+function metricsAddress({ address, statusAddress }: Store): string {
+  return statusAddress.replace(/^(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\])(?=:)/, address.replace(/:\d+$/, ""));
+}
+
+async function download(address: string): Promise<string> {
+  const socketPath = /^unix:(.*)/.exec(address)?.[1];
+  const url = `http://${socketPath === undefined ? address : "localhost"}/metrics`;
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(url, { socketPath, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve).on("error", reject);
+  });
+  const body = await text(response);
+  if (response.statusCode !== 200) throw new RheaError("UNAVAILABLE", `HTTP status ${response.statusCode ?? 0}`);
+  return body;
+}
+
+/** Scrapes `/metrics` of the stores for the monitor, and retains each store's previous scrape to compute rates. */
+export class Scraper {
+  /** Names a store that the last round could not scrape. */
+  error: string | undefined;
+  /** True after a round that had no recent round to compare with, and so produced no rates. */
+  isBaseline = true;
+  readonly #dial: (address: string) => string;
+  #previous = new Map<string, Scrape>();
+
+  constructor(dial = (address: string) => address) {
+    this.#dial = dial;
+  }
+
+  /** Scrapes older than `maxAgeMs` are not used for rates. */
+  async scrape(stores: readonly Store[], maxAgeMs: number): Promise<StoreMetrics> {
+    const previous = new Map([...this.#previous].filter(([, { atMs }]) => Date.now() - atMs <= maxAgeMs));
+    const current = new Map<string, Scrape>();
+    const errors: string[] = [];
+    await Promise.all(
+      stores.map(async (store) => {
+        const address = metricsAddress(store);
+        try {
+          const series = parseMetrics(await download(this.#dial(address)));
+          // A restart resets the counters.
+          current.set(`${store.storeId}/${store.incarnation}`, { atMs: Date.now(), series });
+        } catch (thrown) {
+          errors.push(`No metrics from ${store.name} at ${address}: ${RheaError.from(thrown).message}`);
+        }
+      }),
+    );
+    this.error = errors[0];
+    this.isBaseline = previous.size === 0;
+    this.#previous = current;
+    return aggregateMetrics([...current].map(([id, after]) => ({ before: previous.get(id), after })));
+  }
+}

@@ -1,0 +1,59 @@
+/** The key browser. It reads nothing outside the requested prefix, so the stores authorize it for a user with narrow grants. */
+import type { RheaClient, User } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import type { KeyDetail, KeyPage } from "../../api.js";
+import type { CommandBuilder } from "../commands.js";
+import { escapeKey, isPrintable, parseKey } from "../key-text.js";
+
+const PAGE_SIZE = 50;
+const MAX_VALUE_BYTES = 64 << 10;
+
+interface KeyRequest {
+  readonly client: RheaClient;
+  readonly query: URLSearchParams;
+  readonly signal: AbortSignal;
+  readonly command: CommandBuilder;
+}
+
+function ownersOf(key: Buffer, users: readonly User[]): string[] {
+  return users
+    .filter(({ grants }) => grants.some(({ access, prefix }) => access === "write" && key.indexOf(prefix) === 0))
+    .map(({ name }) => name);
+}
+
+/** One page of the keys under `prefix`, beginning at `start`. */
+export async function keysView(
+  { client, query, signal, command }: KeyRequest,
+  users: readonly User[],
+): Promise<KeyPage> {
+  const [prefix, start] = ["prefix", "start"].map((name) => parseKey(query.get(name) ?? ""));
+  const entries = await client.scan({ prefix, start, limit: PAGE_SIZE + 1, returnValue: false, signal });
+  const next = entries[PAGE_SIZE];
+  return {
+    rows: entries
+      .slice(0, PAGE_SIZE)
+      .map(({ key, ttlMs }) => ({ key: escapeKey(key), ttlMs, owners: ownersOf(key, users) })),
+    next: next && escapeKey(next.key),
+    put: command("Write a key", "put", "greeting", "hello"),
+  };
+}
+
+export async function valueView({ client, query, signal, command }: KeyRequest): Promise<KeyDetail> {
+  const key = parseKey(query.get("key") ?? "");
+  const value = await client.get(key, { signal });
+  // The lock is only read, so its lease is never used.
+  const holder = await client
+    .lock(key, { leaseMs: 1_000 })
+    .readOwner({ signal })
+    .catch((thrown: unknown) => {
+      if (RheaError.from(thrown).code !== "PERMISSION_DENIED") throw thrown;
+      return undefined;
+    });
+  const args = key.indexOf("-") === 0 ? ["--", key.toString()] : [key.toString()];
+  return {
+    value: value && { base64: value.toString("base64", 0, MAX_VALUE_BYTES), bytes: value.length },
+    lock: holder && { context: escapeKey(holder.context), fencingToken: holder.fencingToken },
+    commands:
+      value && isPrintable(key) ? [command("Read it", "get", ...args), command("Delete it", "del", ...args)] : [],
+  };
+}

@@ -1,0 +1,30 @@
+import type { Overview } from "../../api.js";
+import type { Monitor, Snapshot } from "../monitor.js";
+import { failureImpacts } from "../stores.js";
+import { countRegions } from "./status.js";
+
+/** Totals, time series and fault tolerance. */
+export function overviewView(snapshot: Snapshot, { throughput, latency, scraper }: Monitor): Overview {
+  const { info, stores, regions, operator } = snapshot;
+  return {
+    stores,
+    regions: {
+      total: regions.length,
+      underReplicated: countRegions(snapshot, "under-replicated"),
+      noQuorum: countRegions(snapshot, "no quorum"),
+      keyspaces: regions.filter(({ keyspace }) => keyspace !== undefined).length,
+      bytes: regions.reduce((sum, { bytes }) => sum + bytes, 0),
+      keys: regions.reduce((sum, { keys }) => sum + keys, 0),
+    },
+    members: info.members.map(({ name, address, leader, healthy }) => ({
+      name,
+      address,
+      role: leader ? "leader" : healthy ? "follower" : "unreachable",
+    })),
+    throughput,
+    latency,
+    metricsError: scraper.error,
+    impacts: failureImpacts(regions, stores, info.config?.locationLabels?.split(",") ?? []),
+    operator,
+  };
+}

@@ -1,0 +1,53 @@
+/** The header of every view: the cluster's health, and whether PD is reachable. */
+import type { Health, RegionState, Status } from "../../api.js";
+import type { CommandBuilder } from "../commands.js";
+import type { Monitor, Snapshot } from "../monitor.js";
+
+export function countRegions({ regions }: Snapshot, state: RegionState): number {
+  return regions.filter(({ health }) => health === state).length;
+}
+
+function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
+  const { info, stores, regions, operator } = snapshot;
+  const noQuorum = countRegions(snapshot, "no quorum");
+  const underReplicated = regions.length - noQuorum - countRegions(snapshot, "healthy");
+  const misplaced = regions.filter(({ isolationProblem }) => isolationProblem !== "").length;
+  const share = (count: number) => `${count} of ${regions.length}`;
+  const outages = [
+    regions.length === 0 && { message: "The cluster has no regions yet: start its stores" },
+    Boolean(info.restore) && { message: "Clients are refused until the restore has finished" },
+    noQuorum > 0 && {
+      message: `Regions without a quorum: ${share(noQuorum)}`,
+      command: command("If the stores are lost for good, preview a recovery", "recover", "--dry-run"),
+    },
+  ].filter((problem) => problem !== false);
+  const warnings = [
+    ...stores.flatMap(({ name, problems }) => problems.map((problem) => `${name} ${problem}`)),
+    ...(underReplicated > 0 ? [`Under-replicated regions: ${share(underReplicated)}`] : []),
+    ...(misplaced > 0 ? [`Regions that violate the isolation level: ${share(misplaced)}`] : []),
+    ...info.members.filter(({ healthy }) => !healthy).map(({ name }) => `PD member ${name} is unreachable`),
+    ...(operator.status?.conditions ?? []).flatMap(({ type, status, message }) => {
+      if (type === "BackupHealthy" && status === "False") return `Backups are failing: ${message}`;
+      return type === "Stalled" && status === "True" ? `The operator is stalled: ${message}` : [];
+    }),
+  ];
+  return {
+    level: outages.length > 0 ? "Unavailable" : warnings.length > 0 ? "Degraded" : "Healthy",
+    problems: [...outages, ...warnings.map((message) => ({ message }))],
+  };
+}
+
+/** Health is Unknown unless everything that it depends on is fresh. */
+export function statusView(monitor: Monitor, name: string | undefined, command: CommandBuilder): Status {
+  const { info, stores, regions, role } = monitor;
+  const snapshot =
+    role === "admin" && info.isFresh && stores.isFresh && regions.isFresh ? monitor.snapshot() : undefined;
+  const error = stores.error ?? info.error ?? regions.error;
+  return {
+    name: name ?? (info.value ? `Cluster ${info.value.clusterId}` : "Cluster"),
+    version: info.value?.version,
+    role,
+    health: snapshot ? healthOf(snapshot, command) : { level: "Unknown", problems: [] },
+    outage: error && { message: error.message, ageMs: stores.value && stores.ageMs },
+  };
+}

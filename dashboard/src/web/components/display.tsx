@@ -1,0 +1,93 @@
+/** Small presentational components. */
+import type { ComponentChildren } from "preact";
+import type { ApiError, RangeLabel } from "../../api.js";
+
+const TONES = {
+  good: ["healthy", "up", "serving", "succeeded", "put"],
+  warn: ["degraded", "under-replicated", "draining", "throttled", "timed-out", "expire"],
+  bad: ["unavailable", "no quorum", "disconnected", "down", "unreachable", "over quota", "failed", "delete"],
+  info: ["running", "loading", "leader"],
+};
+
+export function toneOf(state: string): string {
+  return Object.entries(TONES).find(([, states]) => states.includes(state.toLowerCase()))?.[0] ?? "neutral";
+}
+
+export function Badge({ state, tone = toneOf(state) }: { state: string; tone?: string }) {
+  return <span class={`badge ${tone}`}>{state}</span>;
+}
+
+interface Titled {
+  readonly title: string;
+  readonly children?: ComponentChildren;
+}
+
+export function Card({ title, hint, controls, children }: Titled & { hint?: string; controls?: ComponentChildren }) {
+  return (
+    <section class="card" aria-label={title}>
+      <header>
+        <div>
+          <h2>{title}</h2>
+          {hint && <small>{hint}</small>}
+        </div>
+        {controls}
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export function Empty({ title, children }: Titled) {
+  return (
+    <div class="empty">
+      <strong>{title}</strong>
+      {children}
+    </div>
+  );
+}
+
+/** Only the title is announced to screen readers, because the rest may change every second. */
+export function Notice({ title, children }: Titled) {
+  return (
+    <div class="notice warn">
+      <strong role="alert">{title}</strong> {children}
+    </div>
+  );
+}
+
+/** Stands in for data that has not arrived. */
+export function Pending({ error }: { error: ApiError | undefined }) {
+  return <Empty title={error ? "No data" : "Loading…"}>{error?.message}</Empty>;
+}
+
+/** Explains why the data on display does not match the filters. The frame reports a lost server itself. */
+export function RequestError({ error }: { error: ApiError | undefined }) {
+  return error && error.code !== "DISCONNECTED" ? <Notice title="The request failed.">{error.message}</Notice> : null;
+}
+
+/** Illustrates a ratio that is also given as text. */
+export function Meter({ used, total }: { used: number; total: number }) {
+  const ratio = Math.min(1, used / Math.max(1, total));
+  const tone = ratio >= 0.95 ? "bad" : ratio >= 0.8 ? "warn" : "info";
+  return (
+    <span class={`meter ${tone}`}>
+      <span style={{ width: `${100 * ratio}%` }} />
+    </span>
+  );
+}
+
+export function KeyRange({ range: { start, end, keyspace } }: { range: RangeLabel }) {
+  if (keyspace !== undefined)
+    return (
+      <span class="range">
+        <span class="muted">keyspace</span> <code>{keyspace}</code>
+      </span>
+    );
+  const bound = (key: string, open: string) =>
+    key === "" ? <span class="muted">{open}</span> : <code title={key}>{key}</code>;
+  return (
+    <span class="range">
+      {bound(start, "start")} <span class="muted">→</span> {bound(end, "end")}
+    </span>
+  );
+}

@@ -1,0 +1,5 @@
+/** The entry point of the browser bundle. */
+import { render } from "preact";
+import { App } from "./app.js";
+
+render(<App />, document.body);

@@ -1,0 +1,85 @@
+/** Each etcd keyspace's use of quota, memory and CPU. */
+import type { KeyspaceRow } from "../../api.js";
+import { Commands, Pager, Search, Tabs } from "../components/controls.js";
+import { Badge, Card, Empty, Meter, Notice, Pending, RequestError } from "../components/display.js";
+import { Table, type Column } from "../components/table.js";
+import { bytes, compact, latency, plural } from "../format.js";
+import { linkTo, linkWith } from "../route.js";
+import { useApi } from "../use-api.js";
+import type { ViewProps } from "./view-props.js";
+
+const COLUMNS: Column<KeyspaceRow>[] = [
+  {
+    title: "Keyspace",
+    cell: ({ name, regionId, detail }) => (
+      <a href={linkTo("stores", { region: regionId })} title={detail?.owner && `Managed by ${detail.owner}`}>
+        {name}
+      </a>
+    ),
+  },
+  { title: "State", cell: ({ state }) => <Badge state={state} /> },
+  {
+    title: "Quota",
+    cell: ({ detail }) =>
+      detail ? (
+        <>
+          {bytes(detail.bytes)} <span class="muted">of {bytes(detail.quotaBytes)}</span>
+          <Meter used={detail.bytes} total={detail.quotaBytes} />
+        </>
+      ) : (
+        "–"
+      ),
+  },
+  { title: "Keys", kind: "number", cell: ({ detail }) => (detail ? compact(detail.keys) : "–") },
+  { title: "Reads/s", kind: "number", cell: ({ reads }) => compact(reads) },
+  { title: "Writes/s", kind: "number", cell: ({ writes }) => compact(writes) },
+  {
+    title: "Memory",
+    kind: "number",
+    cell: ({ usage, indexBytes }) => (usage ? bytes(usage.memoryBytes + indexBytes) : "–"),
+  },
+  { title: "CPU", kind: "number", cell: ({ usage }) => (usage ? `${(100 * usage.cpuCores).toFixed(1)}%` : "–") },
+  { title: "Weight", kind: "number", cell: ({ detail }) => detail?.weight ?? "–" },
+  { title: "Queued", kind: "number", cell: ({ usage }) => (usage ? latency(usage.queueDelayMs) : "–") },
+  { title: "Rejected/s", kind: "number", cell: ({ usage }) => (usage ? compact(usage.rejectedPerSecond) : "–") },
+];
+
+export function KeyspacesView({ params, health }: ViewProps) {
+  const { data, error } = useApi("keyspaces", params, { intervalMs: 2_000 });
+  if (data === undefined) return <Pending error={error} />;
+  const rows = health.level === "Unknown" ? data.rows.map((row) => ({ ...row, state: "unknown" })) : data.rows;
+  const controls = (
+    <>
+      <Search label="Filter by name" value={params["name"]} link={(name) => linkWith({ name })} />
+      <Tabs
+        label="Sort by"
+        param="sort"
+        choices={{ name: "Name", size: "Size", memory: "Memory", cpu: "CPU", throttled: "Throttled" }}
+      />
+    </>
+  );
+  return (
+    <>
+      <RequestError error={error} />
+      {data.metricsError && <Notice title="Memory, CPU and throttling are incomplete.">{data.metricsError}</Notice>}
+      <Card
+        title={plural(data.total, "keyspace")}
+        hint="Memory and CPU are summed over all stores; 100% is one core"
+        controls={controls}
+      >
+        <Table columns={COLUMNS} rows={rows} rowKey={({ name }) => name}>
+          {"name" in params ? (
+            <Empty title="No keyspaces match" />
+          ) : (
+            <Empty title="No keyspaces yet">
+              Each keyspace is a separate etcd to its clients.
+              <Commands commands={[data.create]} />
+            </Empty>
+          )}
+        </Table>
+        <Pager page={data} />
+        <Commands commands={rows.flatMap(({ command }) => command ?? [])} />
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,153 @@
+/** Health, totals, rates, fault tolerance and backups. */
+import type { ComponentChildren } from "preact";
+import type { FailureImpact, Health, OperatorReport, Overview } from "../../api.js";
+import { Chart } from "../components/chart.js";
+import { Commands } from "../components/controls.js";
+import { Badge, Card, Empty, Notice, Pending, toneOf } from "../components/display.js";
+import { Icon } from "../components/icon.js";
+import { Table, type Column } from "../components/table.js";
+import { ago, bytes, compact, count, latency, plural } from "../format.js";
+import { useApi } from "../use-api.js";
+import type { ViewProps } from "./view-props.js";
+
+const HEADLINES = {
+  Healthy: "All stores are up, and every region is fully replicated",
+  Degraded: "The cluster is serving, but needs attention",
+  Unavailable: "Some data is unavailable",
+  Unknown: "Health is unknown without current data",
+};
+
+function HealthSummary({ level, problems }: Health) {
+  return (
+    <section class={`summary ${toneOf(level)}`}>
+      <Icon name={level === "Healthy" ? "ok" : "alert"} />
+      <div>
+        <h2>{HEADLINES[level]}</h2>
+        {problems.map(({ message }) => (
+          <p key={message}>{message}</p>
+        ))}
+        <Commands commands={problems.flatMap(({ command }) => command ?? [])} />
+      </div>
+    </section>
+  );
+}
+
+function Stat({ label, value, children }: { label: string; value: string; children: ComponentChildren }) {
+  return (
+    <div class="card stat">
+      <span>{label}</span>
+      <strong>{value}</strong>
+      <small>{children}</small>
+    </div>
+  );
+}
+
+function Stats({ stores, regions, operator: { status } }: Overview) {
+  const sum = (field: "usedBytes" | "freeBytes" | "replicas") =>
+    stores.reduce((total, store) => total + store[field], 0);
+  return (
+    <div class="stats">
+      <Stat label="Stores up" value={`${stores.filter(({ isLive }) => isLive).length} / ${stores.length}`}>
+        {plural(sum("replicas"), "replica")}
+      </Stat>
+      <Stat label="Regions" value={count(regions.total)}>
+        {regions.noQuorum > 0
+          ? `${count(regions.noQuorum)} without a quorum`
+          : `${count(regions.underReplicated)} under-replicated`}
+      </Stat>
+      <Stat label="Data, estimated" value={bytes(regions.bytes)}>
+        {compact(regions.keys)} keys, {plural(regions.keyspaces, "keyspace")}
+      </Stat>
+      <Stat label="Disk used" value={bytes(sum("usedBytes"))}>
+        {bytes(sum("freeBytes"))} free
+      </Stat>
+      <Stat
+        label="Last backup"
+        value={status ? (status.backup ? ago(status.backup.latestRestorableTime) : "None") : "Unknown"}
+      >
+        {status ? (status.backup ? "Newest restore point" : "Not configured") : "No operator status"}
+      </Stat>
+    </div>
+  );
+}
+
+const IMPACT_COLUMNS: Column<FailureImpact>[] = [
+  {
+    title: "Losing one",
+    cell: ({ level, domains }) => (
+      <>
+        {level === "host" ? "node" : level} <span class="muted">of {domains}</span>
+      </>
+    ),
+  },
+  { title: "Worst case", kind: "prose", cell: ({ worst }) => worst },
+  { title: "Leaders lost", kind: "number", cell: ({ leaders }) => count(leaders) },
+  {
+    title: "Result",
+    cell: ({ unavailableRegions: lost }) =>
+      lost === 0 ? (
+        <Badge state="Stays available" tone="good" />
+      ) : (
+        <Badge state={`${plural(lost, "region")} unavailable`} tone="bad" />
+      ),
+  },
+];
+
+function Backups({ operator }: { operator: OperatorReport }) {
+  const backup = operator.status?.backup;
+  return (
+    <Card title="Backups">
+      {backup ? (
+        <dl>
+          <dt>Destination</dt>
+          <dd>
+            <code>{backup.destination}</code>
+          </dd>
+          <dt>Oldest restore point</dt>
+          <dd>{ago(backup.earliestRestorableTime)}</dd>
+          <dt>Verified</dt>
+          <dd>{ago(backup.lastVerifiedTime)}</dd>
+        </dl>
+      ) : (
+        <p class="note">
+          {operator.status ? "Set spec.backup in the RheaCluster to archive continuously." : operator.reason}
+        </p>
+      )}
+    </Card>
+  );
+}
+
+export function OverviewView({ health }: ViewProps) {
+  const { data, error } = useApi("overview");
+  if (data === undefined) return <Pending error={error} />;
+  return (
+    <>
+      <HealthSummary {...health} />
+      <Stats {...data} />
+      {data.metricsError && <Notice title="Latency is incomplete.">{data.metricsError}</Notice>}
+      <div class="columns">
+        <Chart title="Throughput" hint="Keys per second" samples={data.throughput} format={compact} />
+        <Chart title="Latency" hint="99th percentile, at the stores" samples={data.latency} format={latency} />
+        <Card title="Fault tolerance" hint="What the next failure would cost">
+          <Table columns={IMPACT_COLUMNS} rows={data.impacts}>
+            <Empty title="No store is up" />
+          </Table>
+          {data.impacts.length === 1 && (
+            <p class="note">The stores have no zone or host labels, so they may all share one machine.</p>
+          )}
+        </Card>
+        <div class="stack">
+          <Backups operator={data.operator} />
+          <Card title="Placement driver">
+            {data.members.map(({ name, address, role }) => (
+              <p key={name} class="member">
+                {name} <code class="muted">{address}</code>{" "}
+                <Badge state={health.level === "Unknown" ? "unknown" : role} />
+              </p>
+            ))}
+          </Card>
+        </div>
+      </div>
+    </>
+  );
+}

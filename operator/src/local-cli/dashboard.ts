@@ -1,0 +1,18 @@
+import { connect, connectAdmin } from "@rhea/client/env-node";
+import { startDashboard, type Dashboard } from "@rhea/dashboard";
+import type { LocalCluster } from "../platforms/process/index.js";
+
+/** Serves the dashboard of `npm start` and `rhea` on a free port. `rheactl` is how the user invokes that command. */
+export function startLocalDashboard(cluster: LocalCluster, rheactl: string): Promise<Dashboard> {
+  const stores = () => cluster.status().processes.filter(({ role, pid }) => role === "store" && pid !== undefined);
+  return startDashboard({
+    name: cluster.status().name,
+    connectAdmin: async () => connectAdmin({ pd: cluster.status().pd }),
+    connectClient: () => connect({ pd: cluster.status().pd, stores: stores().map(({ address }) => address) }),
+    commandLine: (args) => [rheactl, "--data-dir", cluster.dataDir, ...args],
+    async operatorStatus() {
+      const { cluster: status, name, problems } = cluster.status();
+      return { ...status, blocked: problems.map((reason) => ({ object: name, reason })) };
+    },
+  });
+}

@@ -17,6 +17,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   watch: () => import("./watch.js"),
   etcd: () => import("./etcd.js"),
   tenants: () => import("./tenants.js"),
+  dashboard: () => import("./dashboard.js"),
   backup: () => import("./backup.js"),
   "raft-throughput": () => import("./raft-throughput.js"),
   "raft-read-index": () => import("./raft-read-index.js"),

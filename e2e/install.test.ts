@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
+import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
 
@@ -43,6 +44,7 @@ describe("the package rhea serves a put when it is installed from", function () 
       command("rheactl", "put", "a", "1");
       assert.equal(command("rheactl", "get", "a").trim(), "1");
       assert.equal(exec(folder, process.execPath, "main.js", pd, "30000"), "1\n");
+      await checkDashboard(`${folder}/node_modules/.bin/rheactl`, ["--pd", pd, "dashboard"], { "api/keys": /"key":"a"/ });
     } finally {
       command("rhea", "--stop");
     }

@@ -55,6 +55,13 @@ describe("rhea", function () {
     rmSync(folder, { recursive: true, force: true });
   });
 
+  it("serves a dashboard with the operator's status, and commands that name its data directory", async () => {
+    const [, url = ""] = await (await foreground()).says(/^dashboard: (\S+)$/m);
+    const read = async (path: string) => (await fetch(url + path)).text();
+    await until("the dashboard shows Ready", async () => (await read("api/activity")).includes('"type":"Ready"'));
+    assert.ok((await read("api/keys")).includes(`rheactl --data-dir '${dataDir}' put`));
+  });
+
   it("stops its servers in order at SIGHUP", async () => {
     const { code, out } = await (await foreground()).stop("SIGHUP");
     assert.equal(code, 0);

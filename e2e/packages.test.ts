@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { folderPerTest } from "@rhea/testkit";
 import { COMMONJS_COMPILER, commonJsProgram } from "./harness/commonjs.js";
+import { checkDashboard } from "./harness/dashboard.js";
 import { freeAddresses } from "./harness/hand-cluster.js";
 import { inClone } from "./harness/page.js";
 
@@ -100,6 +101,7 @@ describe("npm run packages", function () {
       if (status !== 0 && NO_REGISTRY.test(said)) this.skip();
       assert.equal(status, 0, said);
     }
+    await checkDashboard(at("rheactl/node_modules/.bin/rheactl"), ["--pd", ...(await freeAddresses(1)), "dashboard"]);
     for (const [name, code] of Object.entries(PROGRAMS)) writeFileSync(at(name, "main.mjs"), code);
     copyFileSync(inClone("examples/procedures/move.mjs"), at("embedded/move.mjs"));
     for (const program of [process.execPath, ...NODES.map(installNode)]) await useAll(program);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { RULE_CASES } from "@rhea/operator";
+import { checkDashboard } from "../../harness/dashboard.js";
 import {
   conditionOf,
   KubeApiError,
@@ -107,6 +108,14 @@ describe("first minutes", () => {
       input: "put shell 1\nget shell\n",
     });
     assert.equal(shell.out, "1\n", shell.err);
+  });
+
+  it("kubectl rhea dashboard shows the stores, the operator's status and the keys", async () => {
+    await checkDashboard(PLUGIN, ["--namespace", lane.namespace, "dashboard", "demo"], {
+      "api/overview": /"name":"demo-store-2"/,
+      "api/activity": /"type":"Ready"/,
+      "api/keys?prefix=from": /"key":"from"/,
+    });
   });
 
   it("a foreign edit is corrected", async () => {

@@ -1,0 +1,117 @@
+/** `npm run bench -- dashboard [--regions N] [--keyspaces N] [--seconds N]`: how soon the dashboard appears, and what it costs the cluster. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
+import type { Admin } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { build } from "esbuild";
+import { launchBrowser } from "../e2e/harness/browser.js";
+import { launchDashboard } from "../e2e/harness/dashboard.js";
+import { inClone } from "../e2e/harness/page.js";
+import { PROGRAMS, until } from "../e2e/harness/process.js";
+import { untilReplicated } from "../e2e/harness/tls-cluster.js";
+import { allRoutes } from "./kv/regions.js";
+import { withHandCluster } from "./kv/subject.js";
+import { withCpu } from "./processes.js";
+import { number, row, say, sayMachine, wholeNumber } from "./report.js";
+
+const LIMIT_MS = 600_000;
+const MAX_SPLIT_KEYS = 16;
+const CONCURRENCY = 32;
+/** For new raft groups to quiesce. */
+const SETTLE_MS = 10_000;
+
+const { values: flags } = parseArgs({
+  options: {
+    regions: { type: "string", default: "10000" },
+    keyspaces: { type: "string", default: "1000" },
+    seconds: { type: "string", default: "25" },
+  },
+});
+const regions = wholeNumber("regions", flags.regions);
+const keyspaces = wholeNumber("keyspaces", flags.keyspaces);
+const seconds = wholeNumber("seconds", flags.seconds);
+
+async function measureBundle(): Promise<void> {
+  const beginMs = performance.now();
+  const entryPoints = ["main.tsx", "main.css"].map((name) => inClone(`dashboard/src/web/${name}`));
+  const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, write: false, outdir: "unused" });
+  row({ name: "bundling the page", unit: "s", measured: (performance.now() - beginMs) / 1_000, goal: 2, better: "less" });
+  const measured = outputFiles.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0) / 1_000;
+  row({ name: "script and styles, gzipped", unit: "KB", measured, goal: 300, better: "less" });
+}
+
+async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+  const queue = items.values();
+  const worker = async () => {
+    for (const item of queue) await work(item);
+  };
+  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
+}
+
+/** Splits each region at up to 16 of the sorted `keys` that it holds. Returns whether all keys were boundaries already. */
+async function splitRound(admin: Admin, keys: readonly string[]): Promise<boolean> {
+  const ranges = (await allRoutes(admin)).flatMap(({ region }) => region ?? []);
+  const positions = new Map(keys.map((key, index) => [key, index]));
+  const positionOf = (bound: Uint8Array) => positions.get(Buffer.from(bound).toString());
+  await inParallel(ranges, async ({ regionId, startKey, endKey }) => {
+    const first = startKey.length === 0 ? 0 : (positionOf(startKey) ?? keys.length) + 1;
+    const inside = keys.slice(first, positionOf(endKey));
+    const step = Math.ceil(inside.length / MAX_SPLIT_KEYS);
+    if (step === 0) return;
+    const splitKey = inside.filter((_, index) => (index + 1) % step === 0);
+    await admin.addOperation({ kind: "split", regionId, splitKey }).catch((error: unknown) => {
+      if (RheaError.from(error).code !== "OPERATION_REFUSED") throw error;
+    });
+    await until("the split is done", async () => (await admin.operations({ regionId })).length === 0, LIMIT_MS);
+  });
+  return ranges.filter(({ startKey }) => positionOf(startKey) !== undefined).length === keys.length;
+}
+
+async function populate(admin: Admin): Promise<void> {
+  // Balancing and merging would outlast the benchmark and hide the page's cost.
+  await admin.setClusterConfig({ schedulingPaused: true });
+  // Scattered names split different regions, and so are created concurrently.
+  const names = Array.from({ length: keyspaces }, (_, index) => `tenant-${(index * 617) % 1_000}-${index}`);
+  await inParallel(names, (name) => admin.keyspaces.create(name, {}, { timeoutMs: LIMIT_MS }));
+  const missing = regions - (await allRoutes(admin)).length;
+  const keys = Array.from({ length: missing }, (_, index) => `key/${index}`).sort();
+  await until(`there are ${regions} regions`, () => splitRound(admin, keys), LIMIT_MS);
+}
+
+async function measurePage(pd: string, pids: ReadonlyMap<string, number>): Promise<void> {
+  const cpuPercent = async () => {
+    const { used } = await withCpu(pids, () => sleep(seconds * 1_000));
+    return [...used.values()].reduce((sum, us) => sum + us, 0) / seconds / 1e4;
+  };
+  const browser = await launchBrowser();
+  const dashboard = await launchDashboard(PROGRAMS.rheactl, ["--pd", pd, "dashboard"]);
+  try {
+    const [page] = await Promise.all([browser.newPage(), sleep(SETTLE_MS)]);
+    const measuring = cpuPercent();
+    const beginMs = performance.now();
+    await page.goto(dashboard.url);
+    await page.getByText("Stores up").waitFor();
+    row({ name: "first view", unit: "s", measured: (performance.now() - beginMs) / 1_000, goal: 2, better: "less" });
+    const open = await measuring;
+    await page.close();
+    const idle = await cpuPercent();
+    row({ name: "PD and stores without a page", unit: "% of a core", measured: idle, better: "less" });
+    row({ name: `added by a page in its first ${seconds} s`, unit: "% of a core", measured: Math.max(0, open - idle), goal: 2, better: "less" });
+  } finally {
+    await Promise.all([browser.close(), dashboard.stop("SIGTERM")]);
+  }
+}
+
+sayMachine(`dashboard: ${number(regions)} regions and ${number(keyspaces)} keyspaces on 3 stores`);
+await measureBundle();
+await withHandCluster(async (cluster, addresses) => {
+  const beginMs = performance.now();
+  await cluster.start(cluster.members, addresses);
+  const client = await cluster.client();
+  await untilReplicated(client);
+  await populate(client.admin);
+  say(`    the cluster was populated after ${number((performance.now() - beginMs) / 1_000)} s`);
+  await measurePage(addresses["pd-0"] ?? "", new Map(cluster.members.map((member) => [member, cluster.process(member).pid])));
+  await cluster.stop(cluster.members, "SIGKILL"); // a graceful stop would transfer every leader
+});

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { escapeKey, parseKey } from "./key-text.js";
+
+describe("keys as text", () => {
+  it("round-trips any bytes through a URL", () => {
+    const texts = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: fc.constantFrom("\\", "x", "4", "\x85") }));
+    fc.assert(fc.property(fc.oneof(fc.uint8Array(), texts.map((text) => Buffer.from(text))), (key) => {
+      const query = new URLSearchParams({ key: escapeKey(key) }).toString();
+      assert.deepEqual(parseKey(new URLSearchParams(query).get("key")!), Buffer.from(key));
+    }));
+  });
+
+  it("keeps letters and escapes invisible characters", () => {
+    assert.equal(escapeKey(Buffer.from("é\n\u202e")), "é\\x0a\\xe2\\x80\\xae");
+  });
+
+  it("rejects an incomplete or unknown escape", () => {
+    for (const text of ["a\\", "\\x4", "\\n"]) assert.throws(() => parseKey(text), { code: "INVALID_ARGUMENT" });
+  });
+});

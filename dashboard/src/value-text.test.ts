@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { renderValue } from "./value-text.js";
+
+describe("rendering a value", () => {
+  it("indents JSON as JSON.stringify does", () => {
+    fc.assert(fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
+      assert.deepEqual(renderValue(Buffer.from(JSON.stringify(value))), { format: "json", text: JSON.stringify(value, undefined, 2) });
+    }));
+  });
+
+  it("falls back to text for invalid JSON, and to hex for binary data", () => {
+    assert.deepEqual(renderValue(Buffer.from("{a\n"), "json"), { format: "text", text: "{a\n" });
+    assert.match(renderValue(Buffer.of(0, 65, 255)).text, /^0000 {2}00 41 ff +\.A\.$/);
+  });
+});

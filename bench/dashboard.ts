@@ -36,7 +36,13 @@ async function measureBundle(): Promise<void> {
   const beginMs = performance.now();
   const entryPoints = ["main.tsx", "main.css"].map((name) => inClone(`dashboard/src/web/${name}`));
   const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, write: false, outdir: "unused" });
-  row({ name: "bundling the page", unit: "s", measured: (performance.now() - beginMs) / 1_000, goal: 2, better: "less" });
+  row({
+    name: "bundling the page",
+    unit: "s",
+    measured: (performance.now() - beginMs) / 1_000,
+    goal: 2,
+    better: "less",
+  });
   const measured = outputFiles.reduce((sum, { contents }) => sum + gzipSync(contents).length, 0) / 1_000;
   row({ name: "script and styles, gzipped", unit: "KB", measured, goal: 300, better: "less" });
 }
@@ -97,7 +103,13 @@ async function measurePage(pd: string, pids: ReadonlyMap<string, number>): Promi
     await page.close();
     const idle = await cpuPercent();
     row({ name: "PD and stores without a page", unit: "% of a core", measured: idle, better: "less" });
-    row({ name: `added by a page in its first ${seconds} s`, unit: "% of a core", measured: Math.max(0, open - idle), goal: 2, better: "less" });
+    row({
+      name: `added by a page in its first ${seconds} s`,
+      unit: "% of a core",
+      measured: Math.max(0, open - idle),
+      goal: 2,
+      better: "less",
+    });
   } finally {
     await Promise.all([browser.close(), dashboard.stop("SIGTERM")]);
   }
@@ -112,6 +124,9 @@ await withHandCluster(async (cluster, addresses) => {
   await untilReplicated(client);
   await populate(client.admin);
   say(`    the cluster was populated after ${number((performance.now() - beginMs) / 1_000)} s`);
-  await measurePage(addresses["pd-0"] ?? "", new Map(cluster.members.map((member) => [member, cluster.process(member).pid])));
+  await measurePage(
+    addresses["pd-0"] ?? "",
+    new Map(cluster.members.map((member) => [member, cluster.process(member).pid])),
+  );
   await cluster.stop(cluster.members, "SIGKILL"); // a graceful stop would transfer every leader
 });

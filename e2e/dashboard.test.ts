@@ -39,7 +39,9 @@ describe("the dashboard", function () {
     for (const colorScheme of ["light", "dark"] as const) {
       await page.emulateMedia({ colorScheme });
       const violations = await page.evaluate<axe.Result[]>("axe.run().then(({ violations }) => violations)");
-      const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html ?? ""} ${nodes[0]?.failureSummary ?? ""}`);
+      const found = violations.map(
+        ({ id, nodes }) => `${id}: ${nodes[0]?.html ?? ""} ${nodes[0]?.failureSummary ?? ""}`,
+      );
       assert.deepEqual(found, [], `${page.url()}, ${colorScheme}: ${found.join("\n")}`);
     }
   }
@@ -49,7 +51,19 @@ describe("the dashboard", function () {
     browser = await launchBrowser();
     kv = await cluster.open();
     const { admin } = kv;
-    await admin.setClusterConfig({ users: { list: [{ name: "billing", grants: [{ prefix: "bills/", access: "write" }, { prefix: "prices/", access: "read" }] }] } });
+    await admin.setClusterConfig({
+      users: {
+        list: [
+          {
+            name: "billing",
+            grants: [
+              { prefix: "bills/", access: "write" },
+              { prefix: "prices/", access: "read" },
+            ],
+          },
+        ],
+      },
+    });
     const regionId = (await admin.regions()).routes[0]!.region!.regionId;
     await until("PD is idle", async () => (await admin.operations()).length === 0);
     await admin.addOperation({ kind: "split", regionId, splitKey: ["hot/", "idle/", "j"] });
@@ -78,7 +92,14 @@ describe("the dashboard", function () {
   it("reaches every view by keyboard, and passes axe in both themes", async () => {
     await open("overview");
     await seeHealth("Healthy");
-    for (const content of ["Stays available", "Replicas by store ID", "Peak", "Running and recent", "of 8.0 MiB", "bills/1"]) {
+    for (const content of [
+      "Stays available",
+      "Replicas by store ID",
+      "Peak",
+      "Running and recent",
+      "of 8.0 MiB",
+      "bills/1",
+    ]) {
       await page.keyboard.press("Tab");
       await page.keyboard.press("Enter");
       await see(content);
@@ -128,10 +149,14 @@ describe("the dashboard", function () {
 
   it("lights up a hot range, and measures its latency", async () => {
     const writeUntil = (what: string, count: () => Promise<number>) =>
-      until(what, async () => {
-        await Promise.all(Array.from({ length: 200 }, (_, i) => kv.put(`hot/${i}`, "x")));
-        return (await count()) > 0;
-      }, 60_000);
+      until(
+        what,
+        async () => {
+          await Promise.all(Array.from({ length: 200 }, (_, i) => kv.put(`hot/${i}`, "x")));
+          return (await count()) > 0;
+        },
+        60_000,
+      );
     const hottest = (hasText: string) => page.locator("tr", { hasText }).locator('[data-level="7"]').count();
     await open("heat?metric=writes");
     await writeUntil("the range is hot", () => hottest("hot/ → idle/"));
@@ -148,7 +173,10 @@ describe("the dashboard", function () {
     assert.equal(await page.locator("main img").count(), 0);
     const line = await page.locator(".command code").first().innerText();
     const env = { NODE: process.execPath, MAIN: PROGRAMS.rheactl };
-    assert.equal(execFileSync("/bin/sh", ["-c", `rheactl() { "$NODE" "$MAIN" "$@"; }; ${line}`], { env, encoding: "utf8" }), `${HTML}\n`);
+    assert.equal(
+      execFileSync("/bin/sh", ["-c", `rheactl() { "$NODE" "$MAIN" "$@"; }; ${line}`], { env, encoding: "utf8" }),
+      `${HTML}\n`,
+    );
   });
 
   it("shows a key's owner, TTL, lock holder and exact JSON", async () => {
@@ -183,7 +211,10 @@ describe("the dashboard", function () {
     await seeRow(/putlive\/1first/);
     await seeRow(/^live\/1/);
 
-    await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("api/watch")), setHidden(true)]);
+    await Promise.all([
+      page.waitForEvent("requestfailed", (request) => request.url().includes("api/watch")),
+      setHidden(true),
+    ]);
     await page.evaluate("{ const real = fetch; window.calls = 0; fetch = (...args) => (calls++, real(...args)); } 0");
     await page.clock.runFor(60_000);
     assert.equal(await page.evaluate("calls"), 0);
@@ -201,7 +232,15 @@ describe("the dashboard", function () {
     await enterPrefix("prices/");
     await click("prices/1");
     await see("twelve");
-    for (const path of ["overview", "placement", "heat", "activity", "keyspaces", "keys?prefix=hot/", "value?key=hot/1"])
+    for (const path of [
+      "overview",
+      "placement",
+      "heat",
+      "activity",
+      "keyspaces",
+      "keys?prefix=hot/",
+      "value?key=hot/1",
+    ])
       assert.equal((await fetch(`${user.url}api/${path}`)).status, 403, path);
     assert.match(await (await fetch(`${user.url}api/watch?prefix=hot/`)).text(), /"error":.*grant/);
     await user.stop("SIGTERM");

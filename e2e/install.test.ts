@@ -44,7 +44,9 @@ describe("the package rhea serves a put when it is installed from", function () 
       command("rheactl", "put", "a", "1");
       assert.equal(command("rheactl", "get", "a").trim(), "1");
       assert.equal(exec(folder, process.execPath, "main.js", pd, "30000"), "1\n");
-      await checkDashboard(`${folder}/node_modules/.bin/rheactl`, ["--pd", pd, "dashboard"], { "api/keys": /"key":"a"/ });
+      await checkDashboard(`${folder}/node_modules/.bin/rheactl`, ["--pd", pd, "dashboard"], {
+        "api/keys": /"key":"a"/,
+      });
     } finally {
       command("rhea", "--stop");
     }

@@ -45,7 +45,7 @@ export interface Status {
   readonly role: "admin" | "user" | undefined;
   readonly health: Health;
   /** Set while PD is unreachable. `ageMs` is the age of its last response, if there was one. */
-  readonly outage: { readonly message: string; readonly ageMs: number | undefined } | undefined;
+  readonly outage: (ApiError & { readonly ageMs: number | undefined }) | undefined;
 }
 
 export interface Traffic {

@@ -4,9 +4,14 @@ import { renderValue } from "./value-text.js";
 
 describe("rendering a value", () => {
   it("indents JSON as JSON.stringify does", () => {
-    fc.assert(fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
-      assert.deepEqual(renderValue(Buffer.from(JSON.stringify(value))), { format: "json", text: JSON.stringify(value, undefined, 2) });
-    }));
+    fc.assert(
+      fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
+        assert.deepEqual(renderValue(Buffer.from(JSON.stringify(value))), {
+          format: "json",
+          text: JSON.stringify(value, undefined, 2),
+        });
+      }),
+    );
   });
 
   it("falls back to text for invalid JSON, and to hex for binary data", () => {

@@ -9,7 +9,11 @@ export async function launchDashboard(program: string, args: readonly string[]):
 }
 
 /** Checks without a browser that the page's files are served, and waits until each path's response matches its pattern. */
-export async function checkDashboard(program: string, args: readonly string[], expected: Readonly<Record<string, RegExp>> = {}): Promise<void> {
+export async function checkDashboard(
+  program: string,
+  args: readonly string[],
+  expected: Readonly<Record<string, RegExp>> = {},
+): Promise<void> {
   const dashboard = await launchDashboard(program, args);
   const read = async (path: string) => (await fetch(dashboard.url + path)).text();
   try {

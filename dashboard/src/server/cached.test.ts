@@ -4,7 +4,10 @@ import { Cached } from "./cached.js";
 describe("a cached call", () => {
   it("is shared by all callers within its interval, and goes stale without them", async () => {
     let [nowMs, calls] = [0, 0];
-    const cached = new Cached(async () => ++calls, () => nowMs);
+    const cached = new Cached(
+      async () => ++calls,
+      () => nowMs,
+    );
     await Promise.all([cached.refresh(1_000), cached.refresh(1_000)]);
     await cached.refresh(1_000);
     assert.deepEqual([cached.value, cached.isFresh], [1, true]);
@@ -16,7 +19,10 @@ describe("a cached call", () => {
 
   it("retains its value after a failure, as stale", async () => {
     let nowMs = 0;
-    const cached = new Cached(async () => (nowMs === 0 ? "first" : assert.fail("refused")), () => nowMs);
+    const cached = new Cached(
+      async () => (nowMs === 0 ? "first" : assert.fail("refused")),
+      () => nowMs,
+    );
     await cached.refresh(1_000);
     nowMs = 1_000;
     await cached.refresh(1_000);

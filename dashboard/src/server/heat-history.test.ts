@@ -11,7 +11,10 @@ describe("the heat history", () => {
     history.record(halves, 60_000, 20_000);
     const split = history.render(halves, ({ keysRead }) => keysRead);
     assert.deepEqual(split.times, [0, null, 60_000]);
-    assert.deepEqual(split.rows.map(({ values }) => values.join()), ["5,0,1", "5,0,7"]);
+    assert.deepEqual(
+      split.rows.map(({ values }) => values.join()),
+      ["5,0,1", "5,0,7"],
+    );
     assert.deepEqual(history.render(whole, ({ keysRead }) => keysRead).rows[0]?.values, [10, 0, 8]);
   });
 
@@ -20,6 +23,9 @@ describe("the heat history", () => {
     const regions = Array.from({ length: 400 }, (_, i) => region({ start: `${100 + i}`, end: `${101 + i}`, reads: 1 }));
     for (let i = 0; i < 100; i++) history.record(regions, i * 5_000, 20_000);
     const { rows } = history.render(regions, ({ keysRead }) => keysRead);
-    assert.deepEqual(rows.flatMap(({ values }) => values), Array<number>(40 * 60).fill(10));
+    assert.deepEqual(
+      rows.flatMap(({ values }) => values),
+      Array<number>(40 * 60).fill(10),
+    );
   });
 });

@@ -15,7 +15,9 @@ describe("the dashboard's server", () => {
   const options = { connectAdmin: connect, connectClient: connect, commandLine: (args: readonly string[]) => args };
   const send = (path: string, init: RequestOptions = {}) =>
     new Promise<IncomingMessage>((resolve, reject) => {
-      request(new URL(path, dashboard.url), init, (response) => resolve(response.resume())).on("error", reject).end();
+      request(new URL(path, dashboard.url), init, (response) => resolve(response.resume()))
+        .on("error", reject)
+        .end();
     });
 
   beforeEach(async () => {
@@ -39,13 +41,16 @@ describe("the dashboard's server", () => {
       send("api/status", { method: "POST" }),
       send("api/constructor"),
     ]);
-    assert.deepEqual(responses.map(({ statusCode }) => statusCode), [403, 403, 403, 403, 405, 404]);
+    assert.deepEqual(
+      responses.map(({ statusCode }) => statusCode),
+      [403, 403, 403, 403, 405, 404],
+    );
     assert.equal(connects, 0);
   });
 
   it("reports a PD that has never responded", async () => {
     const { health, outage } = (await (await fetch(`${dashboard.url}api/status`)).json()) as Status;
-    assert.deepEqual([health.level, outage], ["Unknown", { message: "no PD" }]);
+    assert.deepEqual([health.level, outage], ["Unknown", { code: "UNAVAILABLE", message: "no PD" }]);
   });
 
   it("listens only on a free loopback port", async () => {

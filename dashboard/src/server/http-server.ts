@@ -25,7 +25,7 @@ export interface Dashboard {
   close(): Promise<void>;
 }
 
-function send(response: ServerResponse, status: number, type: string, body: string): void {
+async function send(response: ServerResponse, status: number, type: string, body: string): Promise<void> {
   response.writeHead(status, { "content-type": `${type}; charset=utf-8` }).end(body);
 }
 
@@ -63,14 +63,14 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
     if (path === "/api/watch") return watches.serve(query.get("prefix") ?? "", response, closed.signal);
     const route = routes.find(([name]) => path === `/api/${name}`)?.[1];
     if (route === undefined) throw new RheaError("NOT_FOUND", `there is no page ${path}`);
-    send(response, 200, "application/json", JSON.stringify(await route(query, closed.signal)));
+    return send(response, 200, "application/json", JSON.stringify(await route(query, closed.signal)));
   }
 
   const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES }, (request, response) => {
     for (const [name, value] of Object.entries(SECURITY_HEADERS)) response.setHeader(name, value);
     handle(request, response).catch((thrown: unknown) => {
       const { code, message } = RheaError.from(thrown);
-      send(response, HTTP_STATUS[code] ?? 503, "application/json", JSON.stringify({ code, message }));
+      return send(response, HTTP_STATUS[code] ?? 503, "application/json", JSON.stringify({ code, message }));
     });
   });
   return {

@@ -5,10 +5,18 @@ import { escapeKey, parseKey } from "./key-text.js";
 describe("keys as text", () => {
   it("round-trips any bytes through a URL", () => {
     const texts = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: fc.constantFrom("\\", "x", "4", "\x85") }));
-    fc.assert(fc.property(fc.oneof(fc.uint8Array(), texts.map((text) => Buffer.from(text))), (key) => {
-      const query = new URLSearchParams({ key: escapeKey(key) }).toString();
-      assert.deepEqual(parseKey(new URLSearchParams(query).get("key")!), Buffer.from(key));
-    }));
+    fc.assert(
+      fc.property(
+        fc.oneof(
+          fc.uint8Array(),
+          texts.map((text) => Buffer.from(text)),
+        ),
+        (key) => {
+          const query = new URLSearchParams({ key: escapeKey(key) }).toString();
+          assert.deepEqual(parseKey(new URLSearchParams(query).get("key")!), Buffer.from(key));
+        },
+      ),
+    );
   });
 
   it("keeps letters and escapes invisible characters", () => {

@@ -11,11 +11,11 @@ function metricsAddress({ address, statusAddress }: Store): string {
   return statusAddress.replace(/^(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\])(?=:)/, address.replace(/:\d+$/, ""));
 }
 
-async function download(address: string): Promise<string> {
+async function download(address: string, signal: AbortSignal): Promise<string> {
   const socketPath = /^unix:(.*)/.exec(address)?.[1];
   const url = `http://${socketPath === undefined ? address : "localhost"}/metrics`;
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(url, { socketPath, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, resolve).on("error", reject);
+    get(url, { socketPath, agent: false, signal }, resolve).on("error", reject);
   });
   const body = await text(response);
   if (response.statusCode !== 200) throw new RheaError("UNAVAILABLE", `HTTP status ${response.statusCode ?? 0}`);
@@ -43,12 +43,14 @@ export class Scraper {
     await Promise.all(
       stores.map(async (store) => {
         const address = metricsAddress(store);
+        const signal = AbortSignal.timeout(TIMEOUT_MS);
         try {
-          const series = parseMetrics(await download(this.#dial(address)));
+          const series = parseMetrics(await download(this.#dial(address), signal));
           // A restart resets the counters.
           current.set(`${store.storeId}/${store.incarnation}`, { atMs: Date.now(), series });
         } catch (thrown) {
-          errors.push(`No metrics from ${store.name} at ${address}: ${RheaError.from(thrown).message}`);
+          const cause = signal.aborted ? "timed out" : RheaError.from(thrown).message;
+          errors.push(`No metrics from ${store.name} at ${address}: ${cause}`);
         }
       }),
     );

@@ -10,12 +10,19 @@ const storesWithFrozen = (...frozen: number[]) =>
   ["a", "a", "b", "c"].map((zone, index) => {
     const store = { storeId: index + 1, name: `store-${index + 1}`, labels: { zone } };
     const lastHeartbeatMsAgo = frozen.includes(store.storeId) ? 10_000 : 0;
-    return storeRow({ store, stats: null, connected: true, leaderCount: 1, lastHeartbeatMsAgo } as unknown as StoreInfo);
+    return storeRow({
+      store,
+      stats: null,
+      connected: true,
+      leaderCount: 1,
+      lastHeartbeatMsAgo,
+    } as unknown as StoreInfo);
   });
 
 describe("store failures", () => {
   it("degrade regions before PD says so", () => {
-    const health = (...frozen: number[]) => applyLiveness(REGIONS, storesWithFrozen(...frozen)).map((each) => each.health);
+    const health = (...frozen: number[]) =>
+      applyLiveness(REGIONS, storesWithFrozen(...frozen)).map((each) => each.health);
     assert.deepEqual(health(1), ["under-replicated", "healthy"]);
     assert.deepEqual(health(1, 2), ["no quorum", "under-replicated"]);
   });

@@ -27,9 +27,9 @@ const VIEWS = [
 const STATUS_TTL_MS = 5_000;
 const UNKNOWN: Health = { level: "Unknown", problems: [] };
 
-function PdOutage({ message, ageMs }: NonNullable<Status["outage"]>) {
+function PdOutage({ code, message, ageMs }: NonNullable<Status["outage"]>) {
   return (
-    <Notice title="PD is unreachable.">
+    <Notice title={code === "PD_RECORDS_LOST" ? "PD has lost its records." : "PD is unreachable."}>
       {ageMs === undefined ? "There is no data yet." : `Cluster data is ${duration(ageMs)} old.`} The stores can keep
       serving without PD.
       <small>{message}</small>

@@ -3,8 +3,6 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiError, Responses, WatchUpdate } from "../api.js";
 import { withQuery, type Params } from "./route.js";
 
-const RETRY_MS = 3_000;
-
 export interface Resource<T> {
   /** The last successful response, and when it arrived. Both are retained after an error. */
   readonly data?: T;
@@ -74,11 +72,6 @@ export function useApi<Name extends keyof Responses>(
           const result = await request<Responses[Name]>(url, signal);
           if (signal.aborted) return;
           setResource((previous) => (result.error ? { ...previous, ...result } : result));
-          if (result.error?.code === "DEADLINE_EXCEEDED") {
-            loaded = undefined;
-            timer = setTimeout(() => void poll(), RETRY_MS);
-            return;
-          }
         }
         timer = setTimeout(() => void poll(), intervalMs);
       };

@@ -42,12 +42,16 @@ export function statusView(monitor: Monitor, name: string | undefined, command: 
   const { info, stores, regions, role } = monitor;
   const snapshot =
     role === "admin" && info.isFresh && stores.isFresh && regions.isFresh ? monitor.snapshot() : undefined;
-  const error = stores.error ?? info.error ?? regions.error;
+  const failed = [stores, info, regions].find(({ error }) => error !== undefined);
   return {
     name: name ?? (info.value ? `Cluster ${info.value.clusterId}` : "Cluster"),
     version: info.value?.version,
     role,
     health: snapshot ? healthOf(snapshot, command) : { level: "Unknown", problems: [] },
-    outage: error && { message: error.message, ageMs: stores.value && stores.ageMs },
+    outage: failed?.error && {
+      code: failed.error.code,
+      message: failed.error.message,
+      ageMs: failed.value && failed.ageMs,
+    },
   };
 }

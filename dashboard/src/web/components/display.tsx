@@ -76,6 +76,20 @@ export function Meter({ used, total }: { used: number; total: number }) {
   );
 }
 
+/** A keyspace's region runs from `\xff\xffetcd/NAME/` to `\xff\xffetcd/NAME0`. */
+const KEYSPACE_BOUND = /^\\xff\\xffetcd\/([a-z\d-]+)([/0])$/;
+
+function Bound({ text, unbounded }: { text: string; unbounded: string }) {
+  if (text === "") return <span class="muted">{unbounded}</span>;
+  const [, keyspace, side] = KEYSPACE_BOUND.exec(text) ?? [];
+  if (keyspace === undefined) return <code title={text}>{text}</code>;
+  return (
+    <span class="muted" title={text}>
+      {side === "/" ? "before" : "after"} {keyspace}
+    </span>
+  );
+}
+
 export function KeyRange({ range: { start, end, keyspace } }: { range: RangeLabel }) {
   if (keyspace !== undefined)
     return (
@@ -83,11 +97,9 @@ export function KeyRange({ range: { start, end, keyspace } }: { range: RangeLabe
         <span class="muted">keyspace</span> <code>{keyspace}</code>
       </span>
     );
-  const bound = (key: string, open: string) =>
-    key === "" ? <span class="muted">{open}</span> : <code title={key}>{key}</code>;
   return (
     <span class="range">
-      {bound(start, "start")} <span class="muted">→</span> {bound(end, "end")}
+      <Bound text={start} unbounded="start" /> <span class="muted">→</span> <Bound text={end} unbounded="end" />
     </span>
   );
 }

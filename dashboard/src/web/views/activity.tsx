@@ -18,7 +18,7 @@ function conditionTone({ type, status }: Condition): string {
 const CONDITION_COLUMNS: Column<Condition>[] = [
   { title: "Condition", cell: ({ type }) => type },
   { title: "Status", cell: (condition) => <Badge state={condition.status} tone={conditionTone(condition)} /> },
-  { title: "Detail", kind: "prose", cell: ({ reason, message }) => message || reason },
+  { title: "Detail", kind: "prose", cell: ({ message }) => message || "–" },
   { title: "Changed", kind: "number", cell: ({ lastTransitionTime }) => ago(lastTransitionTime) },
 ];
 

@@ -43,11 +43,11 @@ function Stat({ label, value, children }: { label: string; value: string; childr
 }
 
 function Stats({ stores, regions, operator: { status } }: Overview) {
-  const sum = (field: "usedBytes" | "freeBytes" | "replicas") =>
-    stores.reduce((total, store) => total + store[field], 0);
+  const free = stores.filter(({ isLive }) => isLive).map(({ freeBytes }) => freeBytes);
+  const sum = (field: "usedBytes" | "replicas") => stores.reduce((total, store) => total + store[field], 0);
   return (
     <div class="stats">
-      <Stat label="Stores up" value={`${stores.filter(({ isLive }) => isLive).length} / ${stores.length}`}>
+      <Stat label="Stores up" value={`${free.length} / ${stores.length}`}>
         {plural(sum("replicas"), "replica")}
       </Stat>
       <Stat label="Regions" value={count(regions.total)}>
@@ -59,7 +59,7 @@ function Stats({ stores, regions, operator: { status } }: Overview) {
         {compact(regions.keys)} keys, {plural(regions.keyspaces, "keyspace")}
       </Stat>
       <Stat label="Disk used" value={bytes(sum("usedBytes"))}>
-        {bytes(sum("freeBytes"))} free
+        {free.length > 0 && `≥ ${bytes(Math.min(...free))} free per store`}
       </Stat>
       <Stat
         label="Last backup"

@@ -67,3 +67,4 @@ export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";
 export { decodeLeniently, decodeText, requireDecoded, toUtf8Stream } from "./input/text.js";
 export { parseDuration, parseSize } from "./input/units.js";
 export { RowBlockWriter, decodeRowBlock, encodeRowBlock, type RowChange } from "./row-block.js";
+export { DURATION_BOUNDS_MS, Durations, histogramFamily } from "./durations.js";

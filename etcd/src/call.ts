@@ -1,5 +1,6 @@
 /** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
 import type { Tenant } from "@rhea/common/admission";
+import type { StatusResponse } from "@rhea/proto/etcd";
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** The store that has the connection makes a call of each renewal. */
@@ -95,6 +96,8 @@ export interface Session {
   onConnected?(load: PortLoad): void;
   /** For metrics: the port has refused a call instead of serving it. */
   onRefused?(path: string, status: Status): void;
+  /** The keyspace's metrics in Prometheus' text format. Never rejects. */
+  scrape?(status: StatusResponse, residentBytes: number): Promise<string>;
   readonly keyspace: string;
   /** Of the store that has the connection. */
   readonly storeId: number;

@@ -1,5 +1,5 @@
 /** What a store gives its keyspaces. */
-import type { Environment, RheaError } from "@rhea/common";
+import type { Durations, Environment, RheaError } from "@rhea/common";
 import type { Bcrypt } from "./password-hash.js";
 
 /** Keys are Latin-1. */
@@ -103,6 +103,8 @@ export interface Host extends Omit<Environment, "disk"> {
   place(keyspace: string): Promise<boolean>;
   /** Whether a restore has closed the cluster. Only management calls are served then. */
   isRestoring?(): boolean;
+  /** For metrics: latencies of the disk, which all keyspaces share. */
+  readonly diskTimes?: { readonly logSyncTimes: Durations; readonly engineWriteTimes: Durations };
   /** For metrics: a call that arrived at this store has ended with a gRPC status code. */
   onCallEnded?(path: string, code: number, durationMs: number): void;
 }

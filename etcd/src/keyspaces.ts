@@ -31,6 +31,7 @@ import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "./replica-call.js";
 import type { Group, Host } from "./host.js";
 import { MemoryPressure, type LiveMemory } from "./memory-pressure.js";
 import { WatchCall } from "./resume/watch-call.js";
+import { KeyspaceMetrics } from "./metrics/keyspace-metrics.js";
 import { HeapGuard } from "./serve/heap-guard.js";
 import { MANAGE, METHODS, serveHere, unknownMethod, type Method } from "./serve/methods.js";
 import { Passwords } from "./serve/passwords.js";
@@ -55,6 +56,7 @@ export class Keyspaces implements Authenticator, Front {
   readonly #pressure: MemoryPressure;
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
+  readonly #metrics = new WeakMap<Tenant, KeyspaceMetrics>();
   readonly #calls = new Set<RoutedCall>();
   readonly #streams = new Map<Renewals | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
@@ -254,7 +256,20 @@ export class Keyspaces implements Authenticator, Front {
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
     const onConnected = (load: PortLoad): void => void this.#pressure.portLoads.set(tenant, load);
-    return { keyspace, storeId: this.host.storeId, tenant, serve, onConnected, onRefused };
+    const metrics = this.#metrics.get(tenant) ?? new KeyspaceMetrics(this, keyspace);
+    this.#metrics.set(tenant, metrics);
+    return {
+      keyspace,
+      storeId: this.host.storeId,
+      tenant,
+      onConnected,
+      serve: (call) => metrics.intercept(call, serve),
+      scrape: (status, residentBytes) => metrics.scrape(status, residentBytes),
+      onRefused: (path, status) => {
+        onRefused(path, status);
+        metrics.onRefused(path, status.code);
+      },
+    };
   }
 
   #refusal(tenant: Tenant, isWatch: boolean): Status | undefined {

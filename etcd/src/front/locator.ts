@@ -51,6 +51,11 @@ export class Locator {
     return (await this.#ask(storeId, keyspace).catch(() => undefined))?.indexLimitBytes ?? 0;
   }
 
+  /** Resolves to whether that store answers in time and has a replica. */
+  async ping(storeId: number, keyspace: string): Promise<boolean> {
+    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.hasReplica === true;
+  }
+
   #join(keyspace: string, needsLeader: boolean): Promise<Location> {
     const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
     const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));

@@ -78,39 +78,27 @@ function* check(names: readonly string[], query: Query, storeId: number): Probin
   return isHealthy ? text(200, `${query.isVerbose ? lines : ""}ok\n`) : text(503, `${lines}\n`);
 }
 
-function* metrics(storeId: number, residentBytes: () => number): Probing<Page> {
-  const found = yield PROBE.member;
-  if (typeof found === "string") return text(503, `${found}\n`);
-  const isOwn = found.header?.memberId === storeId;
-  const gauges = [
-    ["etcd_debugging_mvcc_current_revision", "The keyspace's revision.", found.header?.revision ?? 0],
-    ["etcd_mvcc_db_total_size_in_bytes", "What counts against the keyspace's quota.", found.dbSize],
-    ["etcd_mvcc_db_total_size_in_use_in_bytes", "Always the total size.", found.dbSizeInUse],
-    ["etcd_server_has_leader", "1 if the keyspace has a leader.", found.leader !== 0],
-    ["etcd_server_is_leader", "1 if this store leads the keyspace.", isOwn && found.leader === storeId],
-    ["etcd_server_is_learner", "1 if this store's replica is a learner.", isOwn && found.isLearner],
-    ["etcd_server_proposals_applied_total", "The last applied index of the keyspace's log.", found.raftAppliedIndex],
-    ["etcd_server_quota_backend_bytes", "The keyspace's quota.", found.dbSizeQuota],
-    ["process_resident_memory_bytes", "Resident memory of the whole store.", residentBytes()],
-  ] as const;
-  const body = gauges
-    .map(([name, help, value]) => `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} ${Number(value)}\n`)
-    .join("");
-  return { httpStatus: 200, type: "text/plain; version=0.0.4; charset=utf-8", body };
+function* metrics(session: Session, residentBytes: () => number): Probing<Page | Promise<Page>> {
+  const status = yield PROBE.member;
+  if (typeof status === "string") return text(503, `${status}\n`);
+  const type = "text/plain; version=0.0.4; charset=utf-8";
+  return (
+    session.scrape?.(status, residentBytes()).then((body) => ({ httpStatus: 200, type, body })) ?? text(404, NOT_FOUND)
+  );
 }
 
-function* pageAt(target: string, storeId: number, residentBytes: () => number): Probing<Page> {
+function* pageAt(target: string, session: Session, residentBytes: () => number): Probing<Page | Promise<Page>> {
   const [path = ""] = target.split("?", 1);
   const query = readQuery(target.slice(path.length));
   if (path === "/health") return yield* health(query);
-  if (path === "/metrics") return yield* metrics(storeId, residentBytes);
+  if (path === "/metrics") return yield* metrics(session, residentBytes);
   if (path === "/version") {
     const body = JSON.stringify({ etcdserver: VERSION, etcdcluster: VERSION, storage: VERSION });
     return { httpStatus: 200, type: "application/json", body };
   }
   for (const [root, all] of CHECKS) {
     const names = all.filter((name) => (path === root ? !query.excluded.includes(name) : path === `${root}/${name}`));
-    if (path === root || names.length > 0) return yield* check(names, query, storeId);
+    if (path === root || names.length > 0) return yield* check(names, query, session.storeId);
   }
   return text(404, NOT_FOUND);
 }
@@ -118,7 +106,7 @@ function* pageAt(target: string, storeId: number, residentBytes: () => number): 
 /** `residentBytes`: the memory of the process. */
 export function pagesOf(session: Session, residentBytes: () => number): Pages {
   return (target, onPage) => {
-    const making = pageAt(target, session.storeId, residentBytes);
+    const making = pageAt(target, session, residentBytes);
     let probe: CallListener | undefined;
     let isCancelled = false;
     const ask = (path: string): void => {
@@ -133,8 +121,9 @@ export function pagesOf(session: Session, residentBytes: () => number): Pages {
       session.tenant.run(() => {
         if (isCancelled) return false;
         const next = making.next(found);
-        if (next.done === true) onPage(next.value);
-        else ask(next.value);
+        if (next.done !== true) ask(next.value);
+        else if (next.value instanceof Promise) void next.value.then((page) => isCancelled || onPage(page));
+        else onPage(next.value);
         return false;
       }, "network");
     advance("");

@@ -69,6 +69,8 @@ export class Proposals {
   submittedUnits = 0;
   /** The size of the large puts that are queued or in flight. */
   longBytes = 0;
+  /** For metrics: proposals that raft dropped, or that expired in the queue. */
+  failed = 0;
   readonly #group: Group;
   readonly #tenant: Tenant;
   readonly #window: WriteWindow | undefined;
@@ -86,6 +88,10 @@ export class Proposals {
     this.#clock = clock;
     this.#group = group;
     this.#tenant = tenant;
+  }
+
+  get pending(): number {
+    return this.#inFlight + this.#waiting.length;
   }
 
   /** How long the oldest write has waited for the log. */
@@ -110,7 +116,7 @@ export class Proposals {
 
   get #mayPropose(): boolean {
     const { hasNeighbours, weight } = this.#tenant;
-    const size = hasNeighbours ? this.#window?.size(this.#inFlight + this.#waiting.length, weight) : undefined;
+    const size = hasNeighbours ? this.#window?.size(this.pending, weight) : undefined;
     return this.#inFlightRatio < 1 && this.#inFlight < (size ?? Infinity);
   }
 
@@ -130,6 +136,8 @@ export class Proposals {
         this.#inFlightBytes -= bytes;
         this.#settledUnits += units;
         this.longBytes -= longBytes;
+        if (answer === ERRORS.leaderFailed || answer === ERRORS.misdirected || answer === ERRORS.deadline)
+          this.failed++;
         if (answer instanceof Error) reject(answer);
         else {
           this.#appliedTerm = term;

@@ -8,6 +8,7 @@ import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
 import type { Committed, Group, Host, Row, RowIterator } from "../host.js";
+import { ReplicaStats } from "../metrics/replica-stats.js";
 import { Backlog } from "../replies/backlog.js";
 import type { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
@@ -54,6 +55,7 @@ export class Replica implements Watched {
   readonly state: KeyspaceState;
   readonly health: ReplicaHealth;
   readonly backlog: Backlog;
+  readonly stats: ReplicaStats;
   readonly calls = new Set<Outbox>();
   readonly streams = new Set<WatchStream>();
   readonly hub: WatchHub;
@@ -91,6 +93,7 @@ export class Replica implements Watched {
     this.group = group;
     ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = deps);
     this.logger = seldomLogger(this.host.logger, this.host.clock);
+    this.stats = new ReplicaStats(group);
     this.backlog = new Backlog(this.tenant.budgets.responses);
     this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.askIndexLimit);
     this.state = new KeyspaceState(group.rows, (bytes) => this.#chargeRow(bytes));
@@ -243,6 +246,7 @@ export class Replica implements Watched {
       this.#redirectCalls();
       return;
     }
+    this.stats.tick();
     this.#tickStreams(nowMs);
     this.#bookmarks.tick(nowMs);
     this.state.clearRecentRows();
@@ -350,6 +354,7 @@ export class Replica implements Watched {
       for (const stream of this.streams) if (stream.preloadCompacted()) yield;
     }
     publish();
+    this.stats.onApplied(commands.reduce((sum, { command }) => sum + command.length, 0));
     this.isApplying = false;
     this.hub.publish(state.takeChanges());
     if (state.record !== before) this.#applyWeight();

@@ -1,5 +1,4 @@
-import type { ErrorCode } from "@rhea/common";
-import { Durations } from "./durations.js";
+import { Durations, type ErrorCode } from "@rhea/common";
 import { READ_NAMES, WRITE_NAMES } from "./operation-names.js";
 
 const byKind = (names: ReadonlyMap<number, string>): ReadonlyMap<number, Durations> =>
@@ -17,6 +16,7 @@ export class EngineCounters {
   readonly writeTimes = byKind(WRITE_NAMES);
   readonly readTimes = byKind(READ_NAMES);
   readonly logSyncTimes = new Durations();
+  readonly engineWriteTimes = new Durations();
   /** Answers that were errors, by code. */
   readonly errors = new Map<ErrorCode, number>();
 

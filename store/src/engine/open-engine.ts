@@ -65,6 +65,7 @@ export async function openEngine(
     batchMs: limits.batchMs,
     scheduler: env.scheduler,
     pause: () => ownTurn(env.scheduler),
+    startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });
   const replies = new TurnQueue(env.scheduler);

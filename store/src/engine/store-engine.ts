@@ -136,6 +136,7 @@ export class StoreEngineCore implements StoreEngine {
     this.#addKvService = createKvService(this, options, parts.replies);
     this.restoreGate = new RestoreGate(overlay);
     this.keyspaces = new HostedKeyspaces(options, this.#ranges, this.admission, {
+      diskTimes: parts.counters,
       isRestoring: () => this.restoreGate.isClosed,
       featureLevel: () => this.featureLevel,
     });

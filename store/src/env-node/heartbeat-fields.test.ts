@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { readdirSync, statSync, statfsSync } from "node:fs";
 import { join } from "node:path";
-import { deferred, type Deferred, type Disk } from "@rhea/common";
+import { Durations, deferred, type Deferred, type Disk } from "@rhea/common";
 import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { CommandKind, LOCK_LIMITS, ReadKind, type ReadInit, type StoreStatsInit } from "@rhea/proto";
-import { Durations } from "../engine/durations.js";
 import { createStoreMetrics } from "../status/metrics.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import type { RegionHandle, StoreLimits } from "../engine/api.js";

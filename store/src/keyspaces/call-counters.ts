@@ -1,5 +1,5 @@
 /** Latency and errors of etcd calls, for metrics. The series are fixed, and exist from the start so that `rate` sees the first event. */
-import { Durations } from "../engine/durations.js";
+import { Durations } from "@rhea/common";
 
 const PREFIX = "/etcdserverpb.";
 const WATCH_PATH = `${PREFIX}Watch/Watch`;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RheaError, errorFromWire, silentLogger } from "@rhea/common";
+import { Durations, RheaError, errorFromWire, silentLogger } from "@rhea/common";
 import {
   Command,
   CommandKind,
@@ -12,7 +12,6 @@ import {
   OperationStep,
   type StepResultInit,
 } from "@rhea/proto";
-import { Durations } from "../engine/durations.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import { sessionRange, turnMarkerKey, TURN_MARKER_RANGE, sequenceOfKey } from "../format/keys.js";
 import type { MergeAttempt } from "../format/merge-bond.js";

@@ -39,6 +39,8 @@ export interface OverlayOptions {
   readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
   readonly pause: () => Promise<void>;
+  /** For metrics. Its result is called when the engine has written a batch. */
+  readonly startWriteTimer?: () => () => void;
   /** Called once at the first failed batch: the process must stop. */
   readonly onFailed: (error: RheaError) => void;
 }
@@ -69,6 +71,7 @@ export class Overlay {
   readonly #maxBytes: number;
   readonly #batchMs: number;
   readonly #scheduler: Scheduler;
+  readonly #startWriteTimer: OverlayOptions["startWriteTimer"];
   readonly #pause: () => Promise<void>;
   readonly #onFailed: (error: RheaError) => void;
   /** All that is sealed and not durable, oldest first. */
@@ -89,6 +92,7 @@ export class Overlay {
 
   constructor(options: OverlayOptions) {
     this.#kv = options.kv;
+    this.#startWriteTimer = options.startWriteTimer;
     this.#markers = options.markers;
     this.#maxBytes = options.maxBytes;
     this.#batchMs = options.batchMs;
@@ -308,7 +312,9 @@ export class Overlay {
         else batch.put(key, value);
       }
     }
+    const stopTimer = this.#startWriteTimer?.();
     await this.#kv.write(batch);
+    stopTimer?.();
   }
 
   #settleFlushes(): void {

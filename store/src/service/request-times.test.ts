@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { deferred } from "@rhea/common";
+import { DURATION_BOUNDS_MS, deferred } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, LOCK_LIMITS, ReadKind, type ReadInit } from "@rhea/proto";
-import { DURATION_BOUNDS_MS } from "../engine/durations.js";
 import { bytes, execute, openAtLevel } from "../testing/test-engine.js";
 import { serveUsers } from "../testing/test-users.js";
 

@@ -2,9 +2,8 @@
  * Times operations from the arrival of their message to the turn in which their answers leave. No operation reads the clock or allocates for that:
  * those of one message and kind share a sink, which counts its answers, and the end of the turn books them all.
  */
-import type { Clock, RheaError } from "@rhea/common";
+import type { Durations, Clock, RheaError } from "@rhea/common";
 import type { ReadResultInit } from "@rhea/proto";
-import type { Durations } from "../engine/durations.js";
 import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
 import type { ParkedRead, ReadyRead, ReplySink } from "../region/reply-sink.js";
 

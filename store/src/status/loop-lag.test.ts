@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { AggregatorRegistry } from "prom-client";
+import { histogramFamily } from "@rhea/common";
 import { createVirtualEnv } from "../testing/virtual-env.js";
-import { histogramText } from "./histogram-text.js";
 import { watchLoopLag } from "./loop-lag.js";
 
 describe("the lag of the event loop", () => {
@@ -13,7 +14,9 @@ describe("the lag of the event loop", () => {
     await time.advance(250);
     lag.close();
     await time.advance(1_000);
-    const lines = histogramText("lag", "Lag", [[['a="b"'], lag.times]]).split("\n");
+    const lines = (
+      await AggregatorRegistry.aggregate([[histogramFamily("lag", "Lag", [[['a="b"'], lag.times]])]]).metrics()
+    ).split("\n");
     const buckets = ["0.025", "0.05", "0.1", "0.25", "+Inf"].map((le) =>
       lines.find((line) => line.startsWith(`lag_bucket{a="b",le="${le}"} `))?.at(-1),
     );

@@ -1,6 +1,5 @@
 /** How late the event loop gets to a timer. Requests that wait in the network's buffers meanwhile show in no other time. */
-import type { Clock, Scheduler } from "@rhea/common";
-import { Durations } from "../engine/durations.js";
+import { Durations, type Clock, type Scheduler } from "@rhea/common";
 
 const PERIOD_MS = 250;
 

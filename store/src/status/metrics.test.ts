@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Durations } from "../engine/durations.js";
+import { Durations } from "@rhea/common";
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 import { createStoreMetrics } from "./metrics.js";

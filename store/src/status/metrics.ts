@@ -1,15 +1,13 @@
 /** Prometheus metrics of a store: `rhea_store_*`, base units, bounded labels. Values are taken from the engine when they are asked for. */
-import { Counter, Gauge, Registry } from "prom-client";
-import type { Clock, Disk } from "@rhea/common";
+import { AggregatorRegistry, Counter, Gauge, Registry } from "prom-client";
+import { histogramFamily, type Clock, type Disk, type Durations } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import type { HostStats } from "@rhea/raft";
-import type { Durations } from "../engine/durations.js";
 import { READ_NAMES, WRITE_NAMES } from "../engine/operation-names.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { BUSY_REASONS } from "../engine/summaries.js";
 import type { RunningStore } from "../process/start-store.js";
 import type { Region } from "../region/region.js";
-import { histogramText } from "./histogram-text.js";
 
 /** What only the process knows. */
 export interface ProcessFigures {
@@ -43,7 +41,7 @@ const metricOf =
   });
 const gauge = metricOf<"gauge", Reading>("gauge");
 const counter = metricOf<"counter", Reading>("counter");
-const histogram = metricOf<"histogram", Parameters<typeof histogramText>[2]>("histogram");
+const histogram = metricOf<"histogram", Parameters<typeof histogramFamily>[2]>("histogram");
 
 function perTenant(
   metric: typeof gauge | typeof counter,
@@ -266,8 +264,8 @@ export const STORE_METRICS = [
     "type",
     "operation",
   ),
-  histogram("log_sync_seconds", "Time of an fsync of the log", ({ engine }) => [[[], engine.counters.logSyncTimes]]),
-  histogram("event_loop_lag_seconds", "How late the event loop gets to a timer", ({ loopLag }) => [[[], loopLag]]),
+  histogram("log_sync_seconds", "Time of an fsync of the log", ({ engine }) => [[{}, engine.counters.logSyncTimes]]),
+  histogram("event_loop_lag_seconds", "How late the event loop gets to a timer", ({ loopLag }) => [[{}, loopLag]]),
 ];
 
 /** Makes the function that writes one store's metrics as text. `startedMs`: when its process began, on `clock`. */
@@ -285,10 +283,10 @@ export function createStoreMetrics(
     const tenants = [...users.tenants, ...system, ...keyspaces];
     const source = { ...figures, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
     const registry = new Registry();
-    let histograms = "";
+    const histograms: object[] = [];
     for (const { type, name, help, labels, read } of STORE_METRICS) {
       if (type === "histogram") {
-        histograms += histogramText(name, help, read(source));
+        histograms.push(histogramFamily(name, help, read(source)));
         continue;
       }
       const Kind = type === "gauge" ? Gauge : Counter;
@@ -297,7 +295,7 @@ export function createStoreMetrics(
       if (typeof reading === "number") metric.inc(reading);
       else for (const [value, count] of reading) metric.labels(...[value].flat()).inc(count);
     }
-    return (await registry.metrics()) + histograms;
+    return Registry.merge([registry, AggregatorRegistry.aggregate([histograms])]).metrics();
   };
 }
 
@@ -307,10 +305,8 @@ function hostedKeyspaces(engine: StoreEngineCore) {
 
 function requestTimes({ engine: { counters, keyspaces } }: Source) {
   const ofType = (type: string, names: ReadonlyMap<number, string>, byKind: ReadonlyMap<number, Durations>) =>
-    [...byKind].map(([kind, times]) => [[`type="${type}"`, `operation="${names.get(kind) ?? ""}"`], times] as const);
-  const ofEtcd = keyspaces.calls.operations.map(
-    ({ type, operation, times }) => [[`type="${type}"`, `operation="${operation}"`], times] as const,
-  );
+    [...byKind].map(([kind, times]) => [{ type, operation: names.get(kind) ?? "" }, times] as const);
+  const ofEtcd = keyspaces.calls.operations.map(({ type, operation, times }) => [{ type, operation }, times] as const);
   return [
     ...ofType("write", WRITE_NAMES, counters.writeTimes),
     ...ofType("read", READ_NAMES, counters.readTimes),

@@ -130,8 +130,9 @@ describe("the JSON gateway", function () {
     const overHttp2 = (path: string, body: object) =>
       json(session.request({ ":method": "POST", ":path": path }).end(JSON.stringify(body)));
     await overHttp2("/v3/kv/put", { key, value });
+    assert.ok((await nextLine()).includes(`"version":"1","value":"${value}"`));
     await call(endpoint, "kv/put", { key, value });
-    for (const version of [1, 2]) assert.ok((await nextLine()).includes(`"version":"${version}"`));
+    assert.ok((await nextLine()).includes(`"version":"2","value":"${value}"`));
     const { kvs } = (await overHttp2("/v3/kv/range", { key })) as { kvs: { value: string }[] };
     assert.ok(kvs[0]?.value === value);
     session.close();

@@ -38,6 +38,7 @@ async function transcript(endpoint: string, preamble: string): Promise<unknown[]
     ];
     const mask = (field: string, value: unknown): unknown => {
       if (IGNORED[path]?.includes(field) === true) return undefined;
+      if (field === "error" && typeof value === "string") return undefined; // As etcd 3.5 has it.
       if (field === "token") tokens.set((body as { name: string }).name, String(value));
       if (field === "members") return (value as unknown[])[0];
       if (field === "TTL" && path.endsWith("timetolive")) return Math.sign(Number(value));
@@ -163,7 +164,11 @@ describe("the JSON gateway", function () {
     await aborted;
     await cluster.stop([leader], "SIGTERM");
     await cluster.start([leader]);
-    assert.deepEqual(await (await stopped).json(), { code: 14, message: "etcdserver: server stopped" });
+    assert.deepEqual(await (await stopped).json(), {
+      error: "etcdserver: server stopped",
+      code: 14,
+      message: "etcdserver: server stopped",
+    });
     await untilQueued("2");
     await call(follower, "lock/unlock", { key });
     assert.equal((await kept)["key"], base64("l/4"));

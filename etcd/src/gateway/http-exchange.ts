@@ -29,7 +29,12 @@ export function sendBody(exchange: HttpExchange, httpStatus: number, contentType
   exchange.end();
 }
 
-/** Sends etcd's error body. */
+/** Sends etcd's error body. `error` is where etcd 3.5 put the text, and clients such as Patroni 4.0 read it only there. */
 export function sendError(exchange: HttpExchange, status: Status, httpStatus = httpStatusOf(status)): void {
-  sendBody(exchange, httpStatus, JSON_TYPE, JSON.stringify({ code: status.code, message: status.message }));
+  sendBody(
+    exchange,
+    httpStatus,
+    JSON_TYPE,
+    JSON.stringify({ error: status.message, code: status.code, message: status.message }),
+  );
 }

@@ -15,7 +15,7 @@ describe("the lag of the event loop", () => {
     lag.close();
     await time.advance(1_000);
     const lines = (
-      await AggregatorRegistry.aggregate([[histogramFamily("lag", "Lag", [[['a="b"'], lag.times]])]]).metrics()
+      await AggregatorRegistry.aggregate([[histogramFamily("lag", "Lag", [[{ a: "b" }, lag.times]])]]).metrics()
     ).split("\n");
     const buckets = ["0.025", "0.05", "0.1", "0.25", "+Inf"].map((le) =>
       lines.find((line) => line.startsWith(`lag_bucket{a="b",le="${le}"} `))?.at(-1),

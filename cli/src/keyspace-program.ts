@@ -9,7 +9,17 @@ function withSettings(command: Command, isNew = true): Command {
     .option("--weight <n>", `its share of a busy store, relative to other tenants, 1 to 100${byDefault("1")}`)
     .option("--history <time>", `compact older revisions, 0: only when a client asks${byDefault("1h")}`)
     .option("--progress-interval <time>", `between progress notifications to watches${byDefault("10m")}`)
-    .option("--client-ca <file>", "with TLS: its clients' CAs; each CA's common name is the keyspace's name");
+    .option("--max-request-bytes <size>", `the largest write, 1Ki to 10Mi${byDefault("1.5Mi")}`)
+    .option("--max-txn-ops <n>", `operations in each list of a transaction, 1 to 4096${byDefault("128")}`)
+    .option("--client-ca <file>", "with TLS: its clients' CAs; one not named after the keyspace is a shared CA")
+    .option(
+      "--client-names <names>",
+      "common names admitted from shared CAs, with commas, or *; if empty, auth must be on",
+    )
+    .option(
+      "--password-login <on|off>",
+      `with TLS: admit clients without a certificate while auth is on${byDefault("off")}`,
+    );
 }
 
 function withLoading(command: Command): Command {

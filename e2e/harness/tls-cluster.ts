@@ -19,6 +19,9 @@ const validity = () => ({ nowMs: Date.now(), validMs: 86_400_000, rng: nodeRng }
 
 export class TlsCluster {
   readonly processes = new Map<string, Running>();
+  /** Extra flags by member, and extra names for all certificates. Set them before `open`. */
+  readonly flags: Record<string, readonly string[]> = {};
+  readonly dnsNames: string[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), "rhea-e2e-roles-"));
   readonly #ca = createCa({ name: "test", ...validity() });
   readonly #clients: RheaClient[] = [];
@@ -64,7 +67,7 @@ export class TlsCluster {
     const ca = await this.#ca;
     const names = {
       commonName: name,
-      dnsNames: [],
+      dnsNames: this.dnsNames,
       ipAddresses: [this.#host.replace(/^\[|\]$/g, "")],
       uri: role === "" ? "https://example.com/" : callerUri({ clusterId, role, name }),
     };
@@ -111,6 +114,7 @@ export class TlsCluster {
         ...["--tls.ca-file", caFile, "--tls.cert-file", certFile, "--tls.key-file", keyFile],
         ...(name === "store-2" ? [] : ["--debug-pages"]),
         ...(role === "store" ? ["--pd", this.address(PD), ...this.#storeFlags] : []),
+        ...(this.flags[name] ?? []),
       ]);
       this.processes.set(name, running);
       await running.says(/ready: /, 60_000);

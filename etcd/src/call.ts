@@ -1,6 +1,7 @@
 /** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
 import type { Tenant } from "@rhea/common/admission";
 import type { StatusResponse } from "@rhea/proto/etcd";
+import type { KeyspaceRoute } from "@rhea/proto";
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** The store that has the connection makes a call of each renewal. */
@@ -25,8 +26,13 @@ export const resumable = (path: string, status: Status): Status =>
 /** Before each gRPC message: whether it is compressed, and its length. */
 export const PREFIX_BYTES = 5;
 
-/** Requests may be so long. etcd reads half a MiB more than it takes, so that it can say what is wrong. */
-export const MAX_MESSAGE_BYTES = 2 << 20;
+/** Like etcd, the port reads this much more than `maxRequestBytes`, so that a slightly larger request gets etcd's error instead of gRPC's. */
+export const MESSAGE_OVERHEAD_BYTES = 512 << 10;
+
+export const messageTooLarge = (bytes: number, maxBytes: number): Status => ({
+  code: RESOURCE_EXHAUSTED,
+  message: `grpc: received message larger than max (${bytes} vs. ${maxBytes})`,
+});
 
 /** The server's end of a call. */
 export interface Call {
@@ -86,7 +92,9 @@ export interface ClientCertificate {
   /** Its issuer's common name. */
   readonly issuer: string;
   readonly commonName: string;
-  /** Whether the CA with this certificate, in DER, has signed it, and is valid at this time. */
+  /** OpenSSL's error code, if it rejected the chain. It verifies only where a port or server name selected the keyspace. */
+  readonly chainError?: string | undefined;
+  /** Whether this CA, in DER, is valid now and has signed the certificate: directly, or through the intermediates of a verified chain. */
   isSignedBy(authority: Uint8Array): boolean;
 }
 
@@ -101,6 +109,8 @@ export interface Session {
   readonly keyspace: string;
   /** Of the store that has the connection. */
   readonly storeId: number;
+  /** The size limit for one gRPC message, which can change while the connection is open. */
+  maxMessageBytes(): number;
   /** All that the port does for the connection runs on it. */
   readonly tenant: Pick<Tenant, "run">;
   /** Takes a call whose headers have come. May end it at once. Never throws. */
@@ -115,10 +125,18 @@ export interface CertifiedSession extends Session {
 
 /** What a port serves. */
 export interface Authenticator {
-  /** For a connection with TLS. Rejects with the reason for which it is to be closed. */
-  admit(certificate: ClientCertificate): Promise<CertifiedSession>;
-  /** For one without. Throws INVALID_ARGUMENT for what is no keyspace's name. */
-  enter(keyspace: string): Session;
+  /** The CAs, in DER, against which the handshake verifies a keyspace's clients. */
+  clientCas(keyspace: string): Promise<readonly Uint8Array[]>;
+  /** For TLS. Without `keyspace`, the certificate's issuer names it. Rejects with PERMISSION_DENIED, or with another code if a retry may help. */
+  admit(
+    certificate: ClientCertificate | undefined,
+    keyspace?: string,
+    route?: Partial<KeyspaceRoute>,
+  ): Promise<CertifiedSession>;
+  /** For plaintext. Throws INVALID_ARGUMENT for an invalid keyspace name. */
+  enter(keyspace: string, route?: Partial<KeyspaceRoute>): Session;
+  /** A session that reaches no keyspace, and fails every call with `status`. */
+  refuse(status: Status): Session;
 }
 
 /** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */

@@ -5,13 +5,15 @@
 import { RheaError, deferred, type Deferred, type RpcServer, type TimerHandle } from "@rhea/common";
 import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
+  KEYSPACE_SETTINGS,
   KeyspaceMethods,
   flawOfKeyspaceName,
   type KeyspaceInfoInit,
+  type KeyspaceRoute,
   type LocateKeyspaceResponseInit,
   type QueueDelay,
 } from "@rhea/proto";
-import { KEEP_ALIVE_PATH, WATCH_PATH, type PortLoad } from "./call.js";
+import { KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, WATCH_PATH, type PortLoad } from "./call.js";
 import type {
   Call,
   CallListener,
@@ -27,6 +29,7 @@ import { Management } from "./front/management.js";
 import { Renewals } from "./front/internal-calls.js";
 import { RelayService } from "./front/relay-service.js";
 import { RoutedCall, type Front, type Origin } from "./front/routed-call.js";
+import { TlsAccess } from "./front/tls-access.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "./replica-call.js";
 import type { Group, Host } from "./host.js";
 import { MemoryPressure, type LiveMemory } from "./memory-pressure.js";
@@ -38,10 +41,14 @@ import { Passwords } from "./serve/passwords.js";
 import { Replica } from "./serve/replica.js";
 import { SERVICE_METHODS } from "./services/methods.js";
 import { ServiceCall, type ServiceMethod } from "./services/service-call.js";
-import { digestOf } from "./state/keyspace-state.js";
+import type { Identity } from "./state/client-access.js";
 import { describe } from "./state/manage.js";
 import { ERRORS } from "./status.js";
 
+const MEMBER_LIST_PATH = "/etcdserverpb.Cluster/MemberList";
+const NO_ROUTE: KeyspaceRoute = { isDedicatedPort: false, serverName: "", proxyUrl: "" };
+/** The tenant that all refused connections share. No keyspace can have this name. */
+const REFUSED = "(refused)";
 const TICK_MS = 250;
 /** At shutdown: how long a watch waits for its final progress notification, and a keep-alive stream for its first response. */
 const DRAIN_MS = { finalProgress: 250, firstRenewal: 1_000 } as const;
@@ -50,6 +57,8 @@ export class Keyspaces implements Authenticator, Front {
   readonly host: Host;
   readonly links: Links;
   readonly locator: Locator;
+  /** The URLs of this store's dedicated ports, by keyspace. The store fills it once it listens. */
+  readonly portUrls = new Map<string, string>();
   readonly #admission: AdmissionController;
   readonly #passwords: Passwords;
   readonly #heap: HeapGuard;
@@ -57,6 +66,10 @@ export class Keyspaces implements Authenticator, Front {
   readonly #management: Management;
   readonly #replicas = new Map<string, Replica>();
   readonly #metrics = new WeakMap<Tenant, KeyspaceMetrics>();
+  readonly #tlsAccess = new TlsAccess({
+    local: (name) => this.#replicas.get(name)?.state.record,
+    current: (name) => this.#management.describeCached(name),
+  });
   readonly #calls = new Set<RoutedCall>();
   readonly #streams = new Map<Renewals | WatchCall | ServiceCall, Tenant>();
   readonly #relays = new Set<RelayService>();
@@ -90,6 +103,7 @@ export class Keyspaces implements Authenticator, Front {
       tenant: this.#admission.tenant("keyspace", name),
       passwords: this.#passwords,
       heap: this.#heap,
+      portUrlAt: (storeId: number) => this.locator.portUrlAt(storeId, name),
     };
     const isLedElsewhere = async () => {
       const found = await this.locator.searchLeader(name);
@@ -130,23 +144,35 @@ export class Keyspaces implements Authenticator, Front {
     });
   }
 
-  async admit(certificate: ClientCertificate): Promise<CertifiedSession> {
-    const { issuer, commonName } = certificate;
-    const signer = await this.#findAuthority(issuer, (ca) => certificate.isSignedBy(ca));
-    if (signer === undefined)
-      throw new RheaError("PERMISSION_DENIED", `no client CA of a keyspace named ${issuer} has signed the certificate`);
-    const isLockedOut = () =>
-      this.#findAuthority(issuer, (ca) => Buffer.compare(ca, signer) === 0).then(
-        (found) => found === undefined,
-        () => false,
-      );
-    return { ...this.#session(issuer, commonName, digestOf(signer)), isLockedOut };
+  clientCas(keyspace: string): Promise<readonly Uint8Array[]> {
+    return this.#tlsAccess.clientCas(keyspace);
   }
 
-  enter(keyspace: string): Session {
+  async admit(
+    certificate: ClientCertificate | undefined,
+    selected?: string,
+    route?: Partial<KeyspaceRoute>,
+  ): Promise<CertifiedSession> {
+    const { keyspace, identity } = await this.#tlsAccess.admit(certificate, selected);
+    return {
+      ...this.#session(keyspace, identity, route),
+      isLockedOut: () => this.#tlsAccess.isLockedOut(keyspace, identity),
+    };
+  }
+
+  refuse(status: Status): Session {
+    const serve = (call: Call): CallListener => {
+      call.end(status);
+      return NOOP_LISTENER;
+    };
+    const tenant = this.#admission.tenant("keyspace", REFUSED);
+    return { keyspace: REFUSED, storeId: this.host.storeId, tenant, serve, maxMessageBytes: () => 0 };
+  }
+
+  enter(keyspace: string, route?: Partial<KeyspaceRoute>): Session {
     const flaw = flawOfKeyspaceName(keyspace);
     if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
-    return this.#session(keyspace, "", "");
+    return this.#session(keyspace, { user: "", authority: "", hasSharedCa: false }, route);
   }
 
   /**
@@ -230,15 +256,18 @@ export class Keyspaces implements Authenticator, Front {
     return counts;
   }
 
-  /** Among a keyspace's client CAs. The replica here may not have the newest. */
-  async #findAuthority(keyspace: string, fits: (ca: Uint8Array) => boolean): Promise<Uint8Array | undefined> {
-    const known = this.#replicas.get(keyspace)?.state.record.settings?.clientCas?.certificates;
-    return known?.find(fits) ?? (await this.#management.authoritiesOf(keyspace)).find(fits);
+  /** Without a replica the limit is unknown here, and the replica that serves the call enforces it. */
+  #maxMessageBytes(keyspace: string): number {
+    const replica = this.#replicas.get(keyspace);
+    return (
+      MESSAGE_OVERHEAD_BYTES +
+      (replica?.isServing === true ? replica.state.maxRequestBytes : KEYSPACE_SETTINGS.maxRequestBytes.max)
+    );
   }
 
-  #session(keyspace: string, user: string, authority: string): Session {
+  #session(keyspace: string, identity: Identity, selectedBy: Partial<KeyspaceRoute> | undefined): Session {
     const tenant = this.#admission.tenant("keyspace", keyspace);
-    const withoutToken = { keyspace, tenant, caller: { user, authority, token: "" } };
+    const withoutToken = { keyspace, tenant, caller: { ...identity, token: "", route: null } };
     const onRefused = (path: string, { code }: Status): void => this.host.onCallEnded?.(path, code, 0);
     const serve = (call: Call): CallListener => {
       const { path, token } = call;
@@ -252,7 +281,9 @@ export class Keyspaces implements Authenticator, Front {
         return NOOP_LISTENER;
       }
       if ("handle" in method) return this.#openServiceCall(call, method, tenant, serve);
-      const origin = token === "" ? withoutToken : { keyspace, tenant, caller: { user, authority, token } };
+      const route = path === MEMBER_LIST_PATH ? { ...NO_ROUTE, ...selectedBy } : null;
+      const origin =
+        token === "" && route === null ? withoutToken : { keyspace, tenant, caller: { ...identity, token, route } };
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
     const onConnected = (load: PortLoad): void => void this.#pressure.portLoads.set(tenant, load);
@@ -269,6 +300,7 @@ export class Keyspaces implements Authenticator, Front {
         onRefused(path, status);
         metrics.onRefused(path, status.code);
       },
+      maxMessageBytes: () => this.#maxMessageBytes(keyspace),
     };
   }
 
@@ -319,7 +351,12 @@ export class Keyspaces implements Authenticator, Front {
     const replica = this.#replicas.get(name);
     if (replica?.group.isServing !== true) return { isAbsent: await this.host.hasNoRegion(name) };
     const { leaderStoreId, state } = replica;
-    return { hasReplica: true, leaderStoreId, indexLimitBytes: this.#heap.limitAsFollower(state) };
+    return {
+      hasReplica: true,
+      leaderStoreId,
+      indexLimitBytes: this.#heap.limitAsFollower(state),
+      portUrl: this.portUrls.get(name),
+    };
   }
 
   #ofThisCluster<Request extends { readonly clusterId: number }>(request: Request): Request {

@@ -254,6 +254,10 @@ export interface KeyspaceSettings {
   progressMs: number | null;
   clientCas: ClientCas | null;
   weight: number | null;
+  maxRequestBytes: number | null;
+  maxTxnOps: number | null;
+  passwordLogin: boolean | null;
+  clientNames: ClientNames | null;
 }
 export interface KeyspaceSettingsInit {
   readonly quotaBytes?: number | null | undefined;
@@ -261,8 +265,19 @@ export interface KeyspaceSettingsInit {
   readonly progressMs?: number | null | undefined;
   readonly clientCas?: ClientCasInit | null | undefined;
   readonly weight?: number | null | undefined;
+  readonly maxRequestBytes?: number | null | undefined;
+  readonly maxTxnOps?: number | null | undefined;
+  readonly passwordLogin?: boolean | null | undefined;
+  readonly clientNames?: ClientNamesInit | null | undefined;
 }
 export declare const KeyspaceSettings: MessageCodec<KeyspaceSettings, KeyspaceSettingsInit>;
+export interface ClientNames {
+  names: string[];
+}
+export interface ClientNamesInit {
+  readonly names?: readonly string[] | undefined;
+}
+export declare const ClientNames: MessageCodec<ClientNames, ClientNamesInit>;
 export interface ClientCas {
   certificates: Uint8Array[];
 }
@@ -379,25 +394,42 @@ export interface LocateKeyspaceResponse {
   leaderStoreId: number;
   isAbsent: boolean;
   indexLimitBytes: number;
+  portUrl: string;
 }
 export interface LocateKeyspaceResponseInit {
   readonly hasReplica?: boolean | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly isAbsent?: boolean | undefined;
   readonly indexLimitBytes?: number | undefined;
+  readonly portUrl?: string | undefined;
 }
 export declare const LocateKeyspaceResponse: MessageCodec<LocateKeyspaceResponse, LocateKeyspaceResponseInit>;
 export interface KeyspaceCaller {
   user: string;
   authority: string;
   token: string;
+  hasSharedCa: boolean;
+  route: KeyspaceRoute | null;
 }
 export interface KeyspaceCallerInit {
   readonly user?: string | undefined;
   readonly authority?: string | undefined;
   readonly token?: string | undefined;
+  readonly hasSharedCa?: boolean | undefined;
+  readonly route?: KeyspaceRouteInit | null | undefined;
 }
 export declare const KeyspaceCaller: MessageCodec<KeyspaceCaller, KeyspaceCallerInit>;
+export interface KeyspaceRoute {
+  isDedicatedPort: boolean;
+  serverName: string;
+  proxyUrl: string;
+}
+export interface KeyspaceRouteInit {
+  readonly isDedicatedPort?: boolean | undefined;
+  readonly serverName?: string | undefined;
+  readonly proxyUrl?: string | undefined;
+}
+export declare const KeyspaceRoute: MessageCodec<KeyspaceRoute, KeyspaceRouteInit>;
 export interface KeyspaceCommand {
   action: number;
   request: Uint8Array;

@@ -479,6 +479,10 @@ function readKeyspaceSettings(r) {
   let $progressMs = null;
   let $clientCas = null;
   let $weight = null;
+  let $maxRequestBytes = null;
+  let $maxTxnOps = null;
+  let $passwordLogin = null;
+  let $clientNames = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -487,20 +491,45 @@ function readKeyspaceSettings(r) {
       case 24: $progressMs = r.uint64(); break;
       case 34: { const end = r.enter(); $clientCas = readClientCas(r); r.leave(end); break; }
       case 40: $weight = r.uint32(); break;
+      case 48: $maxRequestBytes = r.uint32(); break;
+      case 56: $maxTxnOps = r.uint32(); break;
+      case 64: $passwordLogin = r.bool(); break;
+      case 74: { const end = r.enter(); $clientNames = readClientNames(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight };
+  return { quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames };
 }
-function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight }, w = new Writer()) {
+function writeKeyspaceSettings({ quotaBytes: $quotaBytes, historyMs: $historyMs, progressMs: $progressMs, clientCas: $clientCas, weight: $weight, maxRequestBytes: $maxRequestBytes, maxTxnOps: $maxTxnOps, passwordLogin: $passwordLogin, clientNames: $clientNames }, w = new Writer()) {
   if ($quotaBytes != null) w.uint32(8).uint64($quotaBytes);
   if ($historyMs != null) w.uint32(16).uint64($historyMs);
   if ($progressMs != null) w.uint32(24).uint64($progressMs);
   if ($clientCas != null) writeClientCas($clientCas, w.uint32(34).fork()).ldelim();
   if ($weight != null) w.uint32(40).uint32($weight);
+  if ($maxRequestBytes != null) w.uint32(48).uint32($maxRequestBytes);
+  if ($maxTxnOps != null) w.uint32(56).uint32($maxTxnOps);
+  if ($passwordLogin != null) w.uint32(64).bool($passwordLogin);
+  if ($clientNames != null) writeClientNames($clientNames, w.uint32(74).fork()).ldelim();
   return w;
 }
 export const KeyspaceSettings = { encode: writeKeyspaceSettings, decode: (bytes) => readKeyspaceSettings(readerOf(bytes)) };
+
+function readClientNames(r) {
+  let $names = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $names.push(r.stringVerify()); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { names: $names };
+}
+function writeClientNames({ names: $names }, w = new Writer()) {
+  if ($names != null) for (let i = 0; i < $names.length; i++) w.uint32(10).string($names[i]);
+  return w;
+}
+export const ClientNames = { encode: writeClientNames, decode: (bytes) => readClientNames(readerOf(bytes)) };
 
 function readClientCas(r) {
   let $certificates = [];
@@ -683,6 +712,7 @@ function readLocateKeyspaceResponse(r) {
   let $leaderStoreId = 0;
   let $isAbsent = false;
   let $indexLimitBytes = 0;
+  let $portUrl = "";
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -690,16 +720,18 @@ function readLocateKeyspaceResponse(r) {
       case 16: $leaderStoreId = r.uint64(); break;
       case 24: $isAbsent = r.bool(); break;
       case 32: $indexLimitBytes = r.uint64(); break;
+      case 42: $portUrl = r.stringVerify(); break;
       default: r.skipField(tag);
     }
   }
-  return { hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes };
+  return { hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes, portUrl: $portUrl };
 }
-function writeLocateKeyspaceResponse({ hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes }, w = new Writer()) {
+function writeLocateKeyspaceResponse({ hasReplica: $hasReplica, leaderStoreId: $leaderStoreId, isAbsent: $isAbsent, indexLimitBytes: $indexLimitBytes, portUrl: $portUrl }, w = new Writer()) {
   if ($hasReplica != null && $hasReplica !== false) w.uint32(8).bool($hasReplica);
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(16).uint64($leaderStoreId);
   if ($isAbsent != null && $isAbsent !== false) w.uint32(24).bool($isAbsent);
   if ($indexLimitBytes != null && $indexLimitBytes !== 0) w.uint32(32).uint64($indexLimitBytes);
+  if ($portUrl != null && $portUrl !== "") w.uint32(42).string($portUrl);
   return w;
 }
 export const LocateKeyspaceResponse = { encode: writeLocateKeyspaceResponse, decode: (bytes) => readLocateKeyspaceResponse(readerOf(bytes)) };
@@ -708,24 +740,53 @@ function readKeyspaceCaller(r) {
   let $user = "";
   let $authority = "";
   let $token = "";
+  let $hasSharedCa = false;
+  let $route = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
       case 10: $user = r.stringVerify(); break;
       case 18: $authority = r.stringVerify(); break;
       case 26: $token = r.stringVerify(); break;
+      case 32: $hasSharedCa = r.bool(); break;
+      case 42: { const end = r.enter(); $route = readKeyspaceRoute(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { user: $user, authority: $authority, token: $token };
+  return { user: $user, authority: $authority, token: $token, hasSharedCa: $hasSharedCa, route: $route };
 }
-function writeKeyspaceCaller({ user: $user, authority: $authority, token: $token }, w = new Writer()) {
+function writeKeyspaceCaller({ user: $user, authority: $authority, token: $token, hasSharedCa: $hasSharedCa, route: $route }, w = new Writer()) {
   if ($user != null && $user !== "") w.uint32(10).string($user);
   if ($authority != null && $authority !== "") w.uint32(18).string($authority);
   if ($token != null && $token !== "") w.uint32(26).string($token);
+  if ($hasSharedCa != null && $hasSharedCa !== false) w.uint32(32).bool($hasSharedCa);
+  if ($route != null) writeKeyspaceRoute($route, w.uint32(42).fork()).ldelim();
   return w;
 }
 export const KeyspaceCaller = { encode: writeKeyspaceCaller, decode: (bytes) => readKeyspaceCaller(readerOf(bytes)) };
+
+function readKeyspaceRoute(r) {
+  let $isDedicatedPort = false;
+  let $serverName = "";
+  let $proxyUrl = "";
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $isDedicatedPort = r.bool(); break;
+      case 18: $serverName = r.stringVerify(); break;
+      case 26: $proxyUrl = r.stringVerify(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl };
+}
+function writeKeyspaceRoute({ isDedicatedPort: $isDedicatedPort, serverName: $serverName, proxyUrl: $proxyUrl }, w = new Writer()) {
+  if ($isDedicatedPort != null && $isDedicatedPort !== false) w.uint32(8).bool($isDedicatedPort);
+  if ($serverName != null && $serverName !== "") w.uint32(18).string($serverName);
+  if ($proxyUrl != null && $proxyUrl !== "") w.uint32(26).string($proxyUrl);
+  return w;
+}
+export const KeyspaceRoute = { encode: writeKeyspaceRoute, decode: (bytes) => readKeyspaceRoute(readerOf(bytes)) };
 
 function readKeyspaceCommand(r) {
   let $action = 0;

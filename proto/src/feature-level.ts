@@ -25,3 +25,5 @@ export const KEYSPACE_AUTH_LEVEL = 8;
 export const RAISE_LEVEL = 8;
 /** From this level on users and keyspaces can have weights. Older members would drop them from replicated records. */
 export const WEIGHTS_LEVEL = 8;
+/** From this level on keyspaces can have their own request limits, shared client CAs and password login. */
+export const KEYSPACE_CLIENTS_LEVEL = 8;

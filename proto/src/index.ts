@@ -19,6 +19,7 @@ export {
   FEATURE_LEVEL,
   GUESTS_LEVEL,
   KEYSPACE_AUTH_LEVEL,
+  KEYSPACE_CLIENTS_LEVEL,
   KEYSPACES_LEVEL,
   MERGE_LEVEL,
   RAISE_LEVEL,
@@ -35,6 +36,7 @@ export {
   keyspaceAt,
   keyspaceRange,
 } from "./keyspaces.js";
+export { clientSettingsOf, needsClientsLevel } from "./keyspace-clients.js";
 export {
   LIMITS,
   LOCK_LIMITS,

@@ -15,6 +15,8 @@ export const KEYSPACE_SETTINGS = {
   quotaBytes: { min: 2 ** 20, max: 16 * 2 ** 30, default: 2 * 2 ** 30 },
   historyMs: { min: 0, max: 3_650 * 86_400_000, default: 3_600_000 },
   progressMs: { min: 100, max: 3_600_000, default: 600_000 },
+  maxRequestBytes: { min: 2 ** 10, max: 10 * 2 ** 20, default: 1.5 * 2 ** 20 },
+  maxTxnOps: { min: 1, max: 4_096, default: 128 },
 } as const;
 
 /** The most rows in one call that loads a keyspace, and the highest revision: they are exact below 2^53, and this leaves them room. */

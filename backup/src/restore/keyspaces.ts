@@ -81,7 +81,9 @@ async function planLoad(
   // A client CA is bound to its keyspace's name. Those that the target trusts now are newer than any in the backup.
   const liveCas = live?.settings?.clientCas;
   const keepsCas = isUsed || from !== name || (liveCas?.certificates.length ?? 0) > 0;
-  const settings = { ...archived.settings, clientCas: keepsCas ? liveCas : rightsSettings?.clientCas };
+  // These decide together who may connect, so they come from one source.
+  const { clientCas, clientNames, passwordLogin } = (keepsCas ? live?.settings : rightsSettings) ?? {};
+  const settings = { ...archived.settings, clientCas, clientNames, passwordLogin };
   const { scope } = request;
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
   const authTimeMs = (rights === undefined ? chosen : newest).point.timeMs;

@@ -29,7 +29,12 @@ function cluster(urls: readonly string[] = []) {
   const { held, keyspaces } = mapKeyspaces();
   const stores = async () => urls.map((etcdUrl) => ({ store: { etcdUrl } }));
   const run = (line: string, environment: Partial<CliEnvironment> = {}, calls: Partial<KeyspaceAdmin> = {}) => {
-    const admin = { keyspaces: { ...keyspaces, ...calls }, stores, close: () => undefined } as unknown as Admin;
+    const admin = {
+      keyspaces: { ...keyspaces, ...calls },
+      stores,
+      clusterInfo: async () => ({ featureLevel: 8 }),
+      close: () => undefined,
+    } as unknown as Admin;
     return rheactl(`keyspace ${line}`, { connectAdmin: async () => admin, ...environment });
   };
   return { held, keyspaces, run };
@@ -70,16 +75,27 @@ describe("rheactl keyspace", () => {
     writeFileSync(at("ca.crt"), CA);
     writeFileSync(at("ca.key"), `${CA}-----BEGIN PRIVATE KEY-----`);
     const { out } = await run(
-      `create a --quota 1.5Gi --weight 7 --history 0 --progress-interval 5s --client-ca ${at("ca.crt")} -o json`,
+      `create a --quota 1.5Gi --weight 7 --history 0 --progress-interval 5s --max-request-bytes 10Mi --max-txn-ops 1024 --password-login on --client-names x,y --client-ca ${at("ca.crt")} -o json`,
     );
     const { state, settings } = JSON.parse(out) as { state: string; settings: { clientCas: string[] } };
-    const expected = { quotaBytes: 1.5 * 2 ** 30, weight: 7, historyMs: 0, progressMs: 5_000, clientCas: 1 };
+    const expected = {
+      quotaBytes: 1.5 * 2 ** 30,
+      weight: 7,
+      historyMs: 0,
+      progressMs: 5_000,
+      clientCas: 1,
+      maxRequestBytes: 10 << 20,
+      maxTxnOps: 1_024,
+      passwordLogin: true,
+      clientNames: ["x", "y"],
+    };
     assert.deepEqual([state, { ...settings, clientCas: settings.clientCas.length }], ["serving", expected]);
     for (const [line, why] of [
       ["create B", /cannot name a keyspace/],
       ["create b --quota 17Gi", /from 1.0 MiB to 16.0 GiB/],
       ["create b --quota much", /--quota: "much"/],
-      [`create b --client-ca ${at("ca.crt")}`, /must be the keyspace's name, b/],
+      ["create b --password-login yes", /expected on or off/],
+      ["create b --max-txn-ops 4097", /--max-txn-ops/],
       [`create b --client-ca ${at("ca.key")}`, /private key/],
       ["create b --weight 101", /--weight.*100/],
       ["create b --weight 1.5", /--weight.*whole number/],
@@ -187,7 +203,10 @@ describe("rheactl keyspace", () => {
         for await (const chunk of socket) if ((text += String(chunk)).endsWith("hello")) break;
         heard.add(text);
       }
-      assert.deepEqual([...heard].sort(), ["one KEYSPACE a\nhello", "two KEYSPACE a\nhello"]);
+      assert.deepEqual(
+        [...heard].sort(),
+        ["one", "two"].map((store) => `${store} KEYSPACE a http://127.0.0.1:${port}\nhello`),
+      );
     } finally {
       keyboard.interrupt();
       for (const server of servers) server.close();

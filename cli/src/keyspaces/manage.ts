@@ -2,7 +2,8 @@
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { KeyspaceState, weightOf, type KeyspaceInfo } from "@rhea/proto";
+import { classifyCa } from "@rhea/etcd/files";
+import { KeyspaceState, clientSettingsOf, weightOf, type KeyspaceInfo } from "@rhea/proto";
 import { ask, print, type CommandContext } from "../commands/context.js";
 import { warn } from "../notes.js";
 import { bytesText } from "../output.js";
@@ -22,7 +23,7 @@ export function recordOf(info: KeyspaceInfo) {
   const { settings, state, ...rest } = info;
   const { clientCas, ...numbers } = settings ?? { clientCas: null };
   const pems = (clientCas?.certificates ?? []).map((der) => new X509Certificate(der).toString());
-  return { ...rest, state: STATES[state], settings: { ...numbers, clientCas: pems } };
+  return { ...rest, state: STATES[state], settings: { ...numbers, ...clientSettingsOf(settings), clientCas: pems } };
 }
 
 function rowOf({ name, state, revision, keys, bytes, settings, leaderStoreId, isOutOfSpace }: KeyspaceInfo) {
@@ -37,9 +38,28 @@ export async function existing(keyspaces: KeyspaceAdmin, name: string): Promise<
   throw new RheaError("NOT_FOUND", `keyspace ${name} does not exist: see rheactl keyspace list`);
 }
 
-/** For a keyspace that has just been made. Never fails. */
-export async function warnIfLocked(context: CommandContext, { name, settings }: KeyspaceInfo): Promise<void> {
-  if ((settings?.clientCas?.certificates.length ?? 0) > 0) return;
+/** Warns of settings that admit nobody while auth is off. */
+function warnIfAuthNeeded(context: CommandContext, { name, settings, isAuthEnabled }: KeyspaceInfo): void {
+  if (isAuthEnabled) return;
+  const { passwordLogin, clientNames } = clientSettingsOf(settings);
+  if (passwordLogin)
+    warn(context, `keyspace ${name} has auth off: clients need a certificate until it is enabled`, { name });
+  if (
+    clientNames.length === 0 &&
+    settings?.clientCas?.certificates.some((der) => classifyCa(der, name) === "shared") === true
+  )
+    warn(
+      context,
+      `keyspace ${name} has auth off: its shared CAs admit nobody until you enable it or set --client-names`,
+      { name },
+    );
+}
+
+/** Warns if clients cannot connect to a new keyspace. Never fails. */
+export async function warnIfLocked(context: CommandContext, info: KeyspaceInfo): Promise<void> {
+  const { name, settings } = info;
+  warnIfAuthNeeded(context, info);
+  if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return;
   const stores = await (await context.admin()).stores().catch(() => []);
   if (!stores.some(({ store }) => store?.etcdUrl.startsWith("https:") === true)) return;
   const advice = `run rheactl keyspace set ${name} --client-ca FILE, or let a RheaKeyspace adopt it`;
@@ -85,9 +105,13 @@ export async function listKeyspaces(context: CommandContext): Promise<void> {
 export async function setKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
   const settings = settingsOf(context.cli.cwd, name, options);
   if (Object.values(settings).every((value) => value === undefined))
-    throw new RheaError("INVALID_ARGUMENT", "give --quota, --weight, --history, --progress-interval or --client-ca");
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      "give --quota, --weight, --history, --client-ca or another setting: see --help",
+    );
   const { keyspaces } = await context.admin();
   const info = await keyspaces.configure(await existing(keyspaces, name), settings);
+  warnIfAuthNeeded(context, info);
   const { owner } = info;
   if (owner !== "") warn(context, `keyspace ${name} belongs to ${owner}, which may undo this: set it there`, { owner });
   await print(context, recordOf(info), HEADERS, [rowOf(info)]);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
-import { DEFAULT_KEYSPACE } from "@rhea/proto";
+import { DEFAULT_KEYSPACE, KEYSPACE_CLIENTS_LEVEL } from "@rhea/proto";
 import { interruptible, type CommandContext } from "../commands/context.js";
 import { warn } from "../notes.js";
 import { renderRecord, write } from "../output.js";
@@ -23,11 +23,14 @@ export async function proxy(context: CommandContext, name: string, options: { re
   const admin = await context.admin();
   if (name !== DEFAULT_KEYSPACE) await existing(admin.keyspaces, name);
   const stores = new Stores(context, admin, await etcdAddresses(admin));
+  // The store puts this proxy's URL in the member list. Older stores accept only a name.
+  const sendsUrl = (await admin.clusterInfo()).featureLevel >= KEYSPACE_CLIENTS_LEVEL;
   const clients = new Set<Socket>();
   const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (client) => {
     clients.add(client);
     client.on("error", () => client.destroy()).on("close", () => clients.delete(client));
-    void stores.connect().then((store) => join(client, store, name));
+    const line = sendsUrl ? `${name} ${urlOf(client.address() as AddressInfo)}` : name;
+    void stores.connect().then((store) => join(client, store, line));
   });
   await once(server.listen(listen), "listening").catch((cause: unknown) => {
     throw new RheaError("INVALID_ARGUMENT", `--listen ${options.listen}: ${RheaError.from(cause).message}`, { cause });
@@ -36,8 +39,8 @@ export async function proxy(context: CommandContext, name: string, options: { re
   try {
     await interruptible(cli, async ({ signal }) => {
       const stopped = once(signal, "abort");
-      const { address, family, port } = server.address() as AddressInfo;
-      const url = `http://${family === "IPv6" ? `[${address}]` : address}:${port}`;
+      const bound = server.address() as AddressInfo;
+      const [url, { address }] = [urlOf(bound), bound];
       await write(cli.stdout, `${output === "table" ? url : renderRecord(output, { name, url })}\n`);
       if (!address.startsWith("127.") && address !== "::1")
         warn(context, `whoever can connect to ${url} reaches keyspace ${name}`);
@@ -49,13 +52,17 @@ export async function proxy(context: CommandContext, name: string, options: { re
   }
 }
 
-function join(client: Socket, store: Socket | undefined, name: string): void {
+function urlOf({ address, family, port }: AddressInfo): string {
+  return `http://${family === "IPv6" ? `[${address}]` : address}:${port}`;
+}
+
+function join(client: Socket, store: Socket | undefined, line: string): void {
   if (store === undefined || client.destroyed) {
     client.destroy();
     store?.destroy();
     return;
   }
-  store.write(`KEYSPACE ${name}\n`);
+  store.write(`KEYSPACE ${line}\n`);
   client.pipe(store).pipe(client);
   client.on("close", () => store.destroy());
   // What the store has said last, such as why it ends, is passed on first.

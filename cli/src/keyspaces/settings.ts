@@ -15,13 +15,24 @@ export interface SettingsOptions {
   readonly history?: string;
   readonly progressInterval?: string;
   readonly clientCa?: string;
+  readonly clientNames?: string;
+  readonly passwordLogin?: string;
+  readonly maxRequestBytes?: string;
+  readonly maxTxnOps?: string;
 }
 
 /** Those that are not given are undefined. Throws INVALID_ARGUMENT, also for the name. */
 export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
   const flaw = flawOfKeyspaceName(name);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
-  const { quota, weight, history, progressInterval, clientCa } = options;
+  const { quota, weight, history, progressInterval, clientCa, clientNames, passwordLogin, maxRequestBytes, maxTxnOps } =
+    options;
+  if (![undefined, "on", "off"].includes(passwordLogin))
+    throw new RheaError(
+      "INVALID_ARGUMENT",
+      `--password-login: ${JSON.stringify(passwordLogin)} given, expected on or off`,
+    );
+  const ops = KEYSPACE_SETTINGS.maxTxnOps;
   const time = (text: string | undefined, flag: string, { min, max }: { min: number; max: number }) =>
     text === undefined ? undefined : durationMs(text, flag, { minMs: min, maxMs: max });
   return {
@@ -29,7 +40,15 @@ export function settingsOf(cwd: string, name: string, options: SettingsOptions):
     weight: weight === undefined ? undefined : numberWithin(weight, "--weight", TENANT_WEIGHT.min, TENANT_WEIGHT.max),
     historyMs: time(history, "--history", KEYSPACE_SETTINGS.historyMs),
     progressMs: time(progressInterval, "--progress-interval", KEYSPACE_SETTINGS.progressMs),
-    clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa, name) },
+    clientCas: clientCa === undefined ? undefined : { certificates: authorities(cwd, clientCa) },
+    clientNames:
+      clientNames === undefined ? undefined : { names: clientNames === "" ? [] : clientNames.split(/\s*,\s*/) },
+    passwordLogin: passwordLogin === undefined ? undefined : passwordLogin === "on",
+    maxRequestBytes:
+      maxRequestBytes === undefined
+        ? undefined
+        : sizeBytes(maxRequestBytes, "--max-request-bytes", KEYSPACE_SETTINGS.maxRequestBytes),
+    maxTxnOps: maxTxnOps === undefined ? undefined : numberWithin(maxTxnOps, "--max-txn-ops", ops.min, ops.max),
   };
 }
 
@@ -42,7 +61,7 @@ export function fileOfFlag(cwd: string, flag: string, path: string): Buffer {
   }
 }
 
-function authorities(cwd: string, path: string, name: string): Buffer[] {
+function authorities(cwd: string, path: string): Buffer[] {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--client-ca ${path}: ${why}`);
   const text = fileOfFlag(cwd, "--client-ca", path).toString();
   if (text.includes("PRIVATE KEY")) throw refuse("it holds a private key: give the CA's certificate alone");
@@ -56,9 +75,6 @@ function authorities(cwd: string, path: string, name: string): Buffer[] {
       throw refuse(`certificate ${index + 1} cannot be used: ${RheaError.from(thrown).message}`);
     }
     if (!certificate.ca) throw refuse(`certificate ${index + 1} is not that of a CA`);
-    // Node has no text for an empty subject.
-    if (!((certificate.subject as string | undefined) ?? "").split("\n").includes(`CN=${name}`))
-      throw refuse(`the common name of certificate ${index + 1} must be the keyspace's name, ${name}`);
     return certificate.raw;
   });
 }

@@ -12,6 +12,8 @@ import {
   type KeyspaceAuthInit,
   type KeyspaceInfo,
   type KeyspaceSettingsInit,
+  KEYSPACE_CLIENTS_LEVEL,
+  needsClientsLevel,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
@@ -129,6 +131,15 @@ async function callAnyStore(
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const endMs = clock.monotonicMs() + options.timeoutMs;
   await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);
+  if (needsClientsLevel(request.settings)) {
+    // An older store would drop these settings and report success.
+    const { featureLevel } = await pd.call(PdMethods.ClusterInfo, { header: pd.header }, options);
+    if (featureLevel < KEYSPACE_CLIENTS_LEVEL)
+      throw new RheaError(
+        "VERSION_UNSUPPORTED",
+        `keyspace ${request.name ?? ""}: these settings need feature level ${KEYSPACE_CLIENTS_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+      );
+  }
   const { stores } = await pd.call(PdMethods.GetStores, { header: pd.header }, options);
   const all = stores.flatMap(({ store }) => store ?? []);
   const up = all.filter(({ state }) => state === StoreState.STORE_UP);

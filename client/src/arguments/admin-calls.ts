@@ -147,6 +147,10 @@ const SETTINGS = {
   historyMs: [quantity, "retention autoCompactionRetention"],
   progressMs: quantity,
   weight: number,
+  maxRequestBytes: quantity,
+  maxTxnOps: quantity,
+  passwordLogin: flag,
+  clientNames: shape({ names: arrayOf(string) }),
   clientCas: [shape({ certificates: arrayOf(bytes) }), "clientCa"],
 } as const satisfies Record<keyof KeyspaceSettings, Field>;
 const NEW_KEYSPACE = shape({ settings: [shape(SETTINGS), "setting"], owner: string, forLoading: [flag, "loading"] }, [

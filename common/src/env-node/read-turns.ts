@@ -181,7 +181,7 @@ function dropDataOnceDestroyed(socket: TLSSocket): void {
 
 interface ReadRules {
   /** What certificates must pass at this moment. */
-  readonly trusted: () => Trust;
+  readonly trusted: (socket: Socket) => Trust;
   /** Whose time a connection takes after its handshake; undefined: no limit. All handshakes share one owner's. */
   readonly ownerOf: (socket: TLSSocket) => string | undefined;
   readonly onRefused: (remote: string | undefined, why: string) => void;
@@ -203,7 +203,7 @@ export function readInTurns(
     meteredUnder(socket).chargeTo(accounts.get(owner), socket);
   };
   server.removeAllListeners("connection").on("connection", (socket) => {
-    const metered = new MeteredSocket(socket, strangers, new CertificateScreen(trusted()));
+    const metered = new MeteredSocket(socket, strangers, new CertificateScreen(trusted(socket)));
     metered.once("refused", ({ message }: Error) => onRefused(socket.remoteAddress, message));
     for (const listener of listeners) listener.call(server, metered);
   });

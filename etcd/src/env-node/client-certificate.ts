@@ -1,4 +1,4 @@
-/** What a client's certificate says, and who has signed it. The handshake has judged nothing but its shape and that the client has its key. */
+/** Reads a TLS client's certificate for the etcd port, and finds out which CA it descends from. */
 import { createHash } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import { RheaError, asBuffer, type Clock } from "@rhea/common";
@@ -55,23 +55,37 @@ function validityOfSigner(authority: Uint8Array, leaf: Buffer): Validity | undef
   }
 }
 
-/** Throws PERMISSION_DENIED if there is none, or if no CA's signature could make it good. */
+/** OpenSSL's result, where the handshake knew the keyspace's CAs. */
+export interface Verification {
+  readonly error: string | undefined;
+  /** In DER, as the client sent them. */
+  readonly intermediates: readonly Buffer[];
+}
+
+/** Undefined if the client sent none. Throws PERMISSION_DENIED if it is not valid now, or not for clients. */
 export function readClientCertificate(
   leaf: Partial<PeerCertificate>,
   clock: Clock,
   signatures: Signatures,
-): ShownCertificate {
+  verification?: Verification,
+): ShownCertificate | undefined {
   const refusal = (why: string) => new RheaError("PERMISSION_DENIED", why);
   const { raw, subject, issuer, valid_from: validFrom = "", valid_to: validTo = "", ext_key_usage: usages } = leaf;
-  if (raw === undefined) throw refusal("the client has shown no certificate: give it one of its keyspace");
+  if (raw === undefined) return undefined;
   if (!isValidAt({ validFrom, validTo }, clock.wallMs()))
     throw refusal(`the client's certificate is valid from ${validFrom} to ${validTo}: renew it, and check the clocks`);
   if (usages?.some((usage) => CLIENT_USAGES.includes(usage)) === false)
     throw refusal("the client's certificate is not for clients: issue it with the extended key usage clientAuth");
+  // Node does not report the CA at which OpenSSL's chain ended, and removing that CA must end the connection.
+  const path = new Set<Buffer>([raw]);
+  const intermediates = verification?.error === undefined ? (verification?.intermediates ?? []) : [];
+  for (const child of path)
+    for (const parent of intermediates) if (signatures.hasSigned(parent, child, clock.wallMs())) path.add(parent);
   return {
     issuer: commonNameOf(issuer),
     commonName: commonNameOf(subject),
     expiresMs: Date.parse(validTo),
-    isSignedBy: (authority) => signatures.hasSigned(authority, raw, clock.wallMs()),
+    chainError: verification?.error,
+    isSignedBy: (authority) => [...path].some((der) => signatures.hasSigned(authority, der, clock.wallMs())),
   };
 }

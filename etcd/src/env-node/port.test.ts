@@ -49,6 +49,7 @@ describe("the etcd port", () => {
     isLockedOut: async () => false,
     keyspace: "a",
     storeId: 1,
+    maxMessageBytes: () => 2 << 20,
     tenant: {
       run: (step) => {
         while (step());
@@ -69,11 +70,12 @@ describe("the etcd port", () => {
       onCancel: () => undefined,
     }),
   };
+  const unused = { clientCas: () => assert.fail("no routes"), refuse: () => assert.fail("no refusals") };
   async function open(tls?: TlsFiles, admit: Authenticator["admit"] = async () => session): Promise<string> {
     port = await openEtcdPort({
       address: "127.0.0.1:0",
       tls,
-      authenticator: { admit, enter: (name) => ((entered = name), session) },
+      authenticator: { ...unused, admit, enter: (name) => ((entered = name), session) },
       logger: silentLogger,
     });
     if (tls === undefined) client = new grpc.Client(port.address, grpc.credentials.createInsecure());
@@ -170,7 +172,7 @@ describe("the etcd port", () => {
     const time = new VirtualTime();
     time.wallOffsetMs = Date.parse(new X509Certificate(own.cert).validTo) - 60_000;
     let admitted = session;
-    const authenticator = { admit: async () => admitted, enter: () => session };
+    const authenticator = { ...unused, admit: async () => admitted, enter: () => session };
     port = await openEtcdPort({ address: "127.0.0.1:0", tls, authenticator, logger: silentLogger }, time);
     const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", own).on("error", () => undefined);
     const beganMs = time.nowMs;
@@ -217,7 +219,7 @@ describe("the etcd port", () => {
     if (!hasOpenssl) this.skip();
     const [ca, time] = [new X509Certificate(selfSigned("a").own.cert), new VirtualTime()];
     time.wallOffsetMs = Date.parse(ca.validTo) - 30_000;
-    const shown = readClientCertificate(ca.toLegacyObject(), time.clock, new Signatures());
+    const shown = readClientCertificate(ca.toLegacyObject(), time.clock, new Signatures())!;
     assert.ok(shown.isSignedBy(ca.raw));
     time.wallOffsetMs += 60_000;
     assert.ok(!shown.isSignedBy(ca.raw));
@@ -278,6 +280,7 @@ describe("the etcd port", () => {
       const seen: string[] = [];
       const files = { caFile: path("server.crt"), certFile: path("server.crt"), keyFile: path("server.key") };
       const address = await open(files, async (certificate) => {
+        assert.ok(certificate);
         seen.push(`${certificate.commonName} of ${certificate.issuer}`);
         assert.ok(certificate.isSignedBy(new X509Certificate(ca.cert).raw));
         return session;

@@ -1,13 +1,13 @@
-/** The port on which a store speaks gRPC to etcd's clients: who gets in, for how long, and how it closes. */
+/** A store's listeners for etcd clients: the shared port and keyspaces' dedicated ports. It authenticates, limits and drains their connections. */
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
 import { getHeapStatistics } from "node:v8";
 import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
 import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
 import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
-import type { Authenticator, Session, Status } from "../call.js";
+import type { Authenticator, Pages, Session, Status } from "../call.js";
+import type { KeyspaceRoutes } from "../front/keyspace-routes.js";
 import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
 import { http1Answer, readGreeting } from "../http2/greeting.js";
@@ -15,18 +15,21 @@ import { KeyspaceLoad, Load } from "../http2/load.js";
 import { LOOK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-answers.js";
 import { GRPC } from "../http2/protocol.js";
+import { CODE } from "../status.js";
 import { Signatures, readClientCertificate } from "./client-certificate.js";
 import { Http1Connection } from "./http1-connection.js";
 import { SocketLink } from "./socket-link.js";
-import { createTlsListener, type TlsListener } from "./tls-listener.js";
+import { TlsListener, type Handshake } from "./tls-listener.js";
 
 export interface EtcdPortOptions {
   /** host:port; port 0 takes a free one. */
   readonly address: string;
-  /** The server's certificate. Clients are not judged by the CA file, but by `authenticator`. */
+  /** The server's certificate. Its CA file is not used for clients, because each keyspace has its own CAs. */
   readonly tls: TlsFiles | undefined;
   readonly authenticator: Authenticator;
   readonly logger: Logger;
+  /** Dedicated ports are opened on the host of `address`. */
+  readonly routes?: KeyspaceRoutes;
 }
 
 export interface EtcdPort {
@@ -40,11 +43,13 @@ const CONNECTIONS = 32_768;
 /** Connections that have not reached a keyspace yet: how many, and for how long. */
 const STRANGERS = { connections: 512, timeoutMs: 10_000 } as const;
 const TCP_KEEPALIVE_MS = 60_000;
+/** How long a refused connection stays open. If it closed at once, a Go client would reconnect without backoff. */
+const REFUSED_MS = 2_000;
 const LINGER_MS = 500;
 const STOPPED: Status = { code: GRPC.unavailable, message: "etcdserver: server stopped" };
 const EXPIRED: Status = {
   code: GRPC.unavailable,
-  message: "the client's certificate has expired, or its CA was removed",
+  message: "the client's certificate has expired, or its access was revoked",
 };
 
 /** For how long a connection with TLS may stay. Afterwards it would still take its keyspace's room. */
@@ -52,6 +57,14 @@ interface Pass {
   /** Unix time. */
   endsMs: number;
   isLockedOut(): Promise<boolean>;
+}
+
+/** The result of authenticating a connection. */
+interface Client {
+  readonly session: Session;
+  readonly pass?: Pass;
+  /** Set if the connection is served only to report this error. */
+  readonly refusal?: Status;
 }
 
 /** Leaves half of the process's file descriptors to its disk and its other ports. */
@@ -66,7 +79,7 @@ class Port {
   readonly #logger: Logger;
   readonly #time: Time;
   readonly #tls: TlsListener | undefined;
-  readonly #server: Server;
+  readonly #servers: Server[] = [];
   readonly #limit = new ConnectionLimit(mostConnections(), STRANGERS.connections);
   /** By their TCP socket, with the timer that ends them. */
   readonly #strangers = new Map<Socket, TimerHandle>();
@@ -77,27 +90,47 @@ class Port {
   #lookTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor({ tls, authenticator, logger }: EtcdPortOptions, time: Time) {
+  constructor({ tls, authenticator, logger, routes }: EtcdPortOptions, time: Time) {
     this.#authenticator = authenticator;
     this.#logger = seldomLogger(logger, time.clock);
     this.#time = time;
-    this.#tls = tls && createTlsListener(tls, this.#logger, (remote, why) => this.#logRefusal(remote, why));
-    this.#server = this.#tls?.server ?? createServer({ noDelay: true });
-    this.#limit.watch(this.#server);
-    this.#server.on("connection", (tcp) => this.#onAccepted(tcp));
-    this.#tls?.server.on("secureConnection", (socket) => void this.#onSecured(socket));
+    this.#tls =
+      tls &&
+      new TlsListener(tls, {
+        logger: this.#logger,
+        keyspaceOf: (serverName) => routes?.keyspaceOf(serverName),
+        clientCas: (keyspace) => authenticator.clientCas(keyspace),
+        tcpOf: (socket) => this.#limit.socketOf(socket),
+        onSecured: (handshake) => void this.#onSecured(handshake),
+        onRefused: (remote, why) => this.#logRefusal(remote, why),
+      });
   }
 
-  async listen(address: string): Promise<string> {
+  async listen({ address, routes }: EtcdPortOptions): Promise<string> {
     try {
-      const bound = await listenOn(this.#server, address, "the etcd port");
-      this.#server.on("error", ({ message }) => this.#logRefusal(undefined, message));
+      for (const [keyspace, port] of routes?.ports ?? [])
+        await this.#listenOn(address.replace(/\d+$/, String(port)), keyspace);
+      const bound = await this.#listenOn(address, undefined);
       this.#look();
       return bound;
     } catch (error) {
-      this.#tls?.release();
+      await this.close(0);
       throw error;
     }
+  }
+
+  async #listenOn(address: string, keyspace: string | undefined): Promise<string> {
+    // Under TLS, a paused socket must stop reading at once.
+    const server = createServer({ noDelay: true, ...(this.#tls && { highWaterMark: 1 }) });
+    this.#limit.watch(server);
+    server.on("connection", (tcp) => this.#onAccepted(tcp, keyspace));
+    const bound = await listenOn(
+      server,
+      address,
+      keyspace === undefined ? "the etcd port" : `the port of keyspace ${keyspace}`,
+    );
+    this.#servers.push(server.on("error", ({ message }) => this.#logRefusal(undefined, message)));
+    return bound;
   }
 
   close(graceMs: number): Promise<void> {
@@ -106,7 +139,7 @@ class Port {
 
   async #close(graceMs: number): Promise<void> {
     const { scheduler } = this.#time;
-    const closed = new Promise((resolve) => this.#server.close(resolve));
+    const closed = Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
     for (const tcp of this.#strangers.keys()) tcp.destroy();
     for (const connection of this.#connections.keys()) connection.drain();
     let timer = scheduler.setTimer(graceMs, () => {
@@ -121,36 +154,54 @@ class Port {
     this.#tls?.release();
   }
 
-  #onAccepted(tcp: Socket): void {
+  #onAccepted(tcp: Socket, dedicatedTo: string | undefined): void {
     const timer = this.#time.scheduler.setTimer(STRANGERS.timeoutMs, () =>
       this.#refuse(tcp, `it has not reached a keyspace within ${STRANGERS.timeoutMs} ms`),
     );
     this.#strangers.set(tcp, timer);
     // "close" follows each error.
     tcp.on("error", () => undefined).once("close", () => this.#forgetStranger(tcp));
-    if (this.#tls === undefined) this.#greet(tcp, tcp, (name) => this.#authenticator.enter(name ?? DEFAULT_KEYSPACE));
+    if (this.#tls === undefined)
+      this.#greet(tcp, tcp, (line) => ({ session: this.#enterPlaintext(line, dedicatedTo) }));
+    else this.#tls.accept(tcp, dedicatedTo).catch((error: unknown) => this.#refuse(tcp, RheaError.from(error).message));
+  }
+
+  /** `line` is what `rheactl keyspace proxy` sends first: a keyspace's name, and optionally the proxy's URL. */
+  #enterPlaintext(line: string | undefined, dedicatedTo: string | undefined): Session {
+    if (dedicatedTo === undefined) {
+      const [keyspace = DEFAULT_KEYSPACE, proxyUrl = ""] = line?.split(/ (?=http:)/) ?? [];
+      return this.#authenticator.enter(keyspace, { proxyUrl });
+    }
+    if (line !== undefined) throw new RheaError("PERMISSION_DENIED", `this port serves only keyspace ${dedicatedTo}`);
+    return this.#authenticator.enter(dedicatedTo, { isDedicatedPort: true });
   }
 
   /** Nothing reads from the socket until the authenticator has answered. */
-  async #onSecured(socket: TLSSocket): Promise<void> {
-    const tcp = this.#limit.socketOf(socket);
-    if (tcp === undefined || socket.destroyed) return;
+  async #onSecured({ socket, tcp, selected, chargeTo }: Handshake): Promise<void> {
     try {
-      const certificate = readClientCertificate(socket.getPeerCertificate(), this.#time.clock, this.#signatures);
-      const session = await this.#authenticator.admit(certificate);
+      const certificate = readClientCertificate(
+        socket.getPeerCertificate(),
+        this.#time.clock,
+        this.#signatures,
+        selected?.verification,
+      );
+      const session = await this.#authenticator.admit(certificate, selected?.keyspace, selected?.route);
       if (!isOpen(socket) || !isOpen(tcp)) return;
-      this.#tls?.charge(socket, session.keyspace);
-      this.#greet(socket, tcp, () => session, {
-        endsMs: certificate.expiresMs,
-        isLockedOut: () => session.isLockedOut(),
-      });
+      chargeTo(session.keyspace);
+      const pass = { endsMs: certificate?.expiresMs ?? Infinity, isLockedOut: () => session.isLockedOut() };
+      this.#greet(socket, tcp, () => ({ session, pass }));
     } catch (error) {
-      // Without a word: a Go client that has seen HTTP/2's settings would connect again without a pause.
-      this.#refuse(tcp, RheaError.from(error).message);
+      const { code, message } = RheaError.from(error);
+      this.#logRefusal(tcp.remoteAddress, message);
+      const refusal = { code: CODE.permissionDenied, message: `rhea: ${message}` };
+      if (code === "PERMISSION_DENIED")
+        this.#greet(socket, tcp, () => ({ session: this.#authenticator.refuse(refusal), refusal }));
+      // After a transient failure, the client should back off and try another store.
+      else tcp.destroy();
     }
   }
 
-  #greet(socket: Socket, tcp: Socket, enter: (keyspace: string | undefined) => Session, pass?: Pass): void {
+  #greet(socket: Socket, tcp: Socket, enter: (keyspaceLine: string | undefined) => Client): void {
     let bytes = EMPTY_BYTES;
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
@@ -162,7 +213,7 @@ class Port {
       // It is closed when the peer has read its answer. One that goes on talking is not read, and runs out of time.
       try {
         if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Answer(greeting.page));
-        else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace), pass).receive(greeting.rest);
+        else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace)).receive(greeting.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
       }
@@ -174,14 +225,14 @@ class Port {
     socket: Socket,
     tcp: Socket,
     protocol: "http1" | "http2",
-    session: Session,
-    pass?: Pass,
+    { session, pass, refusal }: Client,
   ): Connection | Http1Connection {
     const name = session.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
-    const means = { pages: pagesOf(session, residentBytes), load: keyspace, logger: this.#logger, time: this.#time };
+    const pages = refusal === undefined ? pagesOf(session, residentBytes) : forbidden(refusal);
+    const means = { pages, load: keyspace, logger: this.#logger, time: this.#time };
     // HTTP/1.1 has no ping with which to detect that a watcher or a lock waiter is gone.
     if (protocol === "http1") tcp.setKeepAlive(true, TCP_KEEPALIVE_MS);
     const connection = new (protocol === "http1" ? Http1Connection : Connection)(
@@ -193,7 +244,8 @@ class Port {
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, pass);
     this.#forgetStranger(tcp);
-    this.#limit.prove(tcp, name);
+    if (refusal === undefined) this.#limit.prove(tcp, name);
+    else this.#closeRefused(tcp, connection);
     socket.on("data", (chunk: Buffer) => connection.receive(chunk)).on("end", () => connection.destroy());
     tcp.once("close", () => {
       connection.destroy();
@@ -201,6 +253,15 @@ class Port {
       if (--keyspace.connections === 0) this.#keyspaces.delete(name);
     });
     return connection;
+  }
+
+  /** Until it closes, a refused connection still counts against the limit for unauthenticated peers. */
+  #closeRefused(tcp: Socket, connection: Connection | Http1Connection): void {
+    const after = (ms: number, run: () => void) => this.#strangers.set(tcp, this.#time.scheduler.setTimer(ms, run));
+    after(REFUSED_MS, () => {
+      after(LINGER_MS, () => tcp.destroy());
+      connection.drain();
+    });
   }
 
   #look(): void {
@@ -235,6 +296,13 @@ async function checkPass(connection: Connection | Http1Connection, pass: Pass, n
   else if (nowMs >= pass.endsMs) connection.drain();
 }
 
+function forbidden({ message }: Status): Pages {
+  return (_target, onPage) => {
+    onPage({ httpStatus: 403, type: "text/plain; charset=utf-8", body: `${message}\n` });
+    return () => undefined;
+  };
+}
+
 function residentBytes(): number {
   return process.memoryUsage.rss();
 }
@@ -249,5 +317,5 @@ export async function openEtcdPort(
   time: Time = { clock: nodeClock, scheduler: nodeScheduler },
 ): Promise<EtcdPort> {
   const port = new Port(options, time);
-  return { address: await port.listen(options.address), close: (graceMs) => port.close(graceMs) };
+  return { address: await port.listen(options), close: (graceMs) => port.close(graceMs) };
 }

@@ -1,51 +1,164 @@
-/** The port's TLS. It asks every client for a certificate, and names and trusts no CA: each keyspace has its own. */
-import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import type { Logger, TlsFiles } from "@rhea/common";
+/**
+ * Terminates TLS for the etcd port. Where a dedicated port or the server name (SNI) selects the keyspace, OpenSSL verifies the client's chain against
+ * that keyspace's CAs. Otherwise the handshake trusts no CA. It succeeds in either case, so that a refused client can be told why.
+ */
+import type { Socket } from "node:net";
+import { createSecureContext, createServer } from "node:tls";
+import type { SecureContext, SecureContextOptions, Server, TLSSocket, TlsOptions } from "node:tls";
+import { RheaError, asBuffer, type Logger, type TlsFiles } from "@rhea/common";
 import { SCREENED_TLS_1_2, TlsSource, checkPlainChain, readInTurns } from "@rhea/common/env-node";
+import type { KeyspaceRoute } from "@rhea/proto";
+import type { Verification } from "./client-certificate.js";
 
-export interface TlsListener {
-  readonly server: Server;
-  /** From now on decrypting takes the time of this keyspace, not that of strangers. */
-  charge(socket: TLSSocket, keyspace: string): void;
-  /** Stops looking at the files. */
-  release(): void;
+/** A completed handshake. */
+export interface Handshake {
+  readonly socket: TLSSocket;
+  readonly tcp: Socket;
+  /** Absent if neither port nor server name selects a keyspace. */
+  readonly selected?: {
+    readonly keyspace: string;
+    readonly route: Partial<KeyspaceRoute>;
+    readonly verification: Verification;
+  };
+  /** Charges further decryption to this keyspace instead of to unauthenticated peers. */
+  readonly chargeTo: (keyspace: string) => void;
 }
 
-/** Throws INVALID_CONFIG for files that cannot be used. */
-export function createTlsListener(
-  files: TlsFiles,
-  logger: Logger,
-  onRefused: (remote: string | undefined, why: string) => void,
-): TlsListener {
-  const source = new TlsSource(files, { logger });
-  // etcd's clients before 3.4.25 and 3.5.8 speak nothing newer than TLS 1.2.
-  const context = (): SecureContextOptions => ({ ...source.material.options, ...SCREENED_TLS_1_2, ca: [] });
-  // HTTP/1.1 is for health and metrics.
-  const ALPNProtocols = ["h2", "http/1.1"];
-  // A paused socket must stop at once. By default one of TLS keeps up to 65,536 records of one byte, each in a buffer of its own.
-  const highWaterMark = 1;
-  const server = createServer({
-    ...context(),
-    ALPNProtocols,
-    highWaterMark,
-    requestCert: true,
-    rejectUnauthorized: false,
-  });
-  const charge = readInTurns(server, {
-    trusted: () => checkPlainChain,
-    // No keyspace has this name.
-    ownerOf: () => "",
-    onRefused,
-    onEnded: (keyspace, why) => logger.log("warn", "ended a connection of an etcd client", { keyspace, why }),
-  });
-  server.on("secureConnection", (socket) => {
-    // The option reaches only the sockets of TCP.
-    (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark = highWaterMark;
-  });
-  server.on("tlsClientError", ({ code }: NodeJS.ErrnoException, socket) => {
-    // Not for probes, which only connect.
-    if (code?.startsWith("ERR_SSL") === true) onRefused(undefined, `the TLS handshake failed: ${code}`);
-    socket.destroy();
-  });
-  return { server, charge, release: source.retain(() => server.setSecureContext(context())) };
+interface Dependencies {
+  readonly logger: Logger;
+  readonly keyspaceOf: (serverName: string) => string | undefined;
+  readonly clientCas: (keyspace: string) => Promise<readonly Uint8Array[]>;
+  readonly tcpOf: (socket: TLSSocket) => Socket | undefined;
+  readonly onSecured: (handshake: Handshake) => void;
+  readonly onRefused: (remote: string | undefined, why: string) => void;
+}
+
+/** A paused socket must stop at once. By default, a TLS socket buffers up to 65,536 one-byte records. */
+const HIGH_WATER_MARK = 1;
+const MAX_CACHED_CONTEXTS = 1_024;
+/** What `openssl x509 -addtrust clientAuth` appends. It lets an issuing CA be a trust anchor without its root, as in etcd. */
+const TRUSTED_FOR_CLIENTS = Buffer.from("300c300a06082b06010505070302", "hex");
+
+export class TlsListener {
+  /** Stops polling the certificate files. */
+  readonly release: () => void;
+  readonly #source: TlsSource;
+  readonly #deps: Dependencies;
+  readonly #shared: Server;
+  /** By keyspace. A client that dials an IP address sends no SNI, so these servers' default context has the CAs. */
+  readonly #dedicated = new Map<string, { readonly server: Server; anchors: string }>();
+  /** For SNI, by their trust anchors. */
+  readonly #contexts = new Map<string, SecureContext>();
+  readonly #intermediates = new WeakMap<Socket, readonly Buffer[]>();
+
+  /** Throws INVALID_CONFIG for files that cannot be used. */
+  constructor(files: TlsFiles, deps: Dependencies) {
+    this.#deps = deps;
+    this.#source = new TlsSource(files, { logger: deps.logger });
+    this.#shared = this.#createServer(undefined, {
+      SNICallback: (name, done) => {
+        const keyspace = deps.keyspaceOf(name);
+        if (keyspace === undefined) done(null);
+        else
+          this.#contextOf(keyspace).then(
+            (context) => done(null, context),
+            (error: unknown) => done(RheaError.from(error)),
+          );
+      },
+    });
+    this.release = this.#source.retain(() => {
+      this.#contexts.clear();
+      this.#shared.setSecureContext(this.#options(""));
+      for (const { server, anchors } of this.#dedicated.values()) server.setSecureContext(this.#options(anchors));
+    });
+  }
+
+  /** Starts a handshake. `keyspace` is that of a dedicated port. Rejects if its CAs cannot be looked up. */
+  async accept(tcp: Socket, keyspace: string | undefined): Promise<void> {
+    const server = keyspace === undefined ? this.#shared : await this.#dedicatedServer(keyspace);
+    if (!tcp.destroyed) server.emit("connection", tcp);
+  }
+
+  async #dedicatedServer(keyspace: string): Promise<Server> {
+    const anchors = trustAnchors(await this.#deps.clientCas(keyspace));
+    const known = this.#dedicated.get(keyspace) ?? { server: this.#createServer(keyspace), anchors: "" };
+    if (known.anchors !== anchors) known.server.setSecureContext(this.#options(anchors));
+    this.#dedicated.set(keyspace, { ...known, anchors });
+    return known.server;
+  }
+
+  async #contextOf(keyspace: string): Promise<SecureContext> {
+    const anchors = trustAnchors(await this.#deps.clientCas(keyspace));
+    const context = this.#contexts.get(anchors) ?? createSecureContext(this.#options(anchors));
+    if (this.#contexts.size >= MAX_CACHED_CONTEXTS) this.#contexts.clear();
+    this.#contexts.set(anchors, context);
+    return context;
+  }
+
+  /** etcd's clients before 3.4.25 and 3.5.8 need TLS 1.2. Session resumption is off, so no verification result carries over to another keyspace. */
+  #options(anchors: string): SecureContextOptions {
+    return { ...this.#source.material.options, ...SCREENED_TLS_1_2, ca: anchors === "" ? [] : [anchors] };
+  }
+
+  #createServer(dedicatedTo: string | undefined, options?: TlsOptions): Server {
+    const { logger, onRefused, onSecured, tcpOf } = this.#deps;
+    const server = createServer({
+      ...this.#options(""),
+      ...options,
+      ALPNProtocols: ["h2", "http/1.1"],
+      requestCert: true,
+      rejectUnauthorized: false,
+    });
+    const charge = readInTurns(server, {
+      trusted: (tcp) => (chain) => {
+        checkPlainChain(chain);
+        this.#intermediates.set(tcp, chain.slice(1));
+      },
+      // No keyspace has this name.
+      ownerOf: () => "",
+      onRefused,
+      onEnded: (keyspace, why) => logger.log("warn", "ended a connection of an etcd client", { keyspace, why }),
+    });
+    server.on("secureConnection", (socket) => {
+      // A server's highWaterMark option reaches only its TCP sockets.
+      (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark =
+        HIGH_WATER_MARK;
+      const tcp = tcpOf(socket);
+      if (tcp === undefined || socket.destroyed) return;
+      onSecured({ socket, tcp, chargeTo: (name) => charge(socket, name), ...this.#select(socket, tcp, dedicatedTo) });
+      this.#intermediates.delete(tcp);
+    });
+    server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
+      if (error instanceof RheaError) onRefused(undefined, error.message);
+      // TCP probes, which only connect, are not logged.
+      else if (error.code?.startsWith("ERR_SSL") === true)
+        onRefused(undefined, `the TLS handshake failed: ${error.code}`);
+      socket.destroy();
+    });
+    return server;
+  }
+
+  #select(socket: TLSSocket, tcp: Socket, dedicatedTo: string | undefined): Pick<Handshake, "selected"> {
+    const serverName = "servername" in socket && typeof socket.servername === "string" ? socket.servername : "";
+    const keyspace = dedicatedTo ?? this.#deps.keyspaceOf(serverName);
+    if (keyspace === undefined) return {};
+    const route = dedicatedTo === undefined ? { serverName } : { isDedicatedPort: true };
+    const error = socket.authorized ? undefined : String(socket.authorizationError);
+    return {
+      selected: { keyspace, route, verification: { error, intermediates: this.#intermediates.get(tcp) ?? [] } },
+    };
+  }
+}
+
+/** Returns PEM. Tenants supply CAs, so this throws for those that exceed the size limits of client certificates. */
+function trustAnchors(cas: readonly Uint8Array[]): string {
+  for (const der of cas) checkPlainChain([asBuffer(der)]);
+  return cas
+    .map((der) =>
+      Buffer.concat([der, TRUSTED_FOR_CLIENTS])
+        .toString("base64")
+        .replace(/.{1,64}/g, "$&\n"),
+    )
+    .map((lines) => `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`)
+    .join("");
 }

@@ -10,3 +10,4 @@ export { snapshotFile } from "./write-snapshot.js";
 export { loadKeyspace, type LoadOptions, type LoadResult, type LoadSource, type LoadTarget } from "./load-keyspace.js";
 export { readKeyspaceRows, type KeyspaceContents } from "./read-rows.js";
 export { fitsBcrypt, newBcryptHash } from "../password-hash.js";
+export { classifyCa } from "../state/client-access.js";

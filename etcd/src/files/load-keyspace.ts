@@ -2,6 +2,7 @@
 import { RheaError } from "@rhea/common";
 import {
   KEYSPACE_LOAD_LIMITS,
+  KEYSPACE_SETTINGS,
   toBytes,
   type KeyspaceAuthInit,
   type KeyspaceInfo,
@@ -56,6 +57,8 @@ export interface LoadResult {
 
 /** What one call stays under. */
 const CALL_BYTES = 2 << 20;
+/** Independent of the keyspace's own limit, which may have been lowered after the key was written. */
+const MAX_ROW_BYTES = KEYSPACE_SETTINGS.maxRequestBytes.max + (512 << 10);
 const MAX_REVISION = KEYSPACE_LOAD_LIMITS.revision;
 
 /** Rejects with ALREADY_EXISTS, or with an error that says what became of the keyspace. A source with users or roles needs feature level 8. */
@@ -153,8 +156,11 @@ async function fill(
 
 function encodeKey(keyValue: KeyValue): Uint8Array {
   const row = KeyValue.encode(keyValue).finish();
-  if (row.length < CALL_BYTES) return row;
+  if (row.length < MAX_ROW_BYTES) return row;
   const key = JSON.stringify(Buffer.from(keyValue.key.subarray(0, 200)).toString());
   const what = `key ${key} has ${row.length} bytes with its value`;
-  throw new RheaError("VALUE_TOO_LARGE", `${what}, and a keyspace takes under ${CALL_BYTES}: delete it at the source`);
+  throw new RheaError(
+    "VALUE_TOO_LARGE",
+    `${what}, and a keyspace takes under ${MAX_ROW_BYTES}: delete it at the source`,
+  );
 }

@@ -56,6 +56,11 @@ export class Locator {
     return (await this.#ask(storeId, keyspace).catch(() => undefined))?.hasReplica === true;
   }
 
+  /** The URL of that store's dedicated port for the keyspace, or "" if it has none or does not answer. */
+  async portUrlAt(storeId: number, keyspace: string): Promise<string> {
+    return (await this.#ask(storeId, keyspace).catch(() => undefined))?.portUrl ?? "";
+  }
+
   #join(keyspace: string, needsLeader: boolean): Promise<Location> {
     const [searches, name] = [this.#searches, needsLeader ? `${keyspace}/leader` : keyspace];
     const search = searches.get(name) ?? this.#askAll(keyspace, needsLeader).finally(() => searches.delete(name));

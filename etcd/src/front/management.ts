@@ -63,8 +63,8 @@ export class Management {
     }
   }
 
-  /** The client CAs that the keyspace had a moment ago. */
-  async authoritiesOf(name: string): Promise<readonly Uint8Array[]> {
+  /** Describes the keyspace from a short-lived cache. */
+  async describeCached(name: string): Promise<KeyspaceInfo> {
     let lookup = this.#lookups.get(name);
     if (lookup === undefined) {
       if (this.#lookups.size >= LOOKUPS.atOnce) throw new RheaError("SERVER_BUSY", "too many keyspaces are looked up");
@@ -72,7 +72,7 @@ export class Management {
       const forget = () => this.#host.scheduler.setTimer(LOOKUPS.keptMs, () => this.#lookups.delete(name));
       lookup.then(forget, forget);
     }
-    return (await lookup).settings?.clientCas?.certificates ?? [];
+    return lookup;
   }
 
   /** Rejects with an EtcdError. */

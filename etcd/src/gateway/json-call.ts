@@ -1,5 +1,5 @@
 import { Queue } from "@rhea/common/admission";
-import { MAX_MESSAGE_BYTES, weightOfRequest, type CallListener, type Session, type Status } from "../call.js";
+import { weightOfRequest, type CallListener, type Session, type Status } from "../call.js";
 import { SUCCESS } from "../replica-call.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { fromJson } from "./from-json.js";
@@ -23,8 +23,8 @@ export class JsonCall implements CallListener {
   readonly #tenant: Session["tenant"];
   readonly #grpc: CallListener;
   readonly #responder: JsonResponder;
-  /** Base64 and field names make JSON longer than protobuf. */
-  readonly #splitter = new JsonSplitter(2 * MAX_MESSAGE_BYTES);
+  readonly #maxMessageBytes: number;
+  readonly #splitter: JsonSplitter;
   readonly #input = new Queue<Uint8Array>();
   #inputBytes = 0;
   /** Into the first piece of input. */
@@ -42,6 +42,9 @@ export class JsonCall implements CallListener {
   constructor(exchange: HttpExchange, route: JsonRoute, session: Session) {
     this.#exchange = exchange;
     this.#route = route;
+    this.#maxMessageBytes = session.maxMessageBytes();
+    // Base64 and field names make JSON longer than protobuf.
+    this.#splitter = new JsonSplitter(2 * this.#maxMessageBytes);
     this.#tenant = session.tenant;
     this.#responder = new JsonResponder(exchange, route);
     const { messages } = this.#responder;
@@ -125,7 +128,7 @@ export class JsonCall implements CallListener {
     if (text === undefined) return true;
     if (this.#request !== undefined) throw SECOND_REQUEST;
     const request = fromJson(this.#route.request, text);
-    if (request.length > MAX_MESSAGE_BYTES) throw ERRORS.requestTooLarge;
+    if (request.length > this.#maxMessageBytes) throw ERRORS.requestTooLarge;
     if (this.#route.streams === "both") this.#grpc.onMessage(request);
     else this.#request = request;
     return true;

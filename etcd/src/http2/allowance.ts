@@ -6,13 +6,14 @@ interface Claim {
 
 /** So many bytes, lent in the order in which they are asked for. A claim is granted whole or not at all, so claims never wait for each other in a circle. */
 export class Allowance {
+  readonly #totalBytes: number;
   #freeBytes: number;
   readonly #above: Allowance | undefined;
   readonly #waiting = new Set<Claim>();
 
   /** What this one lends must be granted by `above` too. */
   constructor(bytes: number, above?: Allowance) {
-    this.#freeBytes = bytes;
+    this.#totalBytes = this.#freeBytes = bytes;
     this.#above = above;
   }
 
@@ -30,7 +31,8 @@ export class Allowance {
 
   #grant(): void {
     for (const claim of this.#waiting) {
-      if (claim.bytes > this.#freeBytes) return;
+      // A claim above the total is granted when nothing else is.
+      if (Math.min(claim.bytes, this.#totalBytes) > this.#freeBytes) return;
       this.#waiting.delete(claim);
       this.#freeBytes -= claim.bytes;
       if (this.#above === undefined) claim.onGranted();

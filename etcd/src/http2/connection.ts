@@ -102,6 +102,10 @@ export class Connection implements StreamHost {
     this.#receiver = new Receiver(this);
   }
 
+  get maxMessageBytes(): number {
+    return this.#session.maxMessageBytes();
+  }
+
   /** Takes the next bytes of the peer. */
   receive(chunk: Buffer): void {
     if (this.#isOver()) return;

@@ -3,7 +3,7 @@
  * room for all of its length at once, when the allowance has it: whoever has room can finish, however many others wait.
  */
 import { EMPTY_BYTES } from "@rhea/common";
-import { MAX_MESSAGE_BYTES, PREFIX_BYTES, type Status } from "../call.js";
+import { PREFIX_BYTES, messageTooLarge, type Status } from "../call.js";
 import type { Allowance } from "./allowance.js";
 import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
@@ -15,6 +15,7 @@ const WINDOW_BYTES = PER_CALL.windowBytes;
 
 /** A call's connection. */
 export interface InboxHost {
+  readonly maxMessageBytes: number;
   readonly allowance: Allowance;
   /** Memory of its calls and their unfinished requests. */
   heldBytes: number;
@@ -64,10 +65,8 @@ export class Inbox {
       else this.#isCompressed = byte === 1;
     }
     const length = this.#length;
-    if (length > MAX_MESSAGE_BYTES) {
-      const message = `grpc: received message larger than max (${length} vs. ${MAX_MESSAGE_BYTES})`;
-      return { code: GRPC.resourceExhausted, message };
-    }
+    const maxBytes = this.#host.maxMessageBytes;
+    if (length > maxBytes) return messageTooLarge(length, maxBytes);
     const count = Math.min(frame.unreadBytes, length - this.#gatheredBytes);
     this.#reserve(this.#gatheredBytes + count);
     this.#gatheredBytes += frame.bytes.copy(this.#gathered, this.#gatheredBytes, frame.at, frame.at + count);
@@ -78,7 +77,7 @@ export class Inbox {
     if (this.#hasRoom) [this.#giveBackLast, this.#giveBack] = [this.#giveBack, undefined];
     this.#forgetRequest();
     if (!this.#isCompressed) return request;
-    const inflated = decompress(request, encoding, MAX_MESSAGE_BYTES);
+    const inflated = decompress(request, encoding, maxBytes);
     this.#host.wake();
     if (inflated instanceof Uint8Array) this.#countInflated(inflated.length);
     return inflated;

@@ -17,6 +17,7 @@ import { BCRYPT, fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-
 import type { Reply } from "../replies/reply.js";
 import { MAX_PERMISSIONS, ROOT } from "../state/auth-store.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
+import { accessProblem } from "../state/client-access.js";
 import type { Action } from "../state/commands.js";
 import { HEAP_BYTES } from "../state/keyspace-state.js";
 import { requireEntry, tokenFor } from "../state/authorizer.js";
@@ -27,6 +28,10 @@ import { withHeapReservation } from "./kv-service.js";
 import { RECORD_COST } from "./write-cost.js";
 
 const NO_PASSWORD = new EtcdError(CODE.unknown, "auth: authentication failed, password was given for no password user");
+const WOULD_LOCK_OUT = new EtcdError(
+  CODE.failedPrecondition,
+  "rhea: disabling auth would lock this client out: use a certificate of the keyspace's own CA",
+);
 const TOO_MANY = new EtcdError(
   CODE.resourceExhausted,
   `rhea: the roles of a keyspace may have ${MAX_PERMISSIONS} permissions in all: grant prefixes, or revoke some`,
@@ -36,6 +41,14 @@ const MAX_NAME_BYTES = 256;
 const ALL_KEYS = { permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) };
 
 export function* change(context: CallContext, action: Action, request: Uint8Array, secret?: Uint8Array): Work<Reply> {
+  const { caller } = context.outbox.call;
+  const { settings } = context.replica.state.record;
+  if (
+    action === "disableAuth" &&
+    caller !== null &&
+    accessProblem({ settings, isAuthEnabled: false }, caller) !== undefined
+  )
+    throw WOULD_LOCK_OUT;
   context.replica.authChanges++;
   try {
     return yield* context.write(action, request, { secret, cost: RECORD_COST });

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import { toBytes } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
-import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
+import { CALL_BYTES, KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, messageTooLarge, type CallListener } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
 import type { ReplicaCall } from "../replica-call.js";
 import { firstLane, laterLane } from "../call-queues.js";
@@ -15,9 +15,6 @@ import { ERRORS } from "../status.js";
 import { perform, waitFor, type Work } from "../work.js";
 import type { Cost } from "./proposals.js";
 import type { Replica } from "./replica.js";
-
-/** etcd's limit for what enters the log. */
-const MAX_WRITE_BYTES = 1.5 * 2 ** 20;
 
 /** Estimated time that a call takes after its first step, in raft and on the network. */
 const CALL_COST_MS = 0.05;
@@ -46,6 +43,12 @@ export class CallContext implements CallListener {
   onMessage(request: Uint8Array): void {
     const { replica, outbox } = this;
     if (this.#service === undefined) return;
+    const maxBytes = replica.state.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
+    // A store without a replica forwards the request without knowing this limit.
+    if (request.length > maxBytes && outbox.call.caller !== null) {
+      outbox.fail(messageTooLarge(request.length, maxBytes));
+      return;
+    }
     const lane = firstLane(outbox.call, request.length);
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
@@ -98,7 +101,7 @@ export class CallContext implements CallListener {
   /** Proposes a command, and returns its response once it is applied. */
   write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, cost }: Extras = {}): Work<Reply> {
     const { caller } = this.outbox.call;
-    if (caller !== null && request.length > MAX_WRITE_BYTES) throw ERRORS.requestTooLarge;
+    if (caller !== null && request.length > this.replica.state.maxRequestBytes) throw ERRORS.requestTooLarge;
     const queue = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;
     const applied = queue.submit({ action: numberOf(action), request, caller, secret }, cost, this);

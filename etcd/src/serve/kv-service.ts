@@ -134,7 +134,7 @@ export function* deleteRange(context: CallContext, request: Uint8Array): Work<Re
 }
 
 export function* txn(context: CallContext, request: Uint8Array): Work<Reply> {
-  const transaction = readTransaction(request);
+  const transaction = readTransaction(request, context.replica.state.maxTxnOps);
   context.keep(PART_BYTES * sumOver(transaction, partsOf));
   const puts = has(transaction, "put");
   if (!puts && !has(transaction, "delete")) return yield* read(context, transaction);

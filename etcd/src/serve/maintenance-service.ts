@@ -167,19 +167,23 @@ export function* listMembers(context: CallContext): Work<Reply> {
   (yield* context.replica.admitAsMember(context.outbox.call)).requireUser();
   const { group, host } = context.replica;
   const stores = host.stores();
-  // Without a certificate the stores' URLs lead to the default keyspace: a client that followed them would read and write there.
-  const isProxied = context.outbox.call.caller?.authority === "" && context.replica.name !== DEFAULT_KEYSPACE;
-  const members = group.members.map(({ storeId: id, isLearner }) => {
+  const members = group.members.map(async ({ storeId: id, isLearner }) => {
     const { name = "", address = "", etcdUrl = "" } = stores.find(({ storeId }) => storeId === id) ?? {};
-    return {
-      id,
-      name,
-      isLearner,
-      peerUrls: [`rhea://${address}`],
-      clientUrls: isProxied || etcdUrl === "" ? [] : [etcdUrl],
-    };
+    const url = await clientUrlOf(context, id, etcdUrl);
+    return { id, name, isLearner, peerUrls: [`rhea://${address}`], clientUrls: url === "" ? [] : [url] };
   });
-  return context.reply(MemberListResponse, { members });
+  return context.reply(MemberListResponse, { members: yield* waitFor(Promise.all(members)) });
+}
+
+/** A member's URL that leads this caller to the same keyspace, or "". Clients that sync their endpoints move to it. */
+async function clientUrlOf({ replica, outbox }: CallContext, storeId: number, sharedUrl: string): Promise<string> {
+  const { caller } = outbox.call;
+  const { isDedicatedPort = false, serverName = "", proxyUrl = "" } = caller?.route ?? {};
+  if (isDedicatedPort) return replica.portUrlAt(storeId);
+  if (proxyUrl !== "") return proxyUrl;
+  if (serverName !== "") return sharedUrl.replace(/\/\/.*:/, () => `//${serverName}:`);
+  // Without TLS, the shared port leads to the default keyspace.
+  return caller?.authority === "" && replica.name !== DEFAULT_KEYSPACE ? "" : sharedUrl;
 }
 
 export function* snapshot(context: CallContext): Work<Reply> {

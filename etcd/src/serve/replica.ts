@@ -2,6 +2,7 @@
  * One keyspace's replica on one store: loads its index, applies committed entries, and owns the calls that it serves. Its state derives from the stored
  * rows, so it is recreated when a snapshot replaces them.
  */
+import { isDeepStrictEqual } from "node:util";
 import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
 import type { LaneName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
@@ -37,7 +38,7 @@ const SCAN_COST_MS = { slice: 0.05, row: 0.002, byte: 3 / 2 ** 20 } as const;
 /** A replica that loads more batches than this avoids leadership meanwhile. */
 const LONG_LOAD_SLICES = 16;
 
-interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap"> {
+interface Dependencies extends Pick<Replica, "host" | "tenant" | "passwords" | "heap" | "portUrlAt"> {
   readonly isLedElsewhere: () => Promise<boolean>;
   readonly askIndexLimit: (storeId: number) => Promise<number>;
 }
@@ -51,6 +52,8 @@ export class Replica implements Watched {
   readonly tenant: Tenant;
   readonly passwords: Passwords;
   readonly heap: HeapGuard;
+  /** Resolves to a store's dedicated port for this keyspace; empty if it has none or does not respond. */
+  readonly portUrlAt: (storeId: number) => Promise<string>;
   readonly followerCapacity: FollowerCapacity;
   readonly state: KeyspaceState;
   readonly health: ReplicaHealth;
@@ -92,6 +95,7 @@ export class Replica implements Watched {
     this.name = name;
     this.group = group;
     ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = deps);
+    this.portUrlAt = deps.portUrlAt;
     this.logger = seldomLogger(this.host.logger, this.host.clock);
     this.stats = new ReplicaStats(group);
     this.backlog = new Backlog(this.tenant.budgets.responses);
@@ -367,8 +371,9 @@ export class Replica implements Watched {
   /** Ends the calls that are no longer authorized. */
   *#reauthorize(before: KeyspaceState["record"]): Work<void> {
     const { record } = this.state;
-    const cas = (one: typeof record) => Buffer.concat(one.settings?.clientCas?.certificates ?? []);
-    if (record.state !== before.state || !cas(record).equals(cas(before))) {
+    const isSameAccess =
+      record.isAuthEnabled === before.isAuthEnabled && isDeepStrictEqual(record.settings, before.settings);
+    if (record.state !== before.state || !isSameAccess) {
       for (const outbox of this.calls) {
         try {
           if (outbox.call.caller !== null) requireEntry(this.state, outbox.call.caller);

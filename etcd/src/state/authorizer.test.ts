@@ -188,6 +188,46 @@ describe("the list of members", () => {
     assert.deepEqual(await urlsFor(await certified(rig, 4, "ada")), ["http://s1:2"]);
     assert.deepEqual(await urlsFor(rig.at(4, "default")), ["http://s1:2"]);
     assert.equal(await urlsFor(rig.at(4)), undefined);
+    assert.deepEqual(await urlsFor(new Caller(rig.store(4).enter("a", { proxyUrl: "http://p:1" }), rig.time)), [
+      "http://p:1",
+    ]);
+  });
+});
+
+describe("a TLS client without a certificate", () => {
+  const configure = (rig: Rig, passwordLogin: boolean) =>
+    rig.manage({ action: KeyspaceAction.KEYSPACE_CONFIGURE, settings: { passwordLogin } });
+  const admit = (rig: Rig) => rig.time.finish(rig.store(4).admit(undefined, "a"));
+
+  it("loses its open connection when auth is disabled", async () => {
+    const { rig, root } = await guarded();
+    await configure(rig, true);
+    await rig.time.advance(1_000);
+    const session = await admit(rig);
+    const anonymous = new Caller(session, rig.time);
+    assert.match((await anonymous.ask("Range", { key: "a" })).error ?? "", /user name is empty/);
+    const watch = await anonymous.watch(ALL);
+    await root.must("AuthDisable", {});
+    await root.must("Put", { key: "a" });
+    for (const name of ["Range", "Put"] as const)
+      assert.match((await anonymous.ask(name, { key: "a" })).error ?? "", /^7 .*needs auth/);
+    assert.ok((await watch.answer()).error);
+    await rig.time.advance(1_000);
+    assert.deepEqual([eventsOf(watch).length, await rig.time.finish(session.isLockedOut())], [0, true]);
+  });
+
+  it("is refused without password login, and while a restore has not loaded the users", async () => {
+    const { rig } = await guarded();
+    await assert.rejects(admit(rig), /does not allow password login/);
+    await rig.manage({ action: KeyspaceAction.KEYSPACE_DELETE });
+    await rig.time.advance(1_000);
+    await rig.manage({
+      action: KeyspaceAction.KEYSPACE_CREATE,
+      id: 2,
+      forLoading: true,
+      settings: { passwordLogin: true },
+    });
+    await assert.rejects(admit(rig), /needs auth/);
   });
 });
 

@@ -2,8 +2,9 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { firstWhere } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
-import { ERRORS } from "../status.js";
+import { CODE, ERRORS, EtcdError } from "../status.js";
 import { ROOT } from "./auth-store.js";
+import { NO_CERTIFICATE, accessProblem } from "./client-access.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import type { Span } from "./span.js";
 
@@ -58,7 +59,10 @@ export class Authorizer {
 export function requireEntry(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   const phase = state.record.state;
   if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
-  if (caller !== null && caller.authority !== "" && !state.trusts(caller.authority)) throw ERRORS.foreignCertificate;
+  if (caller === null || caller.authority === "") return;
+  if (caller.authority !== NO_CERTIFICATE && !state.trusts(caller.authority)) throw ERRORS.foreignCertificate;
+  const problem = accessProblem(state.record, caller);
+  if (problem !== undefined) throw new EtcdError(CODE.permissionDenied, `rhea: ${problem}`);
 }
 
 function requireWithin(spans: readonly Span[], { start, end }: Span): void {

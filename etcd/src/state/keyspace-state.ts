@@ -99,6 +99,14 @@ export class KeyspaceState {
     return this.#record.settings?.quotaBytes ?? KEYSPACE_SETTINGS.quotaBytes.default;
   }
 
+  get maxRequestBytes(): number {
+    return this.#record.settings?.maxRequestBytes ?? KEYSPACE_SETTINGS.maxRequestBytes.default;
+  }
+
+  get maxTxnOps(): number {
+    return this.#record.settings?.maxTxnOps ?? KEYSPACE_SETTINGS.maxTxnOps.default;
+  }
+
   get rowCount(): number {
     return this.#versions + this.leases.size + this.accounts.count + Number(this.#record !== NO_RECORD);
   }

@@ -1,13 +1,14 @@
 /** A keyspace's life: created, loaded, configured, deleted. Each step can be repeated, and names the keyspace by its id. */
-import { X509Certificate } from "node:crypto";
 import { toLatin1 } from "@rhea/common";
 import {
+  KEYSPACE_CLIENTS_LEVEL,
   KEYSPACE_LOAD_LIMITS,
   KEYSPACE_SETTINGS,
   KeyspaceAction,
   KeyspaceState as Phase,
   ManageKeyspaceRequest,
   TENANT_WEIGHT,
+  needsClientsLevel,
   weightOf,
   weightProblem,
   type KeyspaceInfoInit,
@@ -16,14 +17,15 @@ import {
 import { KeyValue, LeaseGrantRequest } from "@rhea/proto/etcd";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
+import { classifyCa } from "./client-access.js";
 import type { Application } from "./command.js";
 import type { KeyspaceState } from "./keyspace-state.js";
 import { LEASE_TTL, startLease } from "./lease-commands.js";
 import { loadAuth, setPassword } from "./manage-auth.js";
 import { ROW_OVERHEAD } from "./rows.js";
 
-const MOST = { cas: 8, caBytes: 4_096, ownerLength: 512, ...KEYSPACE_LOAD_LIMITS } as const;
-const NUMBERS = ["quotaBytes", "historyMs", "progressMs"] as const;
+const MOST = { cas: 8, caBytes: 4_096, names: 64, nameLength: 253, ownerLength: 512, ...KEYSPACE_LOAD_LIMITS } as const;
+const NUMBERS = ["quotaBytes", "historyMs", "progressMs", "maxRequestBytes", "maxTxnOps"] as const;
 const ACTIONS: readonly number[] = Object.values(KeyspaceAction);
 
 const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
@@ -49,20 +51,26 @@ export function checkManagement(request: ManageKeyspaceRequest, featureLevel: nu
   const problem = weightProblem(settings, featureLevel);
   if (problem?.code === "INVALID_ARGUMENT") throw invalid(request, problem.message);
   if (problem !== undefined) throw new EtcdError(CODE.unimplemented, `keyspace ${name}: ${problem.message}`);
+  checkClientSettings(request, featureLevel);
+}
+
+function checkClientSettings(request: ManageKeyspaceRequest, featureLevel: number): void {
+  const { name, settings } = request;
   const cas = settings?.clientCas?.certificates ?? [];
   if (cas.length > MOST.cas || cas.some(({ length }) => length > MOST.caBytes))
     throw invalid(request, `it may have ${MOST.cas} client CAs of ${MOST.caBytes} bytes`);
-  if (!cas.every((der) => isCaNamed(der, name)))
-    throw invalid(request, `each client CA must be the certificate of a CA whose common name is ${name}`);
-}
-
-function isCaNamed(der: Uint8Array, name: string): boolean {
-  try {
-    const { ca, subject, raw } = new X509Certificate(der);
-    return ca && raw.equals(der) && subject.split("\n").includes(`CN=${name}`);
-  } catch {
-    return false;
-  }
+  const kinds = cas.map((der) => classifyCa(der, name));
+  if (kinds.includes("invalid")) throw invalid(request, "each client CA must be the certificate of a CA, in DER");
+  const names = settings?.clientNames?.names ?? [];
+  if (names.length > MOST.names || names.some(({ length }) => length === 0 || length > MOST.nameLength))
+    throw invalid(request, `it may have ${MOST.names} client names of 1 to ${MOST.nameLength} characters`);
+  if (names.some((one) => one !== "*" && one.includes("*")))
+    throw invalid(request, "client names are not patterns: give exact names, or * alone");
+  if (featureLevel < KEYSPACE_CLIENTS_LEVEL && (kinds.includes("shared") || needsClientsLevel(settings)))
+    throw new EtcdError(
+      CODE.unimplemented,
+      `keyspace ${name}: request limits, password login and CAs of another name need feature level ${KEYSPACE_CLIENTS_LEVEL}, and the cluster is at ${featureLevel}: upgrade all stores and PD members`,
+    );
 }
 
 export function* manage({ state, request: bytes, stamp, secret }: Application): Work<void> {
@@ -102,9 +110,21 @@ function merged(before: KeyspaceSettings | null, change: KeyspaceSettings | null
   const of = (key: (typeof NUMBERS)[number]) => change?.[key] ?? before?.[key] ?? KEYSPACE_SETTINGS[key].default;
   const clientCas = change?.clientCas ?? before?.clientCas ?? { certificates: [] };
   const wanted = change?.weight ?? weightOf(before);
-  // The default is omitted, so that older replicas write the same bytes.
+  // Defaults of the newer settings are omitted, so that older replicas write the same bytes.
   const weight = wanted === TENANT_WEIGHT.default ? null : wanted;
-  return { quotaBytes: of("quotaBytes"), historyMs: of("historyMs"), progressMs: of("progressMs"), clientCas, weight };
+  const limit = (key: "maxRequestBytes" | "maxTxnOps") => (of(key) === KEYSPACE_SETTINGS[key].default ? null : of(key));
+  const names = (change?.clientNames ?? before?.clientNames)?.names ?? [];
+  return {
+    quotaBytes: of("quotaBytes"),
+    historyMs: of("historyMs"),
+    progressMs: of("progressMs"),
+    clientCas,
+    weight,
+    maxRequestBytes: limit("maxRequestBytes"),
+    maxTxnOps: limit("maxTxnOps"),
+    passwordLogin: (change?.passwordLogin ?? before?.passwordLogin) === true ? true : null,
+    clientNames: names.length === 0 ? null : { names },
+  };
 }
 
 function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {

@@ -12,7 +12,7 @@ import {
   type RequestOp,
 } from "@rhea/proto/etcd";
 import { ERRORS, decode } from "../status.js";
-import type { Work } from "../work.js";
+import { STEP_KEYS, type Work } from "../work.js";
 import { contains, single, spanOf, type Span } from "./span.js";
 
 export type Operation =
@@ -30,9 +30,7 @@ export interface Transaction {
 
 export type OperationOf<Kind> = Extract<Operation, { kind: Kind }>;
 
-/** etcd's limit for each list of a transaction, less what the lists around it have. */
-const MAX_OPERATIONS = 128;
-/** Ours for all lists together, which nesting could make hundreds of thousands. */
+/** The limit for all lists of a transaction together, which nesting could make hundreds of thousands. */
 const MAX_NESTED_OPERATIONS = 4_096;
 /** Decoded whole, 2 MiB of empty comparisons would take 100 MiB. */
 const BOUNDED_TXN = { decode: (bytes: Uint8Array) => decodeFewMessages(TxnRequest, bytes, MAX_NESTED_OPERATIONS) };
@@ -58,7 +56,8 @@ export function deleteOperation(request: DeleteRangeRequest): OperationOf<"delet
   return { kind: "delete", span: spanOf(request), request };
 }
 
-export function readTransaction(bytes: Uint8Array, most = MAX_OPERATIONS, all = { count: 0 }): Transaction {
+/** `most` is etcd's --max-txn-ops: the limit for each list, less the lengths of the enclosing lists. Apply omits it, since the leader has checked it. */
+export function readTransaction(bytes: Uint8Array, most = MAX_NESTED_OPERATIONS, all = { count: 0 }): Transaction {
   const lists = decode(BOUNDED_TXN, bytes);
   if (lists === undefined) throw ERRORS.tooManyOps;
   const { compare, success, failure } = lists;
@@ -120,7 +119,10 @@ function* writtenBy(operations: readonly Operation[]): Work<Written> {
     }
     deletions.push(...inner.deletions);
   }
-  for (const operation of operations) if (operation.kind === "put") put(operation.span.start);
+  for (const operation of operations) {
+    if (operation.kind === "put") put(operation.span.start);
+    if (deletions.length > STEP_KEYS) yield;
+  }
   return { puts, deletions };
 }
 

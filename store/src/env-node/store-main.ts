@@ -100,8 +100,8 @@ function sayReady({ name }: StoreConfig, { storeId, address }: RunningStore, sta
 
 function etcdPortOf(config: StoreConfig, logger: Logger): OpenEtcdPort {
   const [caFile, certFile, keyFile] = [config["tls.caFile"], config["tls.certFile"], config["tls.keyFile"]];
-  return (address, authenticator) =>
-    openEtcdPort({ address, authenticator, logger, tls: tlsFiles({ caFile, certFile, keyFile }) });
+  return (address, authenticator, routes) =>
+    openEtcdPort({ address, authenticator, routes, logger, tls: tlsFiles({ caFile, certFile, keyFile }) });
 }
 
 function cpuSeconds(): number {

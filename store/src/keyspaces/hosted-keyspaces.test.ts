@@ -29,7 +29,10 @@ async function call({ env, engine }: Subject, path: string, request: Uint8Array)
   const listener = engine.keyspaces.all.serveHere({
     keyspace: NAME,
     path,
-    caller: path === KeyspaceMethods.Manage.path ? null : { user: "", authority: "", token: "" },
+    caller:
+      path === KeyspaceMethods.Manage.path
+        ? null
+        : { user: "", authority: "", token: "", hasSharedCa: false, route: null },
     requiresLeader: false,
     deadlineMs: Infinity,
     write: (piece) => heard.pieces.push(piece) > 0,

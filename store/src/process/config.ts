@@ -37,6 +37,20 @@ export const STORE_CONFIG = {
     format: "address",
     doc: "host:port to serve keyspaces on, by etcd's API; default: none",
   },
+  "etcd.keyspacePorts": {
+    type: "strings",
+    default: [],
+    doc: "KEYSPACE=PORT: a port on the host of etcd.address that serves only this keyspace",
+  },
+  "etcd.serverNames": {
+    type: "strings",
+    default: [],
+    doc: "KEYSPACE=HOST: a TLS server name that selects this keyspace on etcd.address",
+  },
+  "etcd.keyspaceDomain": {
+    type: "string",
+    doc: "the TLS server name KEYSPACE.DOMAIN selects that keyspace on etcd.address; default: none",
+  },
   pd: { type: "strings", default: [], format: "address", doc: "host:port of PD's members" },
   fakePd: { type: "string", isPath: true, doc: "JSON file with fixed stores and regions, instead of PD" },
   dataDir: { type: "string", isPath: true, required: true, doc: "data directory" },

@@ -1,12 +1,13 @@
 /** A store's port for etcd's clients, and its orderly end. */
 import { RheaError, type Scheduler } from "@rhea/common";
-import type { Authenticator, Keyspaces } from "@rhea/etcd";
+import { parseKeyspaceRoutes, type Authenticator, type KeyspaceRoutes, type Keyspaces } from "@rhea/etcd";
 import type { StoreConfig } from "./config.js";
 
 /** Listens; throws UNAVAILABLE where the address is taken. */
 export type OpenEtcdPort = (
   address: string,
   authenticator: Authenticator,
+  routes: KeyspaceRoutes,
 ) => Promise<{ readonly address: string; close(graceMs: number): Promise<void> }>;
 
 export interface ServedEtcd {
@@ -31,7 +32,8 @@ export async function serveEtcd(config: StoreConfig, advertised: string, means: 
   const wanted = config["etcd.address"];
   if (wanted !== undefined && open === undefined)
     throw new RheaError("INVALID_CONFIG", "etcd.address is served by rhea-store alone");
-  const port = wanted === undefined ? undefined : await open?.(wanted, keyspaces);
+  const routes = routesOf(config);
+  const port = wanted === undefined ? undefined : await open?.(wanted, keyspaces, routes);
   const close = async (isOrderly: boolean): Promise<void> => {
     // First the port: a client whose stream ends must not open the next one here.
     const closed = port?.close(isOrderly ? GRACE_MS : 0);
@@ -46,5 +48,23 @@ export async function serveEtcd(config: StoreConfig, advertised: string, means: 
   };
   if (port === undefined) return { url: "", close };
   const scheme = config["tls.certFile"] === undefined ? "http" : "https";
-  return { url: `${scheme}://${advertised.replace(/:\d+$/, "")}:${port.address.replace(/^.*:/, "")}`, close };
+  const origin = `${scheme}://${advertised.replace(/:\d+$/, "")}`;
+  for (const [keyspace, number] of routes.ports) keyspaces.portUrls.set(keyspace, `${origin}:${number}`);
+  return { url: `${origin}:${port.address.replace(/^.*:/, "")}`, close };
+}
+
+function routesOf(config: StoreConfig): KeyspaceRoutes {
+  const { "etcd.keyspacePorts": ports, "etcd.serverNames": names, "etcd.keyspaceDomain": domain } = config;
+  const usesSni = names.length > 0 || domain !== undefined;
+  if ((usesSni || ports.length > 0) && config["etcd.address"] === undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      "etcd.keyspacePorts, etcd.serverNames and etcd.keyspaceDomain need etcd.address",
+    );
+  if (usesSni && config["tls.certFile"] === undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      "etcd.serverNames and etcd.keyspaceDomain need TLS: without it, use etcd.keyspacePorts",
+    );
+  return parseKeyspaceRoutes(ports, names, domain);
 }

@@ -12,7 +12,7 @@ import { connect } from "@rhea/client/env-node";
 import { measure, withCluster, type Subject } from "./kv/subject.js";
 import { prepareWorkload } from "./kv/workload.js";
 import { residentBytes } from "./processes.js";
-import { judge, row, say, sayMachine, wholeNumber, type Figure } from "./report.js";
+import { compareWithGoal, row, say, sayMachine, wholeNumber, type Figure } from "./report.js";
 
 const IDLE_MS = 3_000;
 const WARM_UP_SECONDS = 2;
@@ -90,6 +90,6 @@ if (flags.pd === undefined) {
   const client = await connect({ pd: flags.pd.split(",") });
   await measureAll({ client, pids: new Map(), stores: new Map() }).finally(() => client.close());
 }
-const countOf = (verdict: string): number => figures.filter((each) => judge(each) === verdict).length;
+const countOf = (verdict: string): number => figures.filter((each) => compareWithGoal(each) === verdict).length;
 say(`${countOf("met")} met, ${countOf("half")} at least half, ${countOf("missed")} missed`);
 process.exitCode = countOf("missed") === 0 ? 0 : 1;

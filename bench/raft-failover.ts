@@ -1,7 +1,7 @@
 /** `npm run bench -- raft-failover`: from SIGKILL of a leader's process to a new leader, with the default timeouts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { LOADED_GROUP, makeLoadedGroup } from "./raft/load.js";
-import { Trio } from "./raft/members.js";
+import { RaftCluster } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";
 import { row, say, sayMachine } from "./report.js";
 
@@ -15,8 +15,11 @@ const settings = readSettings();
 const kills = settings.count("kills", 20, 3);
 
 /** Kills the leader, starts it again; returns the store that leads then and the ms it took. */
-async function killLeader(trio: Trio, leader: number): Promise<{ readonly next: number; readonly ms: number }> {
-  const followers = trio.members.filter(({ storeId }) => storeId !== leader);
+async function killLeader(
+  cluster: RaftCluster,
+  leader: number,
+): Promise<{ readonly next: number; readonly ms: number }> {
+  const followers = cluster.members.filter(({ storeId }) => storeId !== leader);
   const elected = new Promise<number>((resolve) => {
     for (const member of followers) {
       member.onLeading = () => resolve(member.storeId);
@@ -26,22 +29,22 @@ async function killLeader(trio: Trio, leader: number): Promise<{ readonly next: 
     throw new Error(`no new leader ${LIMIT_MS} ms after store ${leader} was killed`);
   });
   const beginMs = performance.now();
-  const gone = trio.member(leader).kill();
+  const gone = cluster.member(leader).kill();
   const next = await Promise.race([elected, tooLate]);
   const ms = performance.now() - beginMs;
   tooLate.catch(() => undefined);
   for (const member of followers) member.onLeading = undefined;
   await gone;
-  await trio.restart(leader);
-  await trio.member(leader).call("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
-  await untilCaughtUp(trio, next);
+  await cluster.restart(leader);
+  await cluster.member(leader).call("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
+  await untilCaughtUp(cluster, next);
   return { next, ms };
 }
 
-async function untilCaughtUp(trio: Trio, leader: number): Promise<void> {
+async function untilCaughtUp(cluster: RaftCluster, leader: number): Promise<void> {
   const beginMs = performance.now();
   for (;;) {
-    const views = await trio.callAll("group", LOADED_GROUP);
+    const views = await cluster.callAll("group", LOADED_GROUP);
     const led = views[leader - 1];
     const isSame = views.every((view) => view.leader === led?.leader && view.applied === led.lastIndex);
     if (isSame && led?.leader !== 0) return;
@@ -51,14 +54,14 @@ async function untilCaughtUp(trio: Trio, leader: number): Promise<void> {
 }
 
 sayMachine(`raft-failover: one group, three processes, ${kills} kills`);
-const trio = await Trio.start(settings.profile);
+const cluster = await RaftCluster.start(settings.profile);
 try {
-  await makeLoadedGroup(trio);
+  await makeLoadedGroup(cluster);
   const times: number[] = [];
   let leader = 1;
   for (let kill = 0; kill < kills; kill++) {
     await sleep(Math.random() * 2 * REST_MS);
-    const { next, ms } = await killLeader(trio, leader);
+    const { next, ms } = await killLeader(cluster, leader);
     times.push(ms);
     leader = next;
   }
@@ -73,5 +76,5 @@ try {
   });
   say(`    least ${least.toFixed(0)} ms, most ${most.toFixed(0)} ms`);
 } finally {
-  await trio.close();
+  await cluster.close();
 }

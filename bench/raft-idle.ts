@@ -1,7 +1,7 @@
 /** `npm run bench -- raft-idle`: what groups cost that nobody uses: CPU and memory of each of three hosts that all hold the same groups. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { residentBytes } from "./processes.js";
-import { Trio } from "./raft/members.js";
+import { RaftCluster } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";
 import { row, say, sayMachine } from "./report.js";
 
@@ -10,7 +10,7 @@ const GOAL_MIB = 300;
 const CHUNK = 250;
 const SETTLE_LIMIT_MS = 300_000;
 const LOOK_MS = 100;
-/** After that, what happened last has come to rest. */
+/** Time for the groups to quiesce. */
 const QUIET_MS = 5_000;
 const QUICK_QUIET_MS = 1_000;
 const MIB = 1024 * 1024;
@@ -19,15 +19,15 @@ const settings = readSettings();
 const groups = settings.count("groups", 10_000, 300);
 const seconds = settings.count("seconds", 15, 2);
 
-async function leadersOf(trio: Trio): Promise<number[]> {
-  const usages = await trio.callAll("usage");
+async function leadersOf(cluster: RaftCluster): Promise<number[]> {
+  const usages = await cluster.callAll("usage");
   return usages.map(({ leaders }) => leaders);
 }
 
-async function untilLed(trio: Trio, groups: number): Promise<void> {
+async function untilLed(cluster: RaftCluster, groups: number): Promise<void> {
   const beginMs = performance.now();
   for (;;) {
-    const leaders = await leadersOf(trio);
+    const leaders = await leadersOf(cluster);
     if (leaders.reduce((sum, each) => sum + each, 0) === groups) return;
     if (performance.now() - beginMs > SETTLE_LIMIT_MS)
       throw new Error(`${leaders.join(", ")} leaders on the three hosts after ${SETTLE_LIMIT_MS} ms, ${groups} groups`);
@@ -36,26 +36,26 @@ async function untilLed(trio: Trio, groups: number): Promise<void> {
 }
 
 sayMachine(`raft-idle: ${groups} groups on each of three hosts`);
-const trio = await Trio.start(settings.profile);
+const cluster = await RaftCluster.start(settings.profile);
 try {
-  const { members } = trio;
+  const { members } = cluster;
   await sleep(QUICK_QUIET_MS);
   const empty = members.map(({ pid }) => residentBytes(pid));
   const beginMs = performance.now();
   // Chunk by chunk: thousands of elections at once are another benchmark.
   for (let first = 1; first <= groups; first += CHUNK) {
     const count = Math.min(CHUNK, groups + 1 - first);
-    await trio.callAll("createGroups", { firstGroup: first, count });
-    await trio.callAll("campaign", { firstGroup: first, count });
-    await untilLed(trio, first + count - 1);
+    await cluster.callAll("createGroups", { firstGroup: first, count });
+    await cluster.callAll("campaign", { firstGroup: first, count });
+    await untilLed(cluster, first + count - 1);
   }
   const startSeconds = ((performance.now() - beginMs) / 1_000).toFixed(1);
-  say(`    all led after ${startSeconds} s: ${(await leadersOf(trio)).join(", ")} on the three hosts`);
+  say(`    all led after ${startSeconds} s: ${(await leadersOf(cluster)).join(", ")} on the three hosts`);
   await sleep(settings.quick ? QUICK_QUIET_MS : QUIET_MS);
-  const before = await trio.callAll("usage");
+  const before = await cluster.callAll("usage");
   const fromMs = performance.now();
   await sleep(seconds * 1_000);
-  const after = await trio.callAll("usage");
+  const after = await cluster.callAll("usage");
   const elapsed = (performance.now() - fromMs) / 1_000;
   members.forEach(({ storeId, pid }, i) => {
     const [from, to, emptyBytes, bytes] = [before[i], after[i], empty[i], residentBytes(pid)];
@@ -76,5 +76,5 @@ try {
     );
   });
 } finally {
-  await trio.close();
+  await cluster.close();
 }

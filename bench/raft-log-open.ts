@@ -20,7 +20,7 @@ import { row } from "./report.js";
 
 const GIB = 1024 ** 3;
 const GOAL_SECONDS_PER_GIB = 4;
-/** What a turn of a busy host hands to the log at most. */
+/** The most that one Ready cycle of a busy host appends. */
 const TURN_BYTES = 512 * 1024;
 
 const { values: flags } = parseArgs({
@@ -54,7 +54,7 @@ async function timed<T>(run: () => Promise<T>): Promise<{ result: T; seconds: nu
   return { result, seconds: (performance.now() - start) / 1000, cpuSeconds: (user + system) / 1e6 };
 }
 
-/** Fills a log in turns and returns its number of entries. */
+/** Fills a log in batches and returns its number of entries. */
 async function fill(directory: string, entryBytes: number, groups: number, run: number): Promise<number> {
   const log = await open(directory);
   const ids = Array.from({ length: groups }, (_, i) => i + 1);

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Latencies } from "@rhea/cli/load";
 import { RheaError } from "@rhea/common";
 import type { CommittedEntry, RaftNode } from "@rhea/raft";
-import type { LoadAnswer, LoadRequest, MemberCalls, MemberMessage, MemberRequest } from "./raft/member-calls.js";
+import type { LoadResponse, LoadRequest, MemberCalls, MemberMessage, MemberRequest } from "./raft/member-calls.js";
 import { openHost, type MemberHost } from "./raft/member-host.js";
 
 const FIRST_LOOK_MS = 20;
@@ -27,14 +27,14 @@ function nodeOf(group: number): RaftNode {
   return node;
 }
 
-/** One of the proposals that are always on their way. */
+/** One of the proposals that are always in flight. */
 interface Slot {
   readonly data: Buffer;
   sentMs: number;
 }
 
-/** Keeps `outstanding` proposals on their way: whenever one is applied, the next is made. */
-async function propose(request: LoadRequest): Promise<LoadAnswer> {
+/** Keeps `outstanding` proposals in flight: whenever one is applied, the next is made. */
+async function propose(request: LoadRequest): Promise<LoadResponse> {
   const { group, outstanding, seconds, valueBytes } = request;
   const node = nodeOf(group);
   const latencies = new Latencies();
@@ -73,7 +73,7 @@ async function propose(request: LoadRequest): Promise<LoadAnswer> {
 }
 
 /** Runs `outstanding` loops that each wait for a ReadIndex and begin the next. */
-async function read({ group, outstanding, seconds }: LoadRequest): Promise<LoadAnswer> {
+async function read({ group, outstanding, seconds }: LoadRequest): Promise<LoadResponse> {
   const node = nodeOf(group);
   const latencies = new Latencies();
   const beginMs = performance.now();
@@ -90,7 +90,7 @@ async function read({ group, outstanding, seconds }: LoadRequest): Promise<LoadA
   return answer(latencies, beginMs);
 }
 
-function answer(latencies: Latencies, beginMs: number): LoadAnswer {
+function answer(latencies: Latencies, beginMs: number): LoadResponse {
   return {
     operations: latencies.count,
     seconds: (performance.now() - beginMs) / 1_000,

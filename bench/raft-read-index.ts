@@ -1,6 +1,6 @@
 /** `npm run bench -- raft-read-index`: linearizable reads (`readIndex()`) per second of one group, on its leader and on a follower. */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
-import { Trio } from "./raft/members.js";
+import { RaftCluster } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";
 import { row, say, sayMachine } from "./report.js";
 
@@ -12,12 +12,12 @@ const seconds = settings.count("seconds", 5, 1);
 const outstanding = settings.count("outstanding", 1_024, 1_024);
 
 sayMachine("raft-read-index: one group, three processes");
-const trio = await Trio.start(settings.profile);
+const cluster = await RaftCluster.start(settings.profile);
 try {
-  await makeLoadedGroup(trio);
+  await makeLoadedGroup(cluster);
   for (const storeId of [1, 2]) {
-    await measure(trio, storeId, "read", { outstanding, valueBytes: 1, seconds: WARM_UP_SECONDS });
-    const result = await measure(trio, storeId, "read", { outstanding, valueBytes: 1, seconds });
+    await measure(cluster, storeId, "read", { outstanding, valueBytes: 1, seconds: WARM_UP_SECONDS });
+    const result = await measure(cluster, storeId, "read", { outstanding, valueBytes: 1, seconds });
     const { operations, used, p50Ms, p99Ms } = result;
     row({
       name: `ReadIndex on the ${storeId === 1 ? "leader" : "follower"}, ${outstanding} at a time`,
@@ -34,5 +34,5 @@ try {
     );
   }
 } finally {
-  await trio.close();
+  await cluster.close();
 }

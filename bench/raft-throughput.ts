@@ -3,7 +3,7 @@
  * process, as an embedder does; an entry counts when the leader's state machine has it.
  */
 import { makeLoadedGroup, measure, renderCpu } from "./raft/load.js";
-import { Trio } from "./raft/members.js";
+import { RaftCluster } from "./raft/members.js";
 import { readSettings } from "./raft/settings.js";
 import { row, say, sayMachine } from "./report.js";
 
@@ -17,12 +17,12 @@ const outstanding = settings.count("outstanding", 1_024, 1_024);
 const valueBytes = settings.count("value-bytes", 100, 100);
 
 sayMachine("raft-throughput: one group, three processes");
-const trio = await Trio.start(settings.profile);
+const cluster = await RaftCluster.start(settings.profile);
 try {
-  await makeLoadedGroup(trio);
+  await makeLoadedGroup(cluster);
   const warmUp = settings.quick ? 1 : WARM_UP_SECONDS;
-  await measure(trio, 1, "propose", { outstanding, valueBytes, seconds: warmUp });
-  const result = await measure(trio, 1, "propose", { outstanding, valueBytes, seconds });
+  await measure(cluster, 1, "propose", { outstanding, valueBytes, seconds: warmUp });
+  const result = await measure(cluster, 1, "propose", { outstanding, valueBytes, seconds });
   const { operations, used, p50Ms, p99Ms, cpuPerOperation } = result;
   const name = `entries of ${valueBytes} bytes, ${outstanding} at a time`;
   row({ name, unit: "/s", measured: operations / result.seconds, goal: GOAL_PER_SECOND, better: "more" });
@@ -45,5 +45,5 @@ try {
     );
   }
 } finally {
-  await trio.close();
+  await cluster.close();
 }

@@ -12,7 +12,7 @@ import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 const GOAL = { percent: 5, mib: 300 } as const;
 /** Children are led where their parents were: so few regions are balanced sooner than many. */
 const FIRST_REGIONS = 48;
-/** For groups to come to rest, and for an idle process to collect its garbage. */
+/** Time for groups to quiesce, and for an idle process to collect its garbage. */
 const SETTLE_MS = 30_000;
 const LIMIT_MS = 600_000;
 

@@ -1,8 +1,8 @@
-/** The figures as they are printed: name, goal, measured, verdict. */
+/** Prints measurements: name, goal, measured value, and whether the goal is met. */
 import { cpus } from "node:os";
 
 /** How a figure stands to its goal. */
-export type Verdict = "met" | "half" | "missed" | "";
+export type GoalStatus = "met" | "half" | "missed" | "";
 
 export interface Figure {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface Figure {
 }
 
 /** `met`; `half`: at least half met; `missed`. */
-export function judge({ measured, goal, better }: Figure): Verdict {
+export function compareWithGoal({ measured, goal, better }: Figure): GoalStatus {
   if (goal === undefined) return "";
   if (measured === goal) return "met";
   const ratio = better === "more" ? measured / goal : goal / measured;
@@ -29,7 +29,7 @@ export function number(value: number): string {
 function renderFigure(figure: Figure): string {
   const { name, unit, measured, goal, better } = figure;
   const wanted = goal === undefined ? "" : `goal ${better === "more" ? ">=" : "<="} ${number(goal)} ${unit}`;
-  return `${name.padEnd(46)} ${`${number(measured)} ${unit}`.padStart(16)}   ${wanted.padEnd(22)} ${judge(figure)}`.trimEnd();
+  return `${name.padEnd(46)} ${`${number(measured)} ${unit}`.padStart(16)}   ${wanted.padEnd(22)} ${compareWithGoal(figure)}`.trimEnd();
 }
 
 export function say(line: string): void {

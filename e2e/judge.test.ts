@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Admin } from "@rhea/client";
 import { createRandom } from "@rhea/testkit";
-import { startCounters } from "./judge/counters.js";
-import { findStrayCommands } from "./judge/ranges.js";
-import { chooseSplitKey, startWorkload } from "./judge/workload.js";
-import { busiestStore, createScene, storesOf } from "./smoke/scene.js";
+import { startCounters } from "./consistency/counters.js";
+import { findStrayCommands } from "./consistency/ranges.js";
+import { chooseSplitKey, startWorkload } from "./consistency/workload.js";
+import { busiestStore, createFixture, storesOf } from "./smoke/fixture.js";
 
 const COUNTERS = 200;
 const COUNTER_SPLITS = 120;
@@ -22,19 +22,19 @@ const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 describe("clients of a cluster that is split, moved, stopped and killed", function () {
   this.timeout(300_000);
   const choose = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1)).int;
-  const scene = createScene({ stores: 3 });
+  const fixture = createFixture({ stores: 3 });
   before(async () => {
-    await scene.start();
-    await scene.cluster().ready(READY_MS);
+    await fixture.start();
+    await fixture.cluster().ready(READY_MS);
   });
   after(async () => {
-    await scene.cleanUp(false);
+    await fixture.cleanUp(false);
   });
 
   const stall = async (name: string, ms: number) => {
-    scene.cluster().kill(name, "SIGSTOP");
+    fixture.cluster().kill(name, "SIGSTOP");
     await pause(ms);
-    scene.cluster().kill(name, "SIGCONT");
+    fixture.cluster().kill(name, "SIGCONT");
   };
 
   /**
@@ -58,19 +58,19 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
 
   /** Stops the cluster, reads all that its stores were given, and starts it again. */
   const readLogs = async () => {
-    const { dataDir, processes } = scene.cluster().status();
+    const { dataDir, processes } = fixture.cluster().status();
     const stores = processes.filter(({ role }) => role === "store");
-    await scene.stop();
+    await fixture.stop();
     const found = [];
     for (const { name } of stores) found.push(await findStrayCommands(join(dataDir, "stores", name, "log")));
-    await scene.start();
-    await scene.cluster().ready(READY_MS);
+    await fixture.start();
+    await fixture.cluster().ready(READY_MS);
     return found;
   };
 
   it("have each write applied once, by the region that has its key, where it meets a split", async () => {
-    const admin = await scene.admin();
-    const counters = await startCounters(scene.cluster().status().pd, COUNTERS);
+    const admin = await fixture.admin();
+    const counters = await startCounters(fixture.cluster().status().pd, COUNTERS);
     for (let i = 0; i < COUNTER_SPLITS; i++) await stir(admin, counters.keyOf(choose(COUNTERS)), true);
     const { calls, wrong } = await counters.judge();
     assert.deepEqual(wrong, []);
@@ -85,18 +85,18 @@ describe("clients of a cluster that is split, moved, stopped and killed", functi
   });
 
   it("get answers that one copy of the data could have given, and lose nothing", async () => {
-    const admin = await scene.admin();
-    const workload = await startWorkload(scene.cluster().status().pd, CLIENTS, choose);
+    const admin = await fixture.admin();
+    const workload = await startWorkload(fixture.cluster().status().pd, CLIENTS, choose);
     await workload.untilMore(500);
     for (let i = 0; i < STIRS; i++) await stir(admin, chooseSplitKey(choose, CLIENTS), i % 3 > 0);
-    await stall(busiestStore(scene.cluster().status()).name, 2_500);
+    await stall(busiestStore(fixture.cluster().status()).name, 2_500);
     await workload.untilMore(500);
-    scene.cluster().kill(busiestStore(scene.cluster().status()).name, "SIGKILL");
+    fixture.cluster().kill(busiestStore(fixture.cluster().status()).name, "SIGKILL");
     await workload.untilMore(500);
-    await scene.cluster().ready(READY_MS);
-    for (const { name } of storesOf(scene.cluster().status())) scene.cluster().kill(name, "SIGKILL");
+    await fixture.cluster().ready(READY_MS);
+    for (const { name } of storesOf(fixture.cluster().status())) fixture.cluster().kill(name, "SIGKILL");
     await workload.untilMore(1_000);
-    await scene.cluster().ready(READY_MS);
+    await fixture.cluster().ready(READY_MS);
     assert.deepEqual(await workload.judge(), []);
   });
 });

@@ -6,7 +6,7 @@ import { connect } from "@rhea/client/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready, stopAll } from "./harness/members.js";
 import { copyAtOneMoment, killAll, PROGRAMS, run, until, type Running } from "./harness/process.js";
-import { untilHealthy } from "./smoke/scene.js";
+import { untilHealthy } from "./smoke/fixture.js";
 
 interface Part {
   readonly name: string;

@@ -6,7 +6,7 @@ import { connect } from "@rhea/client/env-node";
 import { folderPerTest } from "@rhea/testkit";
 import { launchMember, ready, stopAll, type Member } from "./harness/members.js";
 import { copyAtOneMoment, killAll, PROGRAMS, run } from "./harness/process.js";
-import { untilHealthy } from "./smoke/scene.js";
+import { untilHealthy } from "./smoke/fixture.js";
 
 describe("rheactl recover", function () {
   this.timeout(240_000);

@@ -8,7 +8,7 @@ import type { LocalStatus } from "@rhea/operator/env-node";
 import { fillAndEmpty } from "./smoke/merging.js";
 import { checkRecords, checkScan, importRecords, readRecords } from "./smoke/records.js";
 import { createReport, type StepLog } from "./smoke/report.js";
-import { busiestStore, createScene, untilHealthy, storesOf, type Scene } from "./smoke/scene.js";
+import { busiestStore, createFixture, untilHealthy, storesOf, type Fixture } from "./smoke/fixture.js";
 import { startWriters, type Writers } from "./smoke/writers.js";
 
 const WRITERS = 64;
@@ -21,7 +21,7 @@ const HEALTHY_LIMIT_MS = 20_000;
 const PEERS_LIMIT_MS = 30_000;
 
 const records = readRecords(fileURLToPath(new URL("../package-lock.json", import.meta.url)));
-const scene = createScene({ stores: 3 });
+const fixture = createFixture({ stores: 3 });
 const report = createReport();
 /** What was written while a store was killed: checked again in every later step. */
 let written: Writers | undefined;
@@ -31,27 +31,27 @@ const secondsSince = (ms: number) => `${((performance.now() - ms) / 1000).toFixe
 
 /** Everything that the cluster was told must still be there, on full strength. */
 async function requireAll(log: StepLog): Promise<void> {
-  const regions = await untilHealthy(await scene.admin(), 3, HEALTHY_LIMIT_MS);
-  const count = await checkRecords(await scene.client(), records);
+  const regions = await untilHealthy(await fixture.admin(), 3, HEALTHY_LIMIT_MS);
+  const count = await checkRecords(await fixture.client(), records);
   log.figure("records read back", count);
   if (written !== undefined)
-    log.figure("keys written during the kill, read back", await written.check(await scene.client()));
+    log.figure("keys written during the kill, read back", await written.check(await fixture.client()));
   log.figure("regions with 3 healthy peers", `${regions} of ${regions}`);
 }
 
 async function start(log: StepLog): Promise<void> {
   const begin = performance.now();
-  await scene.start();
-  const client = await scene.client();
+  await fixture.start();
+  const client = await fixture.client();
   await client.put("smoke/first", "1");
   log.figure("first put acknowledged after", secondsSince(begin));
-  await scene.cluster().ready(30_000);
+  await fixture.cluster().ready(30_000);
   log.figure("Ready after", secondsSince(begin));
-  log.figure("processes", scene.cluster().status().processes.length);
+  log.figure("processes", fixture.cluster().status().processes.length);
 }
 
 async function importAll(log: StepLog): Promise<void> {
-  const client = await scene.client();
+  const client = await fixture.client();
   const begin = performance.now();
   await importRecords(client, records);
   log.figure(`records imported from ${records.source}`, records.entries.size);
@@ -60,14 +60,14 @@ async function importAll(log: StepLog): Promise<void> {
 }
 
 async function scan(log: StepLog): Promise<void> {
-  const client = await scene.client();
+  const client = await fixture.client();
   for (const prefix of ["package/lib", "package/"]) {
     log.figure(`entries below ${prefix}`, await checkScan(client, records, prefix));
   }
 }
 
 async function split(log: StepLog): Promise<void> {
-  const admin = await scene.admin();
+  const admin = await fixture.admin();
   for (;;) {
     const { routes, health } = await admin.regions({ withHealth: true });
     if (routes.length >= REGIONS) break;
@@ -75,7 +75,7 @@ async function split(log: StepLog): Promise<void> {
     await admin.addOperation({ kind: "split", regionId: largest?.regionId ?? 0, origin: "user", reason: "smoke test" });
     while ((await admin.regions()).routes.length === routes.length) await pause(50);
   }
-  const status = await scene.cluster().until("all regions are healthy", 30_000, ({ isReady, cluster }) => {
+  const status = await fixture.cluster().until("all regions are healthy", 30_000, ({ isReady, cluster }) => {
     return isReady && (cluster.regions?.total ?? 0) >= REGIONS;
   });
   log.figure("regions", status.cluster.regions?.total ?? 0);
@@ -85,12 +85,12 @@ async function split(log: StepLog): Promise<void> {
       .map(({ leaders }) => leaders ?? 0)
       .join(", "),
   );
-  await checkRecords(await scene.client(), records);
+  await checkRecords(await fixture.client(), records);
 }
 
 async function killWhileWriting(log: StepLog): Promise<void> {
-  const cluster = scene.cluster();
-  const { routes } = await (await scene.admin()).regions();
+  const cluster = fixture.cluster();
+  const { routes } = await (await fixture.admin()).regions();
   const regions = routes.map(({ region }) => ({
     regionId: region?.regionId ?? 0,
     startKey: region?.startKey ?? Buffer.alloc(0),
@@ -119,7 +119,10 @@ async function killWhileWriting(log: StepLog): Promise<void> {
   );
   const slow = pauses.filter(([, ms]) => ms > RESUME_LIMIT_MS);
   if (slow.length > 0) throw new Error(`writing resumed after more than 3 s in ${slow.length} regions`);
-  log.figure("keys with their last acknowledged or a later attempted value", await writers.check(await scene.client()));
+  log.figure(
+    "keys with their last acknowledged or a later attempted value",
+    await writers.check(await fixture.client()),
+  );
   written = writers;
   await cluster.ready(30_000);
   await requireAll(log);
@@ -127,8 +130,8 @@ async function killWhileWriting(log: StepLog): Promise<void> {
 
 /** Loses the disk of the busiest store and waits for its replacement. */
 async function loseDisk(log: StepLog, lose: (name: string, dataPath: string) => void): Promise<void> {
-  const cluster = scene.cluster();
-  const admin = await scene.admin();
+  const cluster = fixture.cluster();
+  const admin = await fixture.admin();
   const before = cluster.status();
   const victim = busiestStore(before);
   const known = new Set((await admin.operations({ includeFinished: true })).map(({ operationId }) => operationId));
@@ -151,7 +154,7 @@ async function loseDisk(log: StepLog, lose: (name: string, dataPath: string) => 
 
 const killAndDelete = (log: StepLog) =>
   loseDisk(log, (name, dataPath) => {
-    scene.cluster().kill(name, "SIGKILL");
+    fixture.cluster().kill(name, "SIGKILL");
     rmSync(dataPath, { recursive: true, force: true });
   });
 
@@ -162,12 +165,12 @@ const renameAndDelete = (log: StepLog) =>
   });
 
 async function scaleOut(log: StepLog): Promise<void> {
-  const cluster = scene.cluster();
+  const cluster = fixture.cluster();
   const before = new Set(cluster.status().processes.map(({ name }) => name));
   const isNew = ({ name }: { readonly name: string }) => !before.has(name);
   const appeared = new Map<string, number>();
   const filled = new Map<string, number>();
-  scene.want({ stores: 5 });
+  fixture.want({ stores: 5 });
   await cluster.until("both new stores have peers", 60_000, (status) => {
     for (const { name, regions = 0 } of storesOf(status).filter(isNew)) {
       if (!appeared.has(name)) appeared.set(name, performance.now());
@@ -185,14 +188,14 @@ async function scaleOut(log: StepLog): Promise<void> {
 }
 
 async function cancelScaleIn(log: StepLog): Promise<void> {
-  const cluster = scene.cluster();
+  const cluster = fixture.cluster();
   const names = (status: LocalStatus) =>
     storesOf(status)
       .map(({ name }) => name)
       .sort()
       .join(", ");
   const before = names(cluster.status());
-  scene.want({ stores: 4, operationLimit: 1 });
+  fixture.want({ stores: 4, operationLimit: 1 });
   let victim = "";
   let first = 0;
   let left = 0;
@@ -204,7 +207,7 @@ async function cancelScaleIn(log: StepLog): Promise<void> {
     first = Math.max(first, left);
     return left < first;
   });
-  scene.want({ stores: 5, operationLimit: 1 });
+  fixture.want({ stores: 5, operationLimit: 1 });
   log.figure("cancelled", `the drain of ${victim} with ${left} of ${first} peers left`);
   if (left === 0) throw new Error("the drain was over before it was cancelled");
   const after = await cluster.until("the drain is taken back", 60_000, ({ isReady, processes }) => {
@@ -216,9 +219,9 @@ async function cancelScaleIn(log: StepLog): Promise<void> {
 }
 
 async function scaleIn(log: StepLog): Promise<void> {
-  const cluster = scene.cluster();
+  const cluster = fixture.cluster();
   const before = cluster.status();
-  scene.want({ stores: 3 });
+  fixture.want({ stores: 3 });
   const after = await cluster.until(
     "two stores are gone",
     60_000,
@@ -227,52 +230,52 @@ async function scaleIn(log: StepLog): Promise<void> {
   const left = new Set(after.processes.map(({ name }) => name));
   const gone = storesOf(before).filter(({ name }) => !left.has(name));
   log.figure("gone", gone.map(({ name }) => name).join(", "));
-  const stores = await (await scene.admin()).stores();
+  const stores = await (await fixture.admin()).stores();
   if (stores.length !== 3) throw new Error(`PD still has ${stores.length} stores`);
   await requireAll(log);
 }
 
 async function changeOperator(log: StepLog): Promise<void> {
   const pids = () =>
-    scene
+    fixture
       .cluster()
       .status()
       .processes.map(({ name, pid }) => `${name} ${pid ?? 0}`)
       .join(", ");
   const before = pids();
-  const refusal = await scene.start().then(
+  const refusal = await fixture.start().then(
     () => "none",
     (error: unknown) => (error as Error).message,
   );
   if (!refusal.includes(`in use by process ${process.pid}`))
     throw new Error(`a second operator was refused with: ${refusal}`);
   log.figure("a second operator is refused", refusal.slice(refusal.indexOf("is in use"), refusal.indexOf(":")));
-  scene.write(
+  fixture.write(
     "apiVersion: rheakv.io/v1alpha1\nkind: RheaCluster\nmetadata: { name: smoke }\nspec:\n  stores: { replica: 1 }\n",
   );
-  const wrong = await scene.cluster().until("the wrong file shows", 10_000, ({ problems }) => problems.length > 0);
+  const wrong = await fixture.cluster().until("the wrong file shows", 10_000, ({ problems }) => problems.length > 0);
   log.figure("a wrong file shows as", (wrong.problems[0] ?? "").split("\n").at(-1) ?? "");
-  scene.want({ stores: 3 });
-  await scene
+  fixture.want({ stores: 3 });
+  await fixture
     .cluster()
     .until("the file is right again", 10_000, ({ problems, isReady }) => isReady && problems.length === 0);
-  await scene.letGo();
-  await scene.start();
-  await scene.cluster().ready(30_000);
+  await fixture.letGo();
+  await fixture.start();
+  await fixture.cluster().ready(30_000);
   if (pids() !== before) throw new Error(`processes are ${pids()}, were ${before}`);
-  log.figure("processes taken over by the next operator", scene.cluster().status().processes.length);
+  log.figure("processes taken over by the next operator", fixture.cluster().status().processes.length);
   await requireAll(log);
 }
 
 async function restart(log: StepLog): Promise<void> {
   const begin = performance.now();
-  await scene.stop();
+  await fixture.stop();
   log.figure("stopped after", secondsSince(begin));
   const again = performance.now();
-  await scene.start();
-  log.figure("records read back", await checkRecords(await scene.client(), records));
+  await fixture.start();
+  log.figure("records read back", await checkRecords(await fixture.client(), records));
   log.figure("all records read again after", secondsSince(again));
-  await scene.cluster().ready(30_000);
+  await fixture.cluster().ready(30_000);
   log.figure("Ready after", secondsSince(again));
   await requireAll(log);
 }
@@ -290,10 +293,10 @@ const STEPS: readonly (readonly [name: string, limitSeconds: number, run: (log: 
   ["edit the file: 5 to 3 stores", 60, scaleIn],
   ["a second operator, a wrong file, the next operator", 30, changeOperator],
   ["stop and start again", 45, restart],
-  ["fill the cluster, empty it, and see its regions merge", 60, (log) => fillAndEmpty(scene, log)],
+  ["fill the cluster, empty it, and see its regions merge", 60, (log) => fillAndEmpty(fixture, log)],
 ];
 
-async function main(smoke: Scene): Promise<boolean> {
+async function main(smoke: Fixture): Promise<boolean> {
   let isWell = true;
   const onSignal = (signal: NodeJS.Signals) => {
     void smoke.cleanUp(true).finally(() => process.exit(signal === "SIGINT" ? 130 : 143));
@@ -312,6 +315,6 @@ async function main(smoke: Scene): Promise<boolean> {
   return report.close(ALL_LIMIT_SECONDS);
 }
 
-process.exitCode = (await main(scene)) ? 0 : 1;
+process.exitCode = (await main(fixture)) ? 0 : 1;
 // A step that was given up at its limit may still hold a timer or a connection.
 setTimeout(() => process.exit(), 2_000).unref();

@@ -16,8 +16,8 @@ import { RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import { killAll, launch, PROGRAMS, run, until, type Running } from "./harness/process.js";
-import { startCounters } from "./judge/counters.js";
-import { untilHealthy } from "./smoke/scene.js";
+import { startCounters } from "./consistency/counters.js";
+import { untilHealthy } from "./smoke/fixture.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const LEVEL_FILE = "proto/src/feature-level.ts";

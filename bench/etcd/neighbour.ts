@@ -1,4 +1,4 @@
-/** One tenant's puts at rest, and while another does its worst. */
+/** The noisy-neighbour benchmark: one tenant's put latency alone, and while another tenant overloads the cluster. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { runLoad } from "@rhea/cli/load";

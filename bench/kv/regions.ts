@@ -36,7 +36,7 @@ export async function splitFurther(admin: Admin, keys: readonly string[]): Promi
   });
   const ask = (split: (typeof splits)[number]) =>
     admin.addOperation(split).catch((error: unknown) => {
-      // The region has changed since we looked, or PD is moving its leader: the next look tries again.
+      // The region has changed since we looked, or PD is moving its leader: the next poll tries again.
       if (!["OPERATION_REFUSED", "INVALID_ARGUMENT"].includes(RheaError.from(error).code)) throw error;
     });
   for (let i = 0; i < splits.length; i += AT_ONCE) {

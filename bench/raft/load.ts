@@ -1,32 +1,32 @@
 /** One group under load: how the members' CPU time, log and messages are summed up. */
-import type { LoadAnswer, LoadRequest, UsageAnswer } from "./member-calls.js";
-import type { Trio } from "./members.js";
+import type { LoadResponse, LoadRequest, UsageResponse } from "./member-calls.js";
+import type { RaftCluster } from "./members.js";
 
 export const LOADED_GROUP = 1;
 
 /** What a load did, and what it cost each member: store id to what it used meanwhile. */
-export interface Measured extends LoadAnswer {
-  readonly used: ReadonlyMap<number, UsageAnswer>;
+export interface Measured extends LoadResponse {
+  readonly used: ReadonlyMap<number, UsageResponse>;
   /** CPU time of all three, in microseconds per operation. */
   readonly cpuPerOperation: number;
 }
 
 /** Makes the loaded group on all members, led by store 1. */
-export async function makeLoadedGroup(trio: Trio): Promise<void> {
-  await trio.callAll("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
-  await trio.member(1).call("lead", LOADED_GROUP);
+export async function makeLoadedGroup(cluster: RaftCluster): Promise<void> {
+  await cluster.callAll("createGroups", { firstGroup: LOADED_GROUP, count: 1 });
+  await cluster.member(1).call("lead", LOADED_GROUP);
 }
 
 /** Runs a load on one member. */
 export async function measure(
-  trio: Trio,
+  cluster: RaftCluster,
   storeId: number,
   kind: "propose" | "read",
   request: Omit<LoadRequest, "group">,
 ): Promise<Measured> {
-  const before = await trio.callAll("usage");
-  const done = await trio.member(storeId).call(kind, { group: LOADED_GROUP, ...request });
-  const after = await trio.callAll("usage");
+  const before = await cluster.callAll("usage");
+  const done = await cluster.member(storeId).call(kind, { group: LOADED_GROUP, ...request });
+  const after = await cluster.callAll("usage");
   const used = new Map(after.map((each, i) => [i + 1, difference(each, before[i])]));
   const cpu = [...used.values()].reduce((sum, { cpuMicroseconds }) => sum + cpuMicroseconds, 0);
   return { ...done, used, cpuPerOperation: cpu / done.operations };
@@ -41,7 +41,7 @@ export function renderCpu({ used, operations, cpuPerOperation }: Measured, leade
   return `CPU ${cpuPerOperation.toFixed(2)} us per operation: ${parts.join(", ")}`;
 }
 
-function difference(after: UsageAnswer, before: UsageAnswer | undefined): UsageAnswer {
+function difference(after: UsageResponse, before: UsageResponse | undefined): UsageResponse {
   if (before === undefined) return after;
   return {
     cpuMicroseconds: after.cpuMicroseconds - before.cpuMicroseconds,

@@ -32,10 +32,10 @@ export interface LoadRequest {
 }
 
 /** What a load did. */
-export type LoadAnswer = Pick<LoadResult, "operations" | "seconds" | "p50Ms" | "p99Ms">;
+export type LoadResponse = Pick<LoadResult, "operations" | "seconds" | "p50Ms" | "p99Ms">;
 
 /** What a member has used and done since it started. */
-export interface UsageAnswer {
+export interface UsageResponse {
   /** CPU time of the process, all threads, in microseconds. */
   readonly cpuMicroseconds: number;
   readonly turns: number;
@@ -47,7 +47,7 @@ export interface UsageAnswer {
 }
 
 /** One group as the member sees it. */
-export interface GroupAnswer {
+export interface GroupResponse {
   readonly leader: number;
   readonly lastIndex: number;
   readonly applied: number;
@@ -61,10 +61,10 @@ export interface MemberCalls {
   /** Campaigns for the groups that fall to this member, one in as many as there are stores. */
   readonly campaign: (request: GroupsRequest) => Promise<void>;
   readonly lead: (group: number) => Promise<void>;
-  readonly propose: (request: LoadRequest) => Promise<LoadAnswer>;
-  readonly read: (request: LoadRequest) => Promise<LoadAnswer>;
-  readonly usage: () => Promise<UsageAnswer>;
-  readonly group: (group: number) => Promise<GroupAnswer>;
+  readonly propose: (request: LoadRequest) => Promise<LoadResponse>;
+  readonly read: (request: LoadRequest) => Promise<LoadResponse>;
+  readonly usage: () => Promise<UsageResponse>;
+  readonly group: (group: number) => Promise<GroupResponse>;
   readonly close: () => Promise<void>;
 }
 

@@ -80,7 +80,7 @@ export class Member {
 }
 
 /** Three members over a temporary directory. */
-export class Trio {
+export class RaftCluster {
   readonly members: Member[] = [];
   readonly #directory = mkdtempSync(join(tmpdir(), "rhea-bench-raft-"));
   readonly #profile: string | undefined;
@@ -92,11 +92,11 @@ export class Trio {
   }
 
   /** Starts three hosts that know each other, without groups. */
-  static async start(profile: string | undefined): Promise<Trio> {
-    const trio = new Trio(profile);
-    for (const storeId of STORES) trio.members.push(await trio.#open(storeId));
-    await trio.callAll("connect", [...trio.#addresses]);
-    return trio;
+  static async start(profile: string | undefined): Promise<RaftCluster> {
+    const cluster = new RaftCluster(profile);
+    for (const storeId of STORES) cluster.members.push(await cluster.#open(storeId));
+    await cluster.callAll("connect", [...cluster.#addresses]);
+    return cluster;
   }
 
   member(storeId: number): Member {

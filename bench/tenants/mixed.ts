@@ -1,4 +1,4 @@
-/** A quiet tenant on each API: at rest, and beside a flood on each API. */
+/** A lightly loaded tenant on each API: alone, and beside a flood on each API. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { judge, type Figure } from "../report.js";
+import { compareWithGoal, type Figure } from "../report.js";
 import { ratios, summarize } from "./summary.js";
 
-const brief = (figures: Figure[]) => figures.map((figure) => `${figure.name}: ${figure.measured} ${judge(figure)}`);
+const brief = (figures: Figure[]) =>
+  figures.map((figure) => `${figure.name}: ${figure.measured} ${compareWithGoal(figure)}`);
 
 describe("the summary of the tenants benchmark", () => {
   it("hides neither one round's election nor a cluster that never recovered", () => {

@@ -1,4 +1,4 @@
-/** Somebody with a certificate who sends bytes as they are. */
+/** An authenticated gRPC client that sends raw bytes. */
 import { RheaError, type Net, type RpcChannel, type TlsFiles } from "@rhea/common";
 import { grpcNet } from "@rhea/common/env-node";
 import type { AnyMethod } from "./messages.js";

@@ -1,4 +1,4 @@
-/** What the client's calls mean, whatever serves them. */
+/** The client's conformance suite, which every backend must pass. */
 import assert from "node:assert/strict";
 import { RheaError, type Entry, type RheaClient, type Watch, type WatchEvent } from "@rhea/client";
 import type { Clock, Scheduler } from "@rhea/common";

@@ -1,4 +1,4 @@
-/** Two kube-apiservers on a keyspace, at rest or while the cluster under them is changed as the operator does it. */
+/** A conformance suite ("judge") with two kube-apiservers on a keyspace, undisturbed or while the cluster is changed as the operator would. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyspaceCluster } from "../harness/keyspace-cluster.js";

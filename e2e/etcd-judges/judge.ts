@@ -1,4 +1,4 @@
-/** Runs one judge, answers the shell commands that it calls, and keeps the count. */
+/** Runs one "judge", which is a conformance suite from etcd or Kubernetes. Serves the shell commands that the suite calls, and counts its results. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync } from "node:fs";

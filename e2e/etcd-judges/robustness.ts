@@ -1,4 +1,4 @@
-/** The traffic and model of etcd's robustness tests, on a keyspace whose members are hurt. */
+/** Runs the traffic and model of etcd's robustness tests on a keyspace under faults. */
 import { randomInt } from "node:crypto";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,7 +29,7 @@ const FAULTS = {
     const heal = cluster.cutOff(store);
     try {
       await sleep(AWAY_MS);
-      // Also shows that the cut is one.
+      // Also verifies that the partition is effective.
       await until(
         `another store than ${store} leads`,
         async () => (await cluster.placementOf(keyspace)).leader !== store,

@@ -1,4 +1,4 @@
-/** A cluster of processes that are started by hand, at addresses that the test says. Tests only. */
+/** A cluster without an operator: the test starts each process ("by hand") at an address of its choice. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { RheaClient } from "@rhea/client";

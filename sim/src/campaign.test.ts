@@ -1,4 +1,4 @@
-/** The whole store in every test run: worlds that must hold. `WORLD=n` runs that world alone, `FOCUS=splits` with it one that is about splits. Consensus alone: raft-campaign.test.ts. */
+/** The whole store in every test run: simulations that must hold. `WORLD=n` runs that simulation alone, `FOCUS=splits` with it one that is about splits. Consensus alone: raft-campaign.test.ts. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf, type CampaignPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
@@ -11,7 +11,7 @@ const CLUSTER_SEEDS = 6;
 const LEARNER_SEEDS = 3;
 const PROCESSES = 2;
 
-/** Every world has at least one of each. */
+/** Every simulation has at least one of each. */
 const IN_EVERY_WORLD = ["crash", "partition", "move", "transfer"];
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
@@ -47,7 +47,7 @@ const SOMETIMES = [
 ];
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
-/** What a world lacks or did wrong; nothing if it is sound. */
+/** What a simulation lacks or did wrong; nothing if it is sound. */
 function judge({ seed, failure, virtualMs, operations, faults }: WorldReport): string[] {
   const findings: string[] = [];
   if (failure !== undefined) findings.push(failure);
@@ -129,7 +129,7 @@ if (given !== undefined) {
         from: i + 1,
         count: CLUSTER_SEEDS / PROCESSES,
         step: PROCESSES,
-        flavour: "twoClusters",
+        profile: "twoClusters",
       }));
       await run(parts, ({ seed, failure }) => {
         if (failure !== undefined)
@@ -145,7 +145,7 @@ if (given !== undefined) {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       const reports: WorldReport[] = [];
       await run(
-        [{ from: 1, count: LEARNER_SEEDS, step: 1, flavour: "learners" }],
+        [{ from: 1, count: LEARNER_SEEDS, step: 1, profile: "learners" }],
         (report) => void reports.push(report),
       );
       for (const { seed, failure } of reports) {

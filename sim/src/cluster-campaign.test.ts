@@ -1,6 +1,6 @@
-/** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that world alone and tells its story, `PLOT=losses` with it one of that plot. */
+/** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that simulation alone and tells its story, `SCENARIO=losses` with it one of that scenario. */
 import assert from "node:assert/strict";
-import { PLOTS, runClusterWorld, type Plot } from "./cluster/run-cluster-world.js";
+import { CLUSTER_SCENARIOS, runClusterWorld, type ClusterScenario } from "./cluster/run-cluster-world.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import type { WorldReport } from "./world/sim-world.js";
@@ -19,9 +19,13 @@ describe("cluster worlds", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
   it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
-    const [seed, plot] = [Number(given ?? 1), oneOf(PLOTS, process.env["PLOT"])];
-    const report = await runClusterWorld(seed, plot, given === undefined ? undefined : print);
-    assert.deepEqual(await runClusterWorld(seed, plot), report, "the world depends on something that is not its seed");
+    const [seed, scenario] = [Number(given ?? 1), oneOf(CLUSTER_SCENARIOS, process.env["SCENARIO"])];
+    const report = await runClusterWorld(seed, scenario, given === undefined ? undefined : print);
+    assert.deepEqual(
+      await runClusterWorld(seed, scenario),
+      report,
+      "the world depends on something that is not its seed",
+    );
     assert.equal(report.failure, undefined);
   });
 
@@ -39,14 +43,14 @@ describe("cluster worlds", function () {
   it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, lost volumes, and clusters whose claims are all deleted`, async () => {
     const reports: WorldReport[] = [];
     const findings: string[] = [];
-    const run = (plot: Plot, from: number, count: number) =>
-      runPart("cluster", { from, count, step: 1, flavour: plot }, abort.signal, (report) => {
-        const replay = `WORLD=${report.seed} PLOT=${plot} npx mocha sim/src/cluster-campaign.test.ts`;
+    const run = (scenario: ClusterScenario, from: number, count: number) =>
+      runPart("cluster", { from, count, step: 1, profile: scenario }, abort.signal, (report) => {
+        const replay = `WORLD=${report.seed} SCENARIO=${scenario} npx mocha sim/src/cluster-campaign.test.ts`;
         if (report.failure !== undefined) findings.push(`${report.failure}\n  ${replay}`);
         return void reports.push(report);
       });
     const runOthers = async (): Promise<void> => {
-      for (const plot of [
+      for (const scenario of [
         "idleHour",
         "claimsMarked",
         "claimsRemoved",
@@ -56,7 +60,7 @@ describe("cluster worlds", function () {
         "nodeFull",
         "twoVolumesLost",
       ] as const)
-        await run(plot, 1, 1);
+        await run(scenario, 1, 1);
     };
     await Promise.all([run("chaos", 2, SEEDS), runOthers()]);
     assert(findings.length === 0, findings.join("\n"));

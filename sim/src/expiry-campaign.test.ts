@@ -1,4 +1,4 @@
-/** Worlds about TTLs, merges and lists that delete. `EXPIRY_SEEDS=100-199` runs others. */
+/** Simulations about TTLs, merges and lists that delete. `EXPIRY_SEEDS=100-199` runs others. */
 import assert from "node:assert/strict";
 import { runExpiryWorld } from "./world/expiry-world.js";
 

@@ -1,6 +1,6 @@
 /**
- * sim: deterministic worlds for tests. `runWorld(seed)` runs the real client, store engine, raft host and log of several stores in one
- * process on virtual time, with faults, and judges what it saw; `cluster/` adds the operator and a model of Kubernetes.
+ * sim: deterministic simulations for tests. `runWorld(seed)` runs the real client, store engine, raft host and log of several stores in one
+ * process on virtual time, with faults, and checks what it saw; `cluster/` adds the operator and a model of Kubernetes.
  * Called by tests and by the campaign (`sim/README.md`); never by products.
  */
 export { openClientWorld } from "./client/testing/plain-world.js";

@@ -1,4 +1,4 @@
-/** Worlds whose clients mix every command. `MIXED_SEEDS=100-199` runs others. */
+/** Simulations whose clients mix every command. `MIXED_SEEDS=100-199` runs others. */
 import assert from "node:assert/strict";
 import { MIX_COMMANDS } from "@rhea/history";
 import { runMixedWorld } from "./world/mixed-world.js";

@@ -1,4 +1,4 @@
-/** Worlds must notice the planted bugs. Prints which seed caught each, and by what. */
+/** Simulations must notice the planted bugs. Prints which seed caught each, and by what. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS, catchMutant, chosenMutants } from "./env-node/campaign-process.js";
 import { MUTANTS } from "./mutants/index.js";

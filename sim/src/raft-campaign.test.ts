@@ -1,13 +1,13 @@
-/** Consensus alone, in every test run: fixed and fresh seeds that must hold. `WORLD=n` runs that world, twice. */
+/** Consensus alone, in every test run: fixed and fresh seeds that must hold. `WORLD=n` runs that simulation, twice. */
 import assert from "node:assert/strict";
 import { deadlineIn, freshSeed } from "./env-node/deadline.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
-import { FLAVOURS, type Flavour } from "./raft/flavours.js";
+import { PROFILES, type Profile } from "./raft/profiles.js";
 import { runRaftWorld, type RaftWorldOptions, type RaftWorldReport } from "./raft/raft-world.js";
 
 const FIXED_SEEDS = 120;
-/** Worlds of damaged disks beside these: what happens in them is rare elsewhere. */
+/** Simulations of damaged disks beside these: what happens in them is rare elsewhere. */
 const DISK_SEEDS = 24;
 /** Seconds for seeds that nobody has run before. */
 const FRESH_SECONDS = 12;
@@ -26,10 +26,10 @@ const SOMETIMES = [
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
-const commandOf = (seed: number, flavour: Flavour | "" = ""): string =>
-  flavour === ""
+const commandOf = (seed: number, profile: Profile | "" = ""): string =>
+  profile === ""
     ? `WORLD=${seed} npx mocha sim/src/raft-campaign.test.ts`
-    : `WORLD=${seed} FLAVOUR=${flavour} npx mocha sim/src/raft-campaign.test.ts`;
+    : `WORLD=${seed} PROFILE=${profile} npx mocha sim/src/raft-campaign.test.ts`;
 
 async function assertReplays(seed: number, options: RaftWorldOptions = {}): Promise<RaftWorldReport> {
   const first = await runRaftWorld(seed, options);
@@ -44,8 +44,8 @@ if (given !== undefined) {
   describe(`raft world ${given}`, () => {
     it("holds every invariant and replays exactly", async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
-      const flavour = oneOf(FLAVOURS, process.env["FLAVOUR"]);
-      const report = await assertReplays(Number(given), { flavour });
+      const profile = oneOf(PROFILES, process.env["PROFILE"]);
+      const report = await assertReplays(Number(given), { profile });
       print(JSON.stringify(report, undefined, 2));
       assert.equal(report.failure, undefined);
     });
@@ -67,14 +67,14 @@ if (given !== undefined) {
       from: number,
       count: number,
       isOver: () => boolean,
-      flavour: { readonly flavour?: Flavour } = {},
+      profile: { readonly profile?: Profile } = {},
     ): Promise<void> => {
       const before = reports.length;
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
         from: from + i,
         count: count / PROCESSES,
         step: PROCESSES,
-        ...flavour,
+        ...profile,
       }));
       const seconds = await secondsOf(async () => {
         const note = (report: RaftWorldReport): "stop" | undefined => {
@@ -91,7 +91,7 @@ if (given !== undefined) {
       );
       const failed = ran.filter(({ failure }) => failure !== undefined);
       const findings = failed.map(
-        ({ seed, failure = "" }) => `seed ${seed}: ${failure}\n  ${commandOf(seed, flavour.flavour ?? "")}`,
+        ({ seed, failure = "" }) => `seed ${seed}: ${failure}\n  ${commandOf(seed, profile.profile ?? "")}`,
       );
       assert(findings.length === 0, findings.join("\n"));
     };
@@ -99,7 +99,7 @@ if (given !== undefined) {
     it("worlds of fixed and of fresh seeds hold every invariant, converge after healing, and are hard enough", async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
       await run(1, FIXED_SEEDS, () => false);
-      await run(1, DISK_SEEDS, () => false, { flavour: "disks" });
+      await run(1, DISK_SEEDS, () => false, { profile: "disks" });
       assert.equal(reports.length, FIXED_SEEDS + DISK_SEEDS);
       await run(freshSeed(), 100_000, deadlineIn(FRESH_SECONDS));
       const marks = new Map<string, number>();
@@ -109,7 +109,7 @@ if (given !== undefined) {
       print(sorted.map(([name, count]) => `${name} ${count}`).join(", "));
       const missing = SOMETIMES.filter((name) => !marks.has(name));
       assert.deepEqual(missing, [], "these never happened");
-      const unseen = FLAVOURS.filter((flavour) => reports.every((report) => report.flavour !== flavour));
+      const unseen = PROFILES.filter((profile) => reports.every((report) => report.profile !== profile));
       assert.deepEqual(unseen, [], "no world was of these kinds");
     });
 

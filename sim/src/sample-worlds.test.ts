@@ -1,4 +1,4 @@
-/** A few worlds of each main kind, for `npm test`. The campaigns (`npm run test:sim`) run hundreds. */
+/** A few simulations of each main kind, for `npm test`. The campaigns (`npm run test:sim`) run hundreds. */
 import assert from "node:assert/strict";
 import { runPart } from "./env-node/campaign-process.js";
 

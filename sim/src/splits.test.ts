@@ -5,9 +5,9 @@ import type { ClusterSettings } from "@rhea/pd";
 import { ReadKind } from "@rhea/proto";
 import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./world/admin-faults.js";
-import { restartAll } from "./world/site.js";
-import { startSmallSite, type SmallSite } from "./world/small-site.js";
-import { createStage } from "./world/stage.js";
+import { restartAll } from "./world/sim-cluster.js";
+import { startSmallCluster, type SmallCluster } from "./world/small-cluster.js";
+import { createSimContext } from "./world/context.js";
 import { isConverged } from "./world/world-checks.js";
 
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 65_536 };
@@ -15,9 +15,9 @@ const keyOf = (n: number): string => `k${String(n).padStart(5, "0")}`;
 const rows = (count: number, bytes: number) =>
   Array.from({ length: count }, (_, n) => ({ key: keyOf(n), value: Buffer.alloc(bytes) }));
 
-interface World extends SmallSite {
+interface World extends SmallCluster {
   readonly client: RheaClient;
-  /** Lets time pass until the call has ended. */
+  /** Advances virtual time until the call has ended. */
   readonly finish: <T>(call: Promise<T>) => Promise<T>;
 }
 
@@ -25,7 +25,7 @@ async function inWorld(
   options: { storeCount: number; settings: Partial<ClusterSettings> },
   story: (world: World) => Promise<void>,
 ): Promise<void> {
-  const site = await startSmallSite(createStage(1), { ...options, raft: RAFT, limitMs: 15_000 });
+  const site = await startSmallCluster(createSimContext(1), { ...options, raft: RAFT, limitMs: 15_000 });
   const { queue, random, net, pd } = site;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };

@@ -1,4 +1,4 @@
-/** What a failed story leaves for its reader: files in the report directory, and the tail of the most telling ones on the screen. */
+/** What a failed spec leaves for its reader: files in the report directory, and the tail of the most telling ones on the screen. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { listObjects } from "./api.js";

@@ -20,7 +20,7 @@ function variableOrSkip(context: Mocha.Context, name: string): string {
   return variable(name);
 }
 
-/** The previous release's image; skips the test, or the story in its `before`, where there is none (a shallow clone). */
+/** The previous release's image; skips the test, or the spec in its `before`, where there is none (a shallow clone). */
 export function previousImage(context: Mocha.Context): string {
   return variableOrSkip(context, "RHEA_PREVIOUS_IMAGE");
 }

@@ -1,4 +1,4 @@
-/** A lane: the namespace of one story, with the calls that specs make in it. It is set up before the first test and removed after the last. */
+/** The fixture of one spec file (a "lane"): its own namespace, and API calls scoped to it. Created before the first test and removed after the last. */
 import { randomBytes } from "node:crypto";
 import * as api from "./api.js";
 import { mustRun, runProgram, type Ended, type RunOptions } from "./command.js";
@@ -24,7 +24,7 @@ export const RESTRICTED = {
 };
 
 export interface LaneOptions {
-  /** Whether the story needs the operator; default false. */
+  /** Whether the spec needs the operator; default false. */
   readonly operator?: boolean;
   /** Labels of the namespace. By default it enforces the restricted pod security profile. */
   readonly labels?: Readonly<Record<string, string>>;
@@ -41,7 +41,7 @@ export interface PodOptions {
   readonly gracePeriodSeconds?: number;
 }
 
-/** The namespace of one story. */
+/** The namespace of one spec. */
 export class Lane {
   readonly #clusters = new Map<string, RheaClusterHandle>();
   #namespace = "";
@@ -206,7 +206,7 @@ export class Lane {
     return until(`pod ${pod} says ${String(pattern)}`, found, timeoutMs, { describe: () => this.describe(pod) });
   }
 
-  /** A pod's state, events and last words, for failure texts. */
+  /** A pod's state, events and last log lines, for failure texts. */
   async describe(pod: string): Promise<string> {
     const state = await runProgram("kubectl", ["--namespace", this.namespace, "describe", "pod", pod]);
     const said = await this.logs(pod, { tail: 20 }).catch((error: unknown) => String(error));
@@ -215,7 +215,7 @@ export class Lane {
 }
 
 /**
- * Gives a story its lane. Call it first in `describe`: before the first test it makes the namespace, after the last one it undoes all node
+ * Gives a spec its lane. Call it first in `describe`: before the first test it makes the namespace, after the last one it undoes all node
  * faults and removes it, and when a test fails it writes down what there is to see.
  */
 export function useLane(options: LaneOptions = {}): Lane {

@@ -11,7 +11,7 @@ const CLUSTER = fileURLToPath(new URL("../cluster/cluster", import.meta.url));
 /** Whether this is a cluster of the tool, whose nodes can be stopped and cut off. */
 export const hasNodeControl = process.env["KUBE_E2E_NAME"] !== undefined;
 
-/** Skips a test, or a whole story in its `before`, where nodes cannot be stopped or cut off. */
+/** Skips a test, or a whole spec in its `before`, where nodes cannot be stopped or cut off. */
 export function needsNodes(context: Mocha.Context): void {
   if (hasNodeControl) return;
   note("skipped", "nodes of this cluster cannot be controlled: only those of e2e/kube/cluster can");
@@ -78,7 +78,7 @@ export async function killContainer(
   await nodeExec(nodeOf(pod), "ctr", "-n", "k8s.io", "tasks", "kill", "-s", signal, id);
 }
 
-/** Starts and heals what this process has stopped and cut, and waits until every node is ready. Called at the end of every story. */
+/** Starts and heals what this process has stopped and cut, and waits until every node is ready. Called at the end of every spec. */
 export async function restoreNodes(): Promise<void> {
   if (touched.size === 0) return;
   for (const node of cut) await healNode(node);

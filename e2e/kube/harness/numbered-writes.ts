@@ -1,4 +1,4 @@
-/** A writer for stories that may lose the latest writes: it records when each one was acknowledged. */
+/** A writer for specs that may lose the latest writes: it records when each one was acknowledged. */
 import assert from "node:assert/strict";
 import { sleep } from "./wait.js";
 

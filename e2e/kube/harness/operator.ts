@@ -33,7 +33,7 @@ export async function installOperator(
   for (;;) {
     const ended = await runProgram("helm", command, { timeoutMs: 150_000 });
     if (ended.code === 0) break;
-    // A story beside this one is at it.
+    // A spec beside this one is at it.
     const isBusy = /another operation|already exists/.test(ended.err);
     if (!isBusy || performance.now() - started > INSTALL_MS) throw new CommandError("helm upgrade --install", ended);
     await sleep(1_000);
@@ -53,7 +53,7 @@ export async function scaleOperator(replicas: number): Promise<void> {
   await mustRun("kubectl", ["rollout", "status", ...target, "--timeout=60s"], { timeoutMs: 70_000 });
 }
 
-/** Takes the operator's pods away without a chance to say goodbye. Resolves at once. */
+/** Takes the operator's pods away without a grace period. Resolves at once. */
 export async function killOperator(): Promise<void> {
   for (const { metadata } of await operatorPods()) await deleteObject("Pod", OPERATOR_NAMESPACE, metadata.name, 0);
 }

@@ -210,7 +210,7 @@ export class RheaClusterHandle {
     });
   }
 
-  /** Closes the clients. Called by the lane, and by stories that recreate the cluster. */
+  /** Closes the clients. Called by the lane, and by specs that recreate the cluster. */
   async close(): Promise<void> {
     clearInterval(this.#look);
     for (const client of this.#clients.splice(0)) await client.close();

@@ -5,7 +5,7 @@ import type { CutSource, ObjectStore, Repository } from "@rhea/backup";
 import { createAdmin } from "@rhea/client";
 import { RheaError, sleep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
-import type { SmallSite } from "../world/small-site.js";
+import type { SmallCluster } from "../world/small-cluster.js";
 import type { CutFaults } from "./cut-faults.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
@@ -16,12 +16,12 @@ export class Agents {
   readonly repository: Repository = { store: memoryObjectStore(), codec: objectCodec() };
   /** The share of storage calls that fail. Half of those take effect all the same. */
   failureRatio = 0;
-  readonly #site: SmallSite;
+  readonly #site: SmallCluster;
   readonly #faults: CutFaults;
   readonly #running: { readonly env: ProcessEnvironment; readonly agent: BackupAgent }[] = [];
   #started = 0;
 
-  constructor(site: SmallSite, faults: CutFaults) {
+  constructor(site: SmallCluster, faults: CutFaults) {
     this.#site = site;
     this.#faults = faults;
   }

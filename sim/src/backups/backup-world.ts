@@ -1,15 +1,15 @@
-/** One seed, one run: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
+/** The backup simulation: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
 import { foldPoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
 import { InvariantError, RheaError } from "@rhea/common";
 import { Port } from "../keyspaces/ports.js";
-import { regionsOf, splitAt } from "../merges/merge-stage.js";
+import { regionsOf, splitAt } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
 import { drawKey } from "../world/clients.js";
 import type { WorldReport } from "../world/sim-world.js";
-import { SITE_FAULTS } from "../world/site-faults.js";
-import { restartAll } from "../world/site.js";
-import { startSmallSite, type SmallSite } from "../world/small-site.js";
-import { createStage, type Stage } from "../world/stage.js";
+import { WHOLE_CLUSTER_FAULTS } from "../world/cluster-faults.js";
+import { restartAll } from "../world/sim-cluster.js";
+import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
+import { createSimContext, type SimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { Agents } from "./agents.js";
 import { AppliedStates, NAMESPACES, type RestoredRow } from "./applied-states.js";
@@ -28,7 +28,7 @@ const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle
 const CHAOS_MS = 3_000;
 /** After the faults have ended, a complete point must appear within this time. */
 const RECOVERY_POINT_MS = 15_000;
-const FAULTS = { ...STORE_FAULTS, ...SITE_FAULTS, restartAll };
+const FAULTS = { ...STORE_FAULTS, ...WHOLE_CLUSTER_FAULTS, restartAll };
 const CLUSTER_FAULTS = [
   "crash",
   "kill",
@@ -44,18 +44,18 @@ const CLUSTER_FAULTS = [
   "restartAll",
 ] as const;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runBackupWorld(
   seed: number,
   load: BackupLoad = seed % 16 === 2 ? "bulk" : "plain",
 ): Promise<WorldReport> {
-  const stage = createStage(seed);
-  const { queue, violations } = stage;
-  const epochMs = processEnvironment(stage, "oracle").clock.wallMs();
+  const sim = createSimContext(seed);
+  const { queue, violations } = sim;
+  const epochMs = processEnvironment(sim, "oracle").clock.wallMs();
   const now = (): number => epochMs + queue.nowMs;
   const [states, history] = [new AppliedStates(now), new ClientHistory(now)];
   const ports: Port[] = [];
-  const site = await startSite(stage, states, ports);
+  const site = await startCluster(sim, states, ports);
   const writers = new Writers(site, ports, history);
   const cutFaults = new CutFaults(site);
   const agents = new Agents(site, cutFaults);
@@ -78,16 +78,16 @@ export async function runBackupWorld(
       : JSON.stringify(statuses);
   });
   agents.killAll();
-  await judgePoints(site, agents.repository, [history, states]).catch((error: unknown) =>
+  await checkPoints(site, agents.repository, [history, states]).catch((error: unknown) =>
     violations.push(RheaError.from(error)),
   );
   return site.end(writers);
 }
 
-async function startSite(stage: Stage, states: AppliedStates, ports: Port[]): Promise<SmallSite> {
-  const { random } = stage;
+async function startCluster(sim: SimContext, states: AppliedStates, ports: Port[]): Promise<SmallCluster> {
+  const { random } = sim;
   const rangeRows = random.pick([2, 2, 512]);
-  const site = await startSmallSite(stage, {
+  const site = await startSmallCluster(sim, {
     storeCount: random.pick([3, 4, 4]),
     raft: RAFT,
     flags: FLAGS,
@@ -97,9 +97,9 @@ async function startSite(stage: Stage, states: AppliedStates, ports: Port[]): Pr
       // Small range deletes then take the path of large ones.
       Object.assign(store.engine?.internal(regionId)?.context.limits ?? {}, { rangeRows });
     },
-    equip: (store, life) => ({
-      openEtcdPort(address, door) {
-        const port = new Port(store.node, life, door, [KEYSPACE]);
+    overrides: (store, life) => ({
+      openEtcdPort(address, authenticator) {
+        const port = new Port(store.node, life, authenticator, [KEYSPACE]);
         ports.push(port);
         return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
       },
@@ -112,7 +112,7 @@ async function startSite(stage: Stage, states: AppliedStates, ports: Port[]): Pr
   return site;
 }
 
-function disturb(site: SmallSite, agents: Agents, cutFaults: CutFaults): void {
+function disturb(site: SmallCluster, agents: Agents, cutFaults: CutFaults): void {
   const { random, admin } = site;
   const dice = random.int(100);
   const splitKey = drawKey(random);
@@ -125,7 +125,7 @@ function disturb(site: SmallSite, agents: Agents, cutFaults: CutFaults): void {
   else disturbAgents(site, agents);
 }
 
-function disturbAgents({ random, later, count }: SmallSite, agents: Agents): void {
+function disturbAgents({ random, later, count }: SmallCluster, agents: Agents): void {
   const fault = random.pick([
     "agentRestart",
     "agentRestart",
@@ -145,8 +145,8 @@ function disturbAgents({ random, later, count }: SmallSite, agents: Agents): voi
   }
 }
 
-async function judgePoints(
-  { count }: SmallSite,
+async function checkPoints(
+  { count }: SmallCluster,
   repository: Repository,
   oracles: readonly (ClientHistory | AppliedStates)[],
 ): Promise<void> {

@@ -1,9 +1,12 @@
-/** Faults that hit one store between a hold and its release. Random faults seldom find those few milliseconds. */
+/**
+ * Faults during a consistent cut (a cluster-wide snapshot): they hit one store between the call that pauses its writes (Hold) and Release. Random faults
+ * seldom find those few milliseconds.
+ */
 import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
-import { drawLeader } from "../world/site.js";
+import { drawLeader } from "../world/sim-cluster.js";
 import type { SimStore } from "../world/sim-store.js";
-import type { SmallSite } from "../world/small-site.js";
+import type { SmallCluster } from "../world/small-cluster.js";
 import type { ProcessEnvironment } from "./process-environment.js";
 
 /**
@@ -15,10 +18,10 @@ export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as
 const DELAY_MS = 800;
 
 export class CutFaults {
-  readonly #site: SmallSite;
+  readonly #site: SmallCluster;
   readonly #planned = new Map<string, { kind: (typeof CUT_FAULTS)[number]; store: SimStore }>();
 
-  constructor(site: SmallSite) {
+  constructor(site: SmallCluster) {
     this.#site = site;
   }
 

@@ -3,21 +3,21 @@ import { cutSource, type Cut, type CutSource } from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
-import { waitFor } from "../merges/merge-stage.js";
-import { drawLeader } from "../world/site.js";
-import { startSmallSite, type SmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { waitFor } from "../merges/merge-context.js";
+import { drawLeader } from "../world/sim-cluster.js";
+import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { CutFaults } from "./cut-faults.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 
 describe("the cut source", () => {
-  let site: SmallSite;
+  let site: SmallCluster;
   let env: ProcessEnvironment;
   let source: CutSource;
   beforeEach(async () => {
-    site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+    site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
     env = processEnvironment(site, "agent");
     source = cutSource({ admin: site.admin, env });
     assert.deepEqual((await take()).gaps, []);

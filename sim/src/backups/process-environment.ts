@@ -1,6 +1,6 @@
 import type { Environment } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
-import type { Stage } from "../world/stage.js";
+import type { SimContext } from "../world/context.js";
 
 export interface ProcessEnvironment extends Omit<Environment, "disk"> {
   pause(durationMs: number): void;
@@ -8,7 +8,7 @@ export interface ProcessEnvironment extends Omit<Environment, "disk"> {
 }
 
 /** A client's or agent's process. Its wall clock is exact, so that the times of cuts and of writes can be compared. */
-export function processEnvironment({ queue, random, net, logger }: Stage, node: string): ProcessEnvironment {
+export function processEnvironment({ queue, random, net, logger }: SimContext, node: string): ProcessEnvironment {
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const network = net.processNet(node, time);
   return {

@@ -1,11 +1,14 @@
-/** Measures how often cuts are complete, and how long they pause writes, while many regions split, merge and move under load. */
+/**
+ * A simulation that measures how often consistent cuts (cluster-wide snapshots) are complete, and how long they pause writes, while many regions split,
+ * merge and move under load.
+ */
 import { cutSource } from "@rhea/backup";
 import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
-import { regionsOf } from "../merges/merge-stage.js";
+import { regionsOf } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
-import { startSmallSite, type SmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { processEnvironment } from "./process-environment.js";
 
@@ -23,7 +26,7 @@ const PUT_INTERVAL_MS = 5;
 const keyAt = (position: number): string => String(position).padStart(7, "0");
 
 export async function runScaleWorld(seed: number, load: ScaleLoad = "churn"): Promise<object> {
-  const site = await startSmallSite(createStage(seed), {
+  const site = await startSmallCluster(createSimContext(seed), {
     storeCount: 5,
     raft: RAFT,
     flags: { "sessions.idle-ms": 600_000 },
@@ -65,7 +68,7 @@ export async function runScaleWorld(seed: number, load: ScaleLoad = "churn"): Pr
   };
 }
 
-async function presplit(site: SmallSite): Promise<void> {
+async function presplit(site: SmallCluster): Promise<void> {
   const borders = Array.from({ length: REGIONS - 1 }, (_, i) => keyAt((i + 1) * KEYS_PER_REGION));
   await site.until("the regions were not created", async () => {
     const regions = regionsOf(site);
@@ -80,7 +83,7 @@ async function presplit(site: SmallSite): Promise<void> {
   });
 }
 
-function repeat({ later }: SmallSite, meanMs: number, run: () => void): void {
+function repeat({ later }: SmallCluster, meanMs: number, run: () => void): void {
   const next = (): void =>
     later(Math.floor(0.5 * meanMs), Math.ceil(1.5 * meanMs), () => {
       run();
@@ -89,7 +92,7 @@ function repeat({ later }: SmallSite, meanMs: number, run: () => void): void {
   next();
 }
 
-function startLoad(site: SmallSite, load: ScaleLoad): void {
+function startLoad(site: SmallCluster, load: ScaleLoad): void {
   const client = createClient({ pd: site.pd }, processEnvironment(site, "writer"));
   const drawKey = (): string => keyAt(site.random.int(REGIONS * KEYS_PER_REGION));
   const changeMs = load === "storm" ? 100 : 500;
@@ -104,7 +107,7 @@ function startLoad(site: SmallSite, load: ScaleLoad): void {
 }
 
 /** Returns a list that gets the length of every store's every write pause. */
-function observePauses(site: SmallSite): number[] {
+function observePauses(site: SmallCluster): number[] {
   const pausesMs: number[] = [];
   const observed = new WeakSet<object>();
   repeat(site, 50, () => {

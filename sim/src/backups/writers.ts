@@ -1,4 +1,4 @@
-/** The clients of a backup world. Between them, they cause every kind of change to a row. */
+/** The clients of a backup simulation. Between them, they cause every kind of change to a row. */
 import { createClient, type RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
@@ -8,7 +8,7 @@ import type { Port } from "../keyspaces/ports.js";
 import { encode } from "../keyspaces/wire.js";
 import { attempt } from "../world/admin-faults.js";
 import { drawKey } from "../world/clients.js";
-import type { SmallSite } from "../world/small-site.js";
+import type { SmallCluster } from "../world/small-cluster.js";
 import type { ClientHistory } from "./client-history.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
 
@@ -21,7 +21,7 @@ const BULK = { transactions: 9, keys: 120 } as const;
 export class Writers {
   operations = 0;
   completed = 0;
-  readonly #site: SmallSite;
+  readonly #site: SmallCluster;
   readonly #ports: readonly Port[];
   readonly #history: ClientHistory;
   readonly #env: ProcessEnvironment;
@@ -30,8 +30,8 @@ export class Writers {
   #keyspaceRevision = 0;
   #lease = 0;
 
-  /** They begin at once. */
-  constructor(site: SmallSite, ports: readonly Port[], history: ClientHistory) {
+  /** They start when constructed. */
+  constructor(site: SmallCluster, ports: readonly Port[], history: ClientHistory) {
     this.#site = site;
     this.#ports = ports;
     this.#history = history;

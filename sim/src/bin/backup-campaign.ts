@@ -1,4 +1,4 @@
-/** Runs many backup worlds in this process: `backup-campaign.ts FROM COUNT STEP [LOAD]`, a line of JSON per world on standard output. */
+/** Runs many backup simulations in this process: `backup-campaign.ts FROM COUNT STEP [LOAD]`, a line of JSON per simulation on standard output. */
 import { BACKUP_LOADS, runBackupWorld } from "../backups/backup-world.js";
 import { runCampaign } from "../env-node/campaign-program.js";
 

@@ -1,10 +1,10 @@
-/** Runs many cluster worlds in this process: `cluster-campaign.ts FROM COUNT STEP [PLOT]`, a line of JSON per world, with its CPU time, on standard output. */
-import { PLOTS, runClusterWorld } from "../cluster/run-cluster-world.js";
+/** Runs many cluster simulations in this process: `cluster-campaign.ts FROM COUNT STEP [SCENARIO]`, a line of JSON per simulation, with its CPU time, on standard output. */
+import { CLUSTER_SCENARIOS, runClusterWorld } from "../cluster/run-cluster-world.js";
 import { runCampaign } from "../env-node/campaign-program.js";
 
-await runCampaign(PLOTS, async (seed, plot) => {
+await runCampaign(CLUSTER_SCENARIOS, async (seed, scenario) => {
   const before = process.cpuUsage();
-  const report = await runClusterWorld(seed, plot);
+  const report = await runClusterWorld(seed, scenario);
   const { user, system } = process.cpuUsage(before);
   return { ...report, cpuMs: Math.round((user + system) / 1000) };
 });

@@ -1,4 +1,4 @@
-/** Runs many keyspace worlds in this process: `keyspace-campaign.ts FROM COUNT STEP [PACE]`, a line of JSON per world on standard output. */
+/** Runs many keyspace simulations in this process: `keyspace-campaign.ts FROM COUNT STEP [PACE]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { PACES, runKeyspaceWorld } from "../keyspaces/keyspace-world.js";
 

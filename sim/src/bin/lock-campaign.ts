@@ -1,4 +1,4 @@
-/** Runs many lock worlds in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per world on standard output. */
+/** Runs many lock simulations in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { runLockWorld } from "../locks/lock-world.js";
 

@@ -1,6 +1,6 @@
-/** Runs many raft worlds in this process: `raft-campaign.ts FROM COUNT STEP [FLAVOUR]`, a line of JSON per world on standard output. */
+/** Runs many raft simulations in this process: `raft-campaign.ts FROM COUNT STEP [PROFILE]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
-import { FLAVOURS } from "../raft/flavours.js";
+import { PROFILES } from "../raft/profiles.js";
 import { runRaftWorld } from "../raft/raft-world.js";
 
-await runCampaign(FLAVOURS, (seed, flavour) => runRaftWorld(seed, { flavour }));
+await runCampaign(PROFILES, (seed, profile) => runRaftWorld(seed, { profile }));

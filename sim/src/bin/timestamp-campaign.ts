@@ -1,4 +1,4 @@
-/** Runs many timestamp worlds in this process: `timestamp-campaign.ts FROM COUNT STEP`, a line of JSON per world on standard output. */
+/** Runs many timestamp simulations in this process: `timestamp-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { runTimestampWorld } from "../timestamps/timestamp-world.js";
 

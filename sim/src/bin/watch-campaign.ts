@@ -1,4 +1,4 @@
-/** Runs many watch worlds in this process: `watch-campaign.ts FROM COUNT STEP [CHANGELOG]`, a line of JSON per world on standard output. */
+/** Runs many watch simulations in this process: `watch-campaign.ts FROM COUNT STEP [CHANGELOG]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
 import { CHANGELOGS, runWatchWorld } from "../watches/watch-world.js";
 

@@ -108,7 +108,7 @@ const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advi
 
 describe("arguments from plain JavaScript", () => {
   it("are refused with advice, before anything is sent, if they would be misread", async () => {
-    const { client, front, time } = await makeWorld();
+    const { client, proxy, time } = await makeWorld();
     const misplaced = { leaseMs: 500, timeoutMs: 5 };
     const locks = { acquirer: client.lock("k", { leaseMs: 500 }), impatient: client.lock("k", misplaced) };
     const target = { ...client, ...locks, election: client.elect("k"), connect };
@@ -116,7 +116,7 @@ describe("arguments from plain JavaScript", () => {
       const { code, message } = await time.finish(rejection(call(target, path, ...args)));
       assert.ok(code === "INVALID_ARGUMENT" && message.includes(advice), `${path} ${inspect(args)}: ${message}`);
     }
-    assert.equal(front.lookups, 0);
+    assert.equal(proxy.lookups, 0);
   });
 
   it("may have fields of the caller's own, and be shared between calls", async () => {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rejection } from "@rhea/testkit";
-import { wireError } from "./testing/front.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeWorld } from "./testing/world.js";
 
 const ALPHABET = Array.from("abcdefghijklmnopqrstuvwxyz");
@@ -18,7 +18,7 @@ async function partialFailure(call: Promise<unknown>): Promise<PartialWriteError
 
 describe("calls on one key", () => {
   it("refuse bad keys and values before anything is sent", async () => {
-    const { client, front } = await makeWorld();
+    const { client, proxy } = await makeWorld();
     await assert.rejects(client.put("", "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k".repeat(4097), "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k", Buffer.alloc(6 * 1024 * 1024 + 1)), { code: "VALUE_TOO_LARGE" });
@@ -26,17 +26,17 @@ describe("calls on one key", () => {
     await assert.rejects(client.get(17 as unknown as string), { code: "INVALID_ARGUMENT" });
     await assert.rejects(client.getSequence("k", 0), { code: "INVALID_ARGUMENT" });
     await assert.rejects(client.get("k", { timeoutMs: 0 }), { code: "INVALID_ARGUMENT" });
-    assert.equal(front.lookups, 0);
+    assert.equal(proxy.lookups, 0);
   });
 
   it("refuse text that UTF-8 cannot hold: different keys would become the same", async () => {
-    const { client, front } = await makeWorld();
+    const { client, proxy } = await makeWorld();
     const half = "a\ud800";
     await assert.rejects(client.put(half, "x"), { code: "INVALID_ARGUMENT", message: /^key:/ });
     await assert.rejects(client.put("k", half), { code: "INVALID_ARGUMENT", message: /^value:/ });
     await assert.rejects(client.compareAndPut("k", half, "x"), { code: "INVALID_ARGUMENT", message: /^expect:/ });
     await assert.rejects(client.deleteRange("a", half), { code: "INVALID_ARGUMENT", message: /^range:/ });
-    assert.equal(front.lookups, 0);
+    assert.equal(proxy.lookups, 0);
   });
 
   it("take keys and values as they are at the call: the caller may use his buffers again at once", async () => {
@@ -57,11 +57,11 @@ describe("calls on one key", () => {
   });
 
   it("keep keys with non-ASCII text apart by their UTF-8 bytes", async () => {
-    const { client, front, time } = await makeWorld([Buffer.from("é").toString("latin1")]);
+    const { client, proxy, time } = await makeWorld([Buffer.from("é").toString("latin1")]);
     await time.finish(client.put("é", "1"));
     await time.finish(client.put("z", "2"));
     assert.deepEqual(
-      front.seen.map(({ regionId }) => regionId),
+      proxy.seen.map(({ regionId }) => regionId),
       [11, 10],
     );
   });
@@ -71,9 +71,9 @@ describe("calls on several keys", () => {
   const keys = Array.from({ length: 30 }, (_, i) => `${String.fromCharCode(97 + (i % 26))}${i}`);
 
   it("divide by region and answer in the order asked for", async () => {
-    const { client, front, stores, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, stores, time } = await makeWorld(["g", "p"]);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: `=${key}` }))));
-    assert.equal(front.seen.length, 3);
+    assert.equal(proxy.seen.length, 3);
     const asked = [...keys, "missing"].reverse();
     const values = await time.finish(client.multiGet(asked));
     assert.deepEqual(
@@ -87,39 +87,39 @@ describe("calls on several keys", () => {
   });
 
   it("divide only the part whose region split meanwhile, with fresh seqs when it was certainly not applied", async () => {
-    const { client, front, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeWorld(["m"]);
     await time.finish(client.ready());
     await stores.split(10, "g", 20, 3);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
     assert.equal((await stores.keys()).length, keys.length);
-    const seqs = front.seen.map(({ command }) => command?.seq);
+    const seqs = proxy.seen.map(({ command }) => command?.seq);
     assert.equal(new Set(seqs).size, 4, "one refused part and three applied, with a seq each");
-    const untouched = front.seen.filter(({ regionId }) => regionId === 11);
+    const untouched = proxy.seen.filter(({ regionId }) => regionId === 11);
     assert.equal(untouched.length, 1);
   });
 
   it("keep the seq of a divided part that may have been applied, so that it is not applied twice", async () => {
-    const { client, front, stores, time } = await makeWorld();
+    const { client, proxy, stores, time } = await makeWorld();
     await time.finish(client.ready());
-    front.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
+    proxy.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
     const write = client.putAll(keys.map((key) => ({ key, value: "old" })));
     await time.settle();
     await stores.write(["a0", "z25"], "of another client");
     await stores.split(10, "m", 20, 2);
-    front.kill(1);
+    proxy.kill(1);
     await stores.elect(10, 2);
     await time.finish(write);
     const { a0, b1, z25 } = await stores.data();
     assert.deepEqual([a0, b1, z25], ["of another client", "old", "of another client"], "both parts were recognised");
     await time.finish(client.put("z", "next"));
-    const last = front.seen.at(-1)?.command ?? assert.fail();
+    const last = proxy.seen.at(-1)?.command ?? assert.fail();
     assert.equal(last.lowestOutstanding, last.seq, "the shared seq has ended");
   });
 
   it("say which regions failed and apply the others", async () => {
-    const { client, front, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeWorld(["m"]);
     await time.finish(client.ready());
-    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
+    proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
     const error = await time.finish(partialFailure(client.putAll(keys.map((key) => ({ key, value: key })))));
     assert.equal(error.code, "DISK_FULL");
     assert.deepEqual(
@@ -135,11 +135,11 @@ describe("calls on several keys", () => {
   });
 
   it("say of every key whether it was written, was not, or perhaps", async () => {
-    const { client, front, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, time } = await makeWorld(["g", "p"]);
     await time.finish(client.ready());
     const list = ["z", "a", "h", "b", "q"];
     const fates = { 10: "serve", 11: "apply-and-drop", 12: wireError("PROPOSAL_DROPPED") } as const;
-    front.intercept = ({ regionId }) => fates[regionId as 10];
+    proxy.intercept = ({ regionId }) => fates[regionId as 10];
     const write = () =>
       client.putAll(
         list.map((key) => ({ key, value: key })),
@@ -152,12 +152,12 @@ describe("calls on several keys", () => {
     assert.match(error.message, /^putAll: 2 written; 1 possibly written: "h"; 2 not written: "z", "q" \(region/);
     assert.equal(error.details.maybeApplied, true);
 
-    front.intercept = () => wireError("PROPOSAL_DROPPED");
+    proxy.intercept = () => wireError("PROPOSAL_DROPPED");
     const none = await time.finish(partialFailure(write()));
     assert.equal(none.details.maybeApplied, false);
     assert.equal(none.outcome.notApplied.length, list.length);
 
-    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("PROPOSAL_DROPPED") : "serve");
+    proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("PROPOSAL_DROPPED") : "serve");
     const range = await time.finish(partialFailure(client.deleteRange("b", "z", { timeoutMs: 500 })));
     assert.match(range.message, /^deleteRange: 2 written; 1 not written: \["g", "p"\)/);
   });
@@ -182,18 +182,18 @@ describe("calls on several keys", () => {
   });
 
   it("ask for half as much when the values exceed a message", async () => {
-    const { client, front, time } = await makeWorld();
+    const { client, proxy, time } = await makeWorld();
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
-    front.intercept = ({ operation }) =>
+    proxy.intercept = ({ operation }) =>
       (operation.read?.keys.length ?? 0) > 8 ? wireError("BATCH_TOO_LARGE") : "serve";
     const values = await time.finish(client.multiGet(keys));
     assert.deepEqual(values.map(text), keys);
   });
 
   it("give up the other parts of a read when one fails", async () => {
-    const { client, front, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, time } = await makeWorld(["g", "p"]);
     await time.finish(client.ready());
-    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("PERMISSION_DENIED") : "drop");
+    proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("PERMISSION_DENIED") : "drop");
     const startMs = time.nowMs;
     await assert.rejects(time.finish(client.multiGet(keys)), { code: "PERMISSION_DENIED" });
     assert.deepEqual([time.nowMs - startMs, client.stats().outstanding], [0, 0]);
@@ -275,23 +275,23 @@ describe("scans", () => {
   });
 
   it("read no more regions than a limit needs", async () => {
-    const { client, front, stores, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, stores, time } = await makeWorld(["g", "p"]);
     await stores.write(["a", "b", "h", "q"]);
     await time.finish(client.scan({ limit: 2 }));
     assert.deepEqual(
-      front.seen.map(({ regionId }) => regionId),
+      proxy.seen.map(({ regionId }) => regionId),
       [10],
     );
   });
 
   it("iterate lazily, with the next page on its way", async () => {
-    const { client, front, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeWorld(["m"]);
     await stores.write(ALPHABET);
     const iterator = client.iterator({ bufSize: 5 });
     const first = await time.finish(iterator.next());
     await time.settle();
     assert.equal((first.value as { key: Buffer }).key.toString(), "a");
-    assert.equal(front.seen.length, 2);
+    assert.equal(proxy.seen.length, 2);
     await time.finish(iterator.return());
     const keys: string[] = [];
     await time.finish(
@@ -364,8 +364,8 @@ describe("batch", () => {
   });
 
   it("answers in call order and settles each on its own", async () => {
-    const { client, front, time } = await makeWorld(["m"]);
-    front.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
+    const { client, proxy, time } = await makeWorld(["m"]);
+    proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
     const results = await time.finish(
       client.batch([
         { type: "put", key: "a", value: "1" },

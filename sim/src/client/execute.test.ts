@@ -67,18 +67,18 @@ describe("execute on several stores", () => {
   });
 
   it("applies a call once when its answer is lost", async () => {
-    const { add, front, stores } = await worldOf(1, 1, 1);
+    const { add, proxy, stores } = await worldOf(1, 1, 1);
     await add();
-    const before = front.seen.length;
-    front.intercept = () => (front.seen.length <= before + 1 ? "apply-and-drop" : "serve");
+    const before = proxy.seen.length;
+    proxy.intercept = () => (proxy.seen.length <= before + 1 ? "apply-and-drop" : "serve");
     assert.deepEqual([await add(), await stores.data()], ["2", { a: "2" }]);
-    assert.ok(front.seen.length > before + 1);
+    assert.ok(proxy.seen.length > before + 1);
   });
 
   it("refuses a malformed call before it sends anything", async () => {
-    const { client, front } = await worldOf(1, 1, 1);
+    const { client, proxy } = await worldOf(1, 1, 1);
     for (const wrong of [{ keys: [] }, { keys: "ab" }, { version: 1.5 }, { name: undefined }, { args: {} }])
       await assert.rejects(client.execute({ ...ADD, ...(wrong as object) }), { code: "INVALID_ARGUMENT" });
-    assert.deepEqual(front.seen, []);
+    assert.deepEqual(proxy.seen, []);
   });
 });

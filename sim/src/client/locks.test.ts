@@ -3,7 +3,7 @@ import { InvalidLockAcquirerError, type ConnectOptions, type LockOptions } from 
 import type { RheaError } from "@rhea/common";
 import { CommandKind, type CommandInit } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
-import { wireError, type Fate } from "./testing/front.js";
+import { wireError, type Delivery } from "./testing/fault-proxy.js";
 import { makeWarmWorld } from "./testing/world.js";
 
 const { CMD_LOCK, CMD_KEEP_LEASE, CMD_UNLOCK } = CommandKind;
@@ -14,13 +14,13 @@ async function makeLocks(options: LockOptions = { leaseMs: 60_000 }, connect: Pa
   const [a, b] = [world.client.lock("job", options), world.client.lock("job", options)];
   const lost: RheaError[] = [];
   a.on("lost", (error) => lost.push(error));
-  const sent = () => world.front.seen.splice(0).map(({ command }) => command?.kind ?? "read");
+  const sent = () => world.proxy.seen.splice(0).map(({ command }) => command?.kind ?? "read");
   sent();
-  const harm = (kind: CommandInit["kind"], fate: Fate): void => {
-    world.front.intercept = ({ command }) => (command?.kind === kind ? fate : "serve");
+  const fault = (kind: CommandInit["kind"], fate: Delivery): void => {
+    world.proxy.intercept = ({ command }) => (command?.kind === kind ? fate : "serve");
   };
   const finish = <T>(call: Promise<T>): Promise<T> => world.time.finish(call);
-  return { ...world, a, b, lost, sent, harm, finish };
+  return { ...world, a, b, lost, sent, fault, finish };
 }
 
 describe("a lock", () => {
@@ -51,8 +51,8 @@ describe("a lock", () => {
   });
 
   it("is lost before its lease ends at the store, counted from the request", async () => {
-    const { a, time, front, lost, finish } = await makeLocks({ leaseMs: 1_000 });
-    front.answerAfterMs = 400;
+    const { a, time, proxy, lost, finish } = await makeLocks({ leaseMs: 1_000 });
+    proxy.answerAfterMs = 400;
     await finish(a.lock());
     const { signal } = a;
     await time.advance(549);
@@ -73,17 +73,17 @@ describe("a lock", () => {
   });
 
   it("is kept by its watchdog over a change of leader, a split and failed renewals, and lost when none comes through", async () => {
-    const { a, b, time, stores, harm, lost, finish } = await makeLocks({ leaseMs: 900, watchdog: true });
+    const { a, b, time, stores, fault, lost, finish } = await makeLocks({ leaseMs: 900, watchdog: true });
     await finish(a.lock());
     await stores.elect(10, 2);
     await time.advance(2_000);
     await stores.split(10, "c", 20, 3);
-    harm(CMD_KEEP_LEASE, wireError("SESSION_EXPIRED"));
+    fault(CMD_KEEP_LEASE, wireError("SESSION_EXPIRED"));
     await time.advance(400);
-    harm(CMD_KEEP_LEASE, "serve");
+    fault(CMD_KEEP_LEASE, "serve");
     await time.advance(2_000);
     assert.deepEqual([a.isHeld, await finish(b.tryLock())], [true, false]);
-    harm(CMD_KEEP_LEASE, "drop");
+    fault(CMD_KEEP_LEASE, "drop");
     await finish(b.lock());
     assert.deepEqual([lost.length, b.fencingToken > a.fencingToken], [1, true]);
   });
@@ -96,29 +96,29 @@ describe("a lock", () => {
   });
 
   it("is not taken on a remembered grant whose lease has ended", async () => {
-    const { a, b, time, front, harm, finish } = await makeLocks({ leaseMs: 200, watchdog: true });
-    harm(CMD_LOCK, "apply-and-drop");
+    const { a, b, time, proxy, fault, finish } = await makeLocks({ leaseMs: 200, watchdog: true });
+    fault(CMD_LOCK, "apply-and-drop");
     const late = a.tryLock();
     await time.advance(210);
-    harm(CMD_LOCK, "serve");
+    fault(CMD_LOCK, "serve");
     assert.ok(await finish(b.tryLock()));
-    front.endStreams(new Error("broken"));
+    proxy.endStreams(new Error("broken"));
     assert.deepEqual([await finish(late), a.isHeld, b.isHeld], [false, false, true]);
   });
 
   it("is released when the call that may have taken it gives up", async () => {
-    const { a, b, harm, finish } = await makeLocks();
-    harm(CMD_LOCK, "apply-and-drop");
+    const { a, b, fault, finish } = await makeLocks();
+    fault(CMD_LOCK, "apply-and-drop");
     assert.equal((await rejection(finish(a.tryLock({ timeoutMs: 100 })))).code, "DEADLINE_EXCEEDED");
-    harm(CMD_LOCK, "serve");
+    fault(CMD_LOCK, "serve");
     assert.ok(await finish(b.tryLock()));
   });
 
   it("is given up by an unlock without an answer, and can be taken again at once", async () => {
-    const { a, harm, finish } = await makeLocks();
+    const { a, fault, finish } = await makeLocks();
     await finish(a.lock());
     const { fencingToken } = a;
-    harm(CMD_UNLOCK, "drop");
+    fault(CMD_UNLOCK, "drop");
     assert.equal((await rejection(finish(a.unlock({ timeoutMs: 100 })))).code, "DEADLINE_EXCEEDED");
     assert.equal(a.isHeld, false);
     assert.ok((await finish(a.tryLock())) && a.fencingToken > fencingToken);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { PartialWriteError } from "@rhea/client";
 import { LIMITS } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
-import { wireError } from "./testing/front.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeWorld } from "./testing/world.js";
 
 const entriesOf = (length: number, prefix = "k") =>
@@ -27,10 +27,10 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("stays one command for each region whose part fits", async () => {
-    const { client, front, time } = await makeWorld(["m"]);
+    const { client, proxy, time } = await makeWorld(["m"]);
     await time.finish(client.putAll([...entriesOf(9_000), ...entriesOf(9_000, "x")]));
     assert.deepEqual(
-      front.seen.map(({ regionId }) => regionId),
+      proxy.seen.map(({ regionId }) => regionId),
       [10, 11],
     );
   });
@@ -45,14 +45,14 @@ describe("a list that does not fit into one command", () => {
       fc.array(fc.boolean()),
       fc.constantFrom(undefined, undefined, 3e6),
       async (list, drops, callTtlMs) => {
-        const { client, front, stores, time } = await makeWorld(["m"], { maxOutstanding: 8 });
+        const { client, proxy, stores, time } = await makeWorld(["m"], { maxOutstanding: 8 });
         await time.finish(client.ready());
         await stores.split(10, "g", 30, 1);
         let attempts = 0;
-        front.intercept = () => (drops[attempts++] === true ? wireError("PROPOSAL_DROPPED") : "serve");
+        proxy.intercept = () => (drops[attempts++] === true ? wireError("PROPOSAL_DROPPED") : "serve");
         const entries = list.map((one, i) => ({ ...one, value: `${i}` }));
         await time.finish(client.putAll(entries, { ttlMs: callTtlMs }));
-        front.intercept = () => "serve";
+        proxy.intercept = () => "serve";
         const found = await time.finish(client.scan());
         assert.deepEqual(
           new Map(
@@ -75,8 +75,8 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("is cancelled by its signal", async () => {
-    const { client, front, time } = await makeWorld();
-    front.intercept = () => "drop";
+    const { client, proxy, time } = await makeWorld();
+    proxy.intercept = () => "drop";
     const stop = new AbortController();
     time.plan(100, () => stop.abort());
     const entries = entriesOf(20).map((entry, i) => ({ ...entry, ttlMs: 1 + i }));
@@ -85,9 +85,9 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("stops at a batch that times out, and reports every entry", async () => {
-    const { client, front, time } = await makeWorld();
+    const { client, proxy, time } = await makeWorld();
     let commands = 0;
-    front.intercept = () => (commands++ === 0 ? "serve" : "drop");
+    proxy.intercept = () => (commands++ === 0 ? "serve" : "drop");
     const entries = [1e6, 2e6, 3e6].map((ttlMs) => ({ key: "k", value: "v", ttlMs }));
     const startMs = time.nowMs;
     const error = await time.finish(rejection(client.putAll(entries, { timeoutMs: 300 })));

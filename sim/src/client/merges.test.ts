@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { KvMethods, type KvRequestsInit } from "@rhea/proto";
 import { createProcessTime } from "@rhea/testkit";
-import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 
 /** Three regions of two keys each, all known to the client. */
 async function start() {
-  const site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
   const { queue, random, net, pd, admin } = site;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const client = createClient({ pd }, { ...time, net: net.processNet("c", time).net, rng: random });

@@ -4,9 +4,9 @@ import { makeWorld } from "./testing/world.js";
 
 /** A client that gets 500 calls a second served: 50 at a time, in 100 ms. */
 async function slowWorld(maxOutstanding = 65_536) {
-  const { client, front, time } = await makeWorld([], { maxInflightPerStore: 50, maxOutstanding });
+  const { client, proxy, time } = await makeWorld([], { maxInflightPerStore: 50, maxOutstanding });
   await time.finish(client.put("k", "v"));
-  front.answerAfterMs = 100;
+  proxy.answerAfterMs = 100;
   /** Starts calls at a fixed rate. The result goes on counting their outcomes. */
   const offer = async (perSecond: number, seconds: number) => {
     const seen = { served: 0, errors: new Set<string>() };
@@ -20,7 +20,7 @@ async function slowWorld(maxOutstanding = 65_536) {
     }
     return seen;
   };
-  return { client, front, time, offer };
+  return { client, proxy, time, offer };
 }
 
 describe("a client of an overloaded store", () => {
@@ -44,10 +44,10 @@ describe("a client of an overloaded store", () => {
   });
 
   it("rejects nothing during or after an outage", async () => {
-    const { front, offer } = await slowWorld();
-    front.intercept = () => ({ code: "LEADER_NOT_AVAILABLE" });
+    const { proxy, offer } = await slowWorld();
+    proxy.intercept = () => ({ code: "LEADER_NOT_AVAILABLE" });
     const during = await offer(300, 3);
-    front.intercept = () => "serve";
+    proxy.intercept = () => "serve";
     const after = await offer(300, 4);
     assert.deepEqual([during.served, after.errors.size], [900, 0]);
   });

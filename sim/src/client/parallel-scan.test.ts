@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import type { ConnectOptions, Entry } from "@rhea/client";
 import { rejection } from "@rhea/testkit";
-import { wireError } from "./testing/front.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeWorld } from "./testing/world.js";
 
 const keyOf = (i: number): string => `k${String(i).padStart(4, "0")}`;
@@ -23,33 +23,33 @@ async function makeFilledWorld(regions: number, keysEach: number, options: Parti
 describe("a scan without a limit", () => {
   for (const call of ["scan", "reverseScan"] as const) {
     it(`reads eight regions at a time, each once, with two lookups (${call})`, async () => {
-      const { client, front, time, keys } = await makeFilledWorld(48, 2);
-      front.answerAfterMs = 100;
+      const { client, proxy, time, keys } = await makeFilledWorld(48, 2);
+      proxy.answerAfterMs = 100;
       let most = 0;
-      front.intercept = () => {
+      proxy.intercept = () => {
         most = Math.max(most, client.stats().outstanding);
         return "serve";
       };
       const startMs = time.nowMs;
       assert.deepEqual(keysOf(await time.finish(client[call]())), call === "scan" ? keys : keys.toReversed());
       assert.ok(time.nowMs - startMs <= 800, `${time.nowMs - startMs} ms; one region after the other takes 4,800`);
-      assert.deepEqual([most, front.seen.length, front.lookups], [8, 48, 2]);
+      assert.deepEqual([most, proxy.seen.length, proxy.lookups], [8, 48, 2]);
     });
   }
 
   it("keeps the order when later regions answer first and regions have several pages", async () => {
-    const { client, front, time, keys } = await makeFilledWorld(4, 230);
+    const { client, proxy, time, keys } = await makeFilledWorld(4, 230);
     await time.finish(client.ready());
-    front.distanceMs.set(1, 90).set(2, 40);
+    proxy.distanceMs.set(1, 90).set(2, 40);
     const bounds = { start: keyOf(7), end: keyOf(900) };
     assert.deepEqual(keysOf(await time.finish(client.scan(bounds))), keys.slice(7, 900));
     assert.deepEqual(keysOf(await time.finish(client.reverseScan(bounds))), keys.slice(7, 900).reverse());
   });
 
   it("has every key once when regions split before, at and behind the end of a page that is on its way", async () => {
-    const { client, front, stores, time, keys } = await makeFilledWorld(3, 250);
+    const { client, proxy, stores, time, keys } = await makeFilledWorld(3, 250);
     await time.finish(client.ready());
-    front.answerAfterMs = 400;
+    proxy.answerAfterMs = 400;
     const scan = client.scan();
     await time.settle();
     await stores.split(10, keyOf(50), 20, 1);
@@ -57,27 +57,27 @@ describe("a scan without a limit", () => {
     await stores.split(12, keyOf(650), 22, 3);
     await stores.split(22, keyOf(700), 23, 1);
     assert.deepEqual(keysOf(await time.finish(scan)), keys);
-    assert.ok(front.seen.some(({ regionId }) => regionId === 23));
+    assert.ok(proxy.seen.some(({ regionId }) => regionId === 23));
   });
 
   it("fails as soon as one part does, and gives up the others", async () => {
-    const { client, front, time } = await makeFilledWorld(12, 1);
+    const { client, proxy, time } = await makeFilledWorld(12, 1);
     await time.finish(client.ready());
-    front.intercept = ({ regionId }) => (regionId === 13 ? wireError("PERMISSION_DENIED") : "drop");
+    proxy.intercept = ({ regionId }) => (regionId === 13 ? wireError("PERMISSION_DENIED") : "drop");
     const startMs = time.nowMs;
     await assert.rejects(time.finish(client.scan()), { code: "PERMISSION_DENIED" });
     assert.deepEqual([time.nowMs - startMs, client.stats().outstanding], [0, 0]);
     await time.advance(3_000);
-    assert.equal(front.seen.length, 8);
+    assert.equal(proxy.seen.length, 8);
   });
 
   it("ends with its signal or its time, and leaves nothing behind", async () => {
-    const { client, front, time } = await makeFilledWorld(12, 1);
+    const { client, proxy, time } = await makeFilledWorld(12, 1);
     const controller = new AbortController();
     const { signal } = controller;
     await time.finish(client.scan({ signal }));
     assert.equal(getEventListeners(signal, "abort").length, 0);
-    front.intercept = () => "drop";
+    proxy.intercept = () => "drop";
     await assert.rejects(time.finish(client.scan({ timeoutMs: 200 })), { code: "DEADLINE_EXCEEDED" });
     const cancelled = rejection(client.scan({ signal }));
     await time.settle();
@@ -90,8 +90,8 @@ describe("a scan without a limit", () => {
 
   it("names the time of the whole call when a late page times out, as does one with a limit", async () => {
     for (const limit of [undefined, 1_000]) {
-      const { client, front, time } = await makeFilledWorld(1, 500);
-      front.answerAfterMs = 400;
+      const { client, proxy, time } = await makeFilledWorld(1, 500);
+      proxy.answerAfterMs = 400;
       await assert.rejects(time.finish(client.scan({ limit, timeoutMs: 1_000 })), /timed out after 10\d\d ms/);
     }
   });
@@ -104,12 +104,12 @@ describe("a scan without a limit", () => {
 
 describe("a scan with a limit", () => {
   it("reads only the regions that it needs, though all routes are known", async () => {
-    const { client, front, time } = await makeFilledWorld(6, 2);
+    const { client, proxy, time } = await makeFilledWorld(6, 2);
     await time.finish(client.ready());
     await time.finish(client.scan({ limit: 4 }));
     await time.finish(client.reverseScan({ limit: 3 }));
     assert.deepEqual(
-      front.seen.map(({ regionId }) => regionId),
+      proxy.seen.map(({ regionId }) => regionId),
       [10, 11, 15, 14],
     );
   });

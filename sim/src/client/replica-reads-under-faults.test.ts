@@ -121,16 +121,16 @@ describe("reads from replicas under cuts, changes of leaders and splits", () => 
     let [behind, atLearner] = [0, 0];
     const holds = async (seed: number): Promise<void> => {
       const world = await makeWorld(["m"], {}, 4);
-      const { front, stores } = world;
+      const { proxy, stores } = world;
       for (const regionId of [10, 11]) await stores.addLearner(regionId, 4);
-      for (const storeId of stores.ids) front.distanceMs.set(storeId, 1 + ((seed + storeId) % 4) * 3);
+      for (const storeId of stores.ids) proxy.distanceMs.set(storeId, 1 + ((seed + storeId) % 4) * 3);
       const run = new Run(world, seed);
       await run.play();
       assert.deepEqual(run.tooOld, []);
       const verdict = checkLinearizable(run.history, registerModel);
       assert.ok(verdict.ok, verdict.ok ? "" : verdict.witness);
       behind += run.behind;
-      atLearner += front.seen.filter(({ storeId, command }) => storeId === 4 && command === undefined).length;
+      atLearner += proxy.seen.filter(({ storeId, command }) => storeId === 4 && command === undefined).length;
     };
     await fc.assert(fc.asyncProperty(fc.noShrink(fc.nat()), holds), { numRuns: 2 });
     assert.ok(behind > 0 && atLearner > 0, `nothing was tested: ${behind} stale answers, ${atLearner} at the learner`);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { ConnectOptions, ReadOptions } from "@rhea/client";
 import { CommandKind } from "@rhea/proto";
-import { wireError } from "./testing/front.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeWorld } from "./testing/world.js";
 
 const IN_ZONE_3 = { readFrom: "nearest", labels: { zone: "z3" } } as const;
@@ -9,17 +9,17 @@ const IN_ZONE_3 = { readFrom: "nearest", labels: { zone: "z3" } } as const;
 /** Store n stands in zone zn; store 1 leads region 10, which holds "0" at "a". */
 async function makeZones(options: Partial<ConnectOptions>, borders: string[] = [], count = 3) {
   const world = await makeWorld(borders, options, count);
-  const { client, front, time } = world;
-  front.editRoutes = (routes) => ({
+  const { client, proxy, time } = world;
+  proxy.editRoutes = (routes) => ({
     ...routes,
     stores: routes.stores?.map((store) => ({ ...store, labels: { zone: `z${store.storeId ?? 0}` } })),
   });
   await time.finish(client.put("a", "0"));
   /** The stores that got any operation while the call ran, and how long it took. */
   const watch = async <T>(call: () => Promise<T>) => {
-    const [from, startMs] = [front.seen.length, time.nowMs];
+    const [from, startMs] = [proxy.seen.length, time.nowMs];
     const result = await time.finish(call());
-    return { result, asked: front.seen.slice(from).map(({ storeId }) => storeId), tookMs: time.nowMs - startMs };
+    return { result, asked: proxy.seen.slice(from).map(({ storeId }) => storeId), tookMs: time.nowMs - startMs };
   };
   const get = (how?: ReadOptions, key = "a") => watch(async () => (await client.get(key, how))?.toString());
   return { ...world, watch, get };
@@ -50,14 +50,14 @@ describe("readFrom", () => {
   });
 
   it("any: asks all replicas in turn, a learner too, and each has the last write", async () => {
-    const { client, front, stores, time } = await makeWorld([], { readFrom: "any" }, 4);
+    const { client, proxy, stores, time } = await makeWorld([], { readFrom: "any" }, 4);
     await stores.addLearner(10, 4);
     for (let i = 0; i < 8; i++) {
       await stores.write(["a"], `${i}`);
       assert.equal((await time.finish(client.get("a")))?.toString(), `${i}`);
     }
     assert.deepEqual(
-      front.seen.map(({ storeId }) => storeId),
+      proxy.seen.map(({ storeId }) => storeId),
       [1, 2, 3, 4, 1, 2, 3, 4],
     );
   });
@@ -97,21 +97,21 @@ describe("readFrom", () => {
   });
 
   it("nearest: goes by the round trip where labels do not decide, and follows it", async () => {
-    const { front, time, get } = await makeZones({ readFrom: "nearest" });
+    const { proxy, time, get } = await makeZones({ readFrom: "nearest" });
     const askedLater = async (): Promise<number[]> => {
       for (let i = 0; i < 5; i++) await get().then(() => time.advance(1_000));
       return (await get()).asked;
     };
     assert.deepEqual(await askedLater(), [1], "the leader wins a tie");
-    front.distanceMs.set(1, 40).set(2, 5).set(3, 20);
+    proxy.distanceMs.set(1, 40).set(2, 5).set(3, 20);
     assert.deepEqual(await askedLater(), [2]);
-    front.distanceMs.set(2, 60);
+    proxy.distanceMs.set(2, 60);
     assert.deepEqual(await askedLater(), [3]);
   });
 
   it("nearest: goes by labels before the round trip, and connects to no other store", async () => {
-    const { front, sockets, time, get } = await makeZones(IN_ZONE_3);
-    front.distanceMs.set(3, 50);
+    const { proxy, sockets, time, get } = await makeZones(IN_ZONE_3);
+    proxy.distanceMs.set(3, 50);
     for (let i = 0; i < 3; i++) {
       assert.deepEqual((await get()).asked, [3]);
       await time.advance(2_000);
@@ -140,28 +140,28 @@ describe("readFrom", () => {
   });
 
   it("waits for a silent store once, not once for each region", async () => {
-    const { front, get } = await makeZones(IN_ZONE_3, ["m"]);
+    const { proxy, get } = await makeZones(IN_ZONE_3, ["m"]);
     await get();
-    front.hung.add(3);
+    proxy.hung.add(3);
     assert.deepEqual((await get()).asked, [1]);
     assert.deepEqual(await get({}, "x"), { result: undefined, asked: [2], tookMs: 0 });
   });
 
   it("searches for no leader because a replica is slow", async () => {
-    const { front, get } = await makeZones(IN_ZONE_3);
+    const { proxy, get } = await makeZones(IN_ZONE_3);
     for (const distanceMs of [200, 300, 400, 480]) {
-      front.distanceMs.set(3, distanceMs);
+      proxy.distanceMs.set(3, distanceMs);
       for (let i = 0; i < 20; i++) assert.deepEqual((await get()).asked, [3]);
     }
-    front.distanceMs.set(3, 5_000);
+    proxy.distanceMs.set(3, 5_000);
     assert.deepEqual((await get()).asked, [3, 1]);
-    assert.ok(!front.seen.some(({ command }) => command?.kind === CommandKind.CMD_NOOP));
+    assert.ok(!proxy.seen.some(({ command }) => command?.kind === CommandKind.CMD_NOOP));
   });
 
   for (const code of ["NOT_LEADER", "SERVER_BUSY", "REGION_NOT_FOUND", "EPOCH_NOT_MATCH", "CORRUPTION"] as const) {
     it(`goes to the leader at once after ${code}, and does not take the replica's word for who leads`, async () => {
-      const { client, front, watch, get } = await makeZones(IN_ZONE_3);
-      front.intercept = ({ storeId }) =>
+      const { client, proxy, watch, get } = await makeZones(IN_ZONE_3);
+      proxy.intercept = ({ storeId }) =>
         storeId === 3 ? wireError(code, { leader: { peerId: 1, storeId: 2 } }) : "serve";
       assert.deepEqual(await get(), { result: "0", asked: [3, 1], tookMs: 0 });
       assert.deepEqual((await watch(() => client.put("a", "1"))).asked, [1]);
@@ -177,22 +177,22 @@ describe("readFrom", () => {
   });
 
   it("looks the region up again when the replica has moved away", async () => {
-    const { front, stores, time, get } = await makeZones(IN_ZONE_3, [], 4);
+    const { proxy, stores, time, get } = await makeZones(IN_ZONE_3, [], 4);
     await stores.move(10, [1, 2, 4]);
     await time.advance(1_000);
     assert.deepEqual((await get()).asked, [3, 1]);
     for (let i = 0; i < 3; i++) await get({ readFrom: "any" });
-    assert.ok(front.seen.some(({ storeId }) => storeId === 4));
+    assert.ok(proxy.seen.some(({ storeId }) => storeId === 4));
   });
 
   it("refuses what it does not know", async () => {
-    const { client, front } = await makeWorld();
+    const { client, proxy } = await makeWorld();
     const refused = { code: "INVALID_ARGUMENT" };
     await assert.rejects(client.get("a", { readFrom: "follower" as "any" }), refused);
     for (const maxStalenessMs of [-1, 0.5, NaN, 2 ** 32])
       await assert.rejects(client.scan({ maxStalenessMs }), refused);
     await assert.rejects(client.multiGet(["a"], { maxStalenessMs: 1, readOnlySafe: false }), refused);
-    assert.equal(front.lookups, 0);
+    assert.equal(proxy.lookups, 0);
     await assert.rejects(makeWorld([], { readFrom: "toString" as "any" }), refused);
     await assert.rejects(makeWorld([], { labels: "zone=a" as never }), refused);
   });

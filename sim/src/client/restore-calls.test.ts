@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
-import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096 };
 const RESTORING = { message: /being restored/ };
 
 async function start(awaitRestore?: () => boolean) {
-  const site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT, awaitRestore });
+  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, awaitRestore });
   const { queue, random, net, pd } = site;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };

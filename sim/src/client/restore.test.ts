@@ -17,9 +17,9 @@ import { RheaError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { KeyValue, LeaseGrantRequest, StoredUser } from "@rhea/proto/etcd";
 import { createProcessTime } from "@rhea/testkit";
-import { regionsOf, splitAt, waitFor } from "../merges/merge-stage.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 
 const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 const WHOLE: RestoreRequest = { selector: {}, scope: { kind: "cluster" }, onConflict: "refuse" };
@@ -28,7 +28,7 @@ const newRepository = (): Repository => ({ store: memoryObjectStore(), codec: ob
 
 /** `lateMs` is added to the time at which restores believe to run. */
 async function start(repository: Repository, lateMs = 0) {
-  const site = await startSmallSite(createStage(1), { storeCount: 3, raft: RAFT });
+  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
   const { queue, random, net, pd } = site;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { wireError } from "./testing/front.js";
+import { wireError } from "./testing/fault-proxy.js";
 import { makeWorld } from "./testing/world.js";
 
 const ISSUE_AT = 1_700_000_001_000;
@@ -7,16 +7,16 @@ const TOO_OLD = wireError("SESSION_EXPIRED", { issueAt: ISSUE_AT, maybeApplied: 
 
 describe("a write that is refused for its time of issue", () => {
   it("goes again with the store's time, which later writes take at once", async () => {
-    const { client, front, stores, time } = await makeWorld();
-    front.intercept = ({ command }) => ((command?.issuedAt ?? 0) < ISSUE_AT ? TOO_OLD : "serve");
+    const { client, proxy, stores, time } = await makeWorld();
+    proxy.intercept = ({ command }) => ((command?.issuedAt ?? 0) < ISSUE_AT ? TOO_OLD : "serve");
     for (const key of ["a", "b"]) await time.finish(client.put(key, "1"));
-    assert.deepEqual([front.seen.length, await stores.keys()], [3, ["a", "b"]]);
+    assert.deepEqual([proxy.seen.length, await stores.keys()], [3, ["a", "b"]]);
   });
 
   it("fails where an earlier attempt may have been applied", async () => {
-    const { client, front, stores, time } = await makeWorld();
+    const { client, proxy, stores, time } = await makeWorld();
     const fates = [wireError("UNAVAILABLE"), TOO_OLD];
-    front.intercept = () => fates.shift() ?? "serve";
+    proxy.intercept = () => fates.shift() ?? "serve";
     await assert.rejects(time.finish(client.put("a", "1")), { code: "SESSION_EXPIRED" });
     assert.deepEqual(await stores.keys(), []);
   });

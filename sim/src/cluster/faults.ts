@@ -15,7 +15,7 @@ function to(subjects: (world: World) => readonly string[], fault: (world: World,
   };
 }
 
-const members = ({ census }: World): string[] => census.look().names;
+const members = ({ groundTruth }: World): string[] => groundTruth.look().names;
 const pods = (world: World): string[] => world.pods.map(({ metadata }) => metadata?.name ?? "");
 const nodes = ({ machines }: World): string[] => machines.names().filter((node) => machines.isReachable(node));
 const timeOf = ({ kubelets }: World, name: string) => kubelets.running(name)?.process?.time;
@@ -95,11 +95,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
-function loseNode(world: World, node: string, isDark: boolean): boolean {
+function loseNode(world: World, node: string, isPoweredOff: boolean): boolean {
   const { machines, kubelets, random } = world;
   if (machines.names().length - nodes(world).length >= 2) return false;
   machines.lose(node);
-  if (isDark) kubelets.powerOff(node);
+  if (isPoweredOff) kubelets.powerOff(node);
   const [fromMs, toMs] = random.chance(0.4) ? [120_000, 600_000] : [5_000, 60_000];
   world.lasts(fromMs, toMs, () => {
     if (!machines.restore(node)) return;

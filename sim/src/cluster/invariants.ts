@@ -1,11 +1,11 @@
-/** What the operator must never do, whatever the faults: each of its writes is held against what is true at that moment. */
+/** The operator's safety invariants. Each of its writes is checked against the ground truth at that moment. */
 import type { RheaClusterSpec } from "@rhea/operator";
 import type { Pod } from "@rhea/operator/kube";
 import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";
 import { isSame } from "../kubernetes/api-server/json.js";
 import { mainContainer } from "../kubernetes/nodes/sidecars.js";
 import { checkWorld } from "../world/world-checks.js";
-import { hasQuorum, type Group, type Serving } from "./census.js";
+import { hasQuorum, type Group, type Serving } from "./ground-truth.js";
 import { MANAGER, memberOf } from "./names.js";
 import type { World } from "./world.js";
 
@@ -14,7 +14,7 @@ import type { World } from "./world.js";
  * it must know at once.
  */
 const KNOWLEDGE_MS = 45_000;
-/** The same for what PD itself knows: its answers may be 5 s old, and a call takes its time. PD refuses such a removal, and such a drain waits for room. */
+/** The same for what PD itself knows: its answers may be 5 s old, and a call takes its time. PD refuses such a removal, and such a drain waits for capacity. */
 const VIEW_MS = 10_000;
 
 export class Invariants {
@@ -37,17 +37,17 @@ export class Invariants {
       const spec = entry.plural === "rheaclusters" ? (entry.previous?.spec as RheaClusterSpec | undefined) : undefined;
       if (spec !== undefined && !isSame(spec, entry.object.spec))
         this.#earlierSpecs.push({ spec, untilMs: world.queue.nowMs });
-      if (entry.manager === MANAGER) this.#report(this.#judgeWrite(entry));
+      if (entry.manager === MANAGER) this.#report(this.#checkWrite(entry));
     });
   }
 
-  /** What is judged every second. */
+  /** What is checked every second. */
   checkState(): void {
     const world = this.#world;
-    const { census, spec } = world;
+    const { groundTruth, spec } = world;
     this.#look();
-    checkWorld(census.engines);
-    const replacements = [...(census.leader?.operations.running() ?? [])].filter(
+    checkWorld(groundTruth.engines);
+    const replacements = [...(groundTruth.leader?.operations.running() ?? [])].filter(
       ({ kind, origin }) => kind === "replace-peer" && origin === "operator",
     );
     const under = new Set(
@@ -56,19 +56,19 @@ export class Invariants {
     const allowed = spec.failover?.maxReplacements ?? 3;
     if (under.size > allowed)
       world.violation(`${under.size} stores are under replacement, failover.maxReplacements is ${allowed}`);
-    const lost = census.groups.find((group) => !hasQuorum(group, (name) => world.hasData(name)));
+    const lost = groundTruth.groups.find((group) => !hasQuorum(group, (name) => world.hasData(name)));
     if (lost !== undefined) world.violation(`${describe(lost)} has lost the data of a majority for good`);
-    const identities = [...census.serving].flatMap(({ store }) => store?.storeId ?? []);
+    const identities = [...groundTruth.serving].flatMap(({ store }) => store?.storeId ?? []);
     // A store on a wiped volume registers anew if its tombstone comes before the operator does.
-    const names = census.allStores.map(({ name }) => name).filter((name) => !world.doomed.has(name));
+    const names = groundTruth.allStores.map(({ name }) => name).filter((name) => !world.doomed.has(name));
     if (new Set(names).size < names.length) world.violation(`a name is registered twice: ${names.join(", ")}`);
     if (new Set(identities).size < identities.length) world.violation("two processes run with one store's identity");
   }
 
-  /** Judges a call to PD as it is made. PD refuses most of these itself; the operator must not count on that. */
+  /** Checks a call to PD as it is made. PD refuses most of these itself; the operator must not count on that. */
   checkPdCall(method: string, subject: unknown): void {
     this.#look();
-    this.#report(this.#judgePdCall(method, subject));
+    this.#report(this.#checkPdCall(method, subject));
   }
 
   #report(wrong: string | undefined): void {
@@ -76,15 +76,16 @@ export class Invariants {
   }
 
   #look(): void {
-    const { census, queue, machines } = this.#world;
-    const alive = [...census.look().serving].filter(({ node }) => machines.isReachable(node));
+    const { groundTruth, queue, machines } = this.#world;
+    const alive = [...groundTruth.look().serving].filter(({ node }) => machines.isReachable(node));
     for (const serving of alive) {
       this.#aliveMs.set(serving.name, queue.nowMs);
       if (!this.#sinceMs.has(serving.name)) this.#sinceMs.set(serving.name, queue.nowMs);
       if (this.#stopped.get(serving.name) !== serving) this.#stopped.delete(serving.name);
     }
     for (const name of this.#sinceMs.keys()) if (!alive.some((each) => each.name === name)) this.#sinceMs.delete(name);
-    for (const { storeId, lifecycle } of census.stores) if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
+    for (const { storeId, lifecycle } of groundTruth.stores)
+      if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
     const peerIds = new Set(this.#regions.flatMap(({ peers }) => peers.map(({ peerId }) => peerId)));
     for (const peerId of peerIds) if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
     // A new leader's records may have a peer again that is long removed: that is news too.
@@ -93,7 +94,7 @@ export class Invariants {
 
   /** As PD's leader has them. */
   get #regions() {
-    return this.#world.census.leader?.cluster.regions.scan("", "", Infinity) ?? [];
+    return this.#world.groundTruth.leader?.cluster.regions.scan("", "", Infinity) ?? [];
   }
 
   #isNews(atMs = -Infinity): boolean {
@@ -110,8 +111,8 @@ export class Invariants {
     return [this.#world.spec, ...recent.map(({ spec }) => spec)];
   }
 
-  #judgeWrite(entry: HistoryEntry): string | undefined {
-    const { census, forced, machines } = this.#world;
+  #checkWrite(entry: HistoryEntry): string | undefined {
+    const { groundTruth, forced, machines } = this.#world;
     const { plural, type, object, previous } = entry;
     if (plural === "leases" || plural === "events") return undefined;
     this.#look();
@@ -121,27 +122,27 @@ export class Invariants {
         if (type === "DELETED") return "deleted the RheaCluster";
         return isSame(previous?.spec, object.spec) ? undefined : "wrote the spec of the RheaCluster";
       case "persistentvolumeclaims":
-        if (type === "ADDED" && census.hasLeft(name)) return `makes a new volume for ${name}, which has left PD`;
-        if (type === "ADDED") return this.#judgeGrowth(name);
-        return isDeletion(entry) && census.names.includes(name)
+        if (type === "ADDED" && groundTruth.hasLeft(name)) return `makes a new volume for ${name}, which has left PD`;
+        if (type === "ADDED") return this.#checkGrowth(name);
+        return isDeletion(entry) && groundTruth.names.includes(name)
           ? `deletes the volume of ${name}, which PD still counts`
           : undefined;
       case "pods": {
         const pod = object as unknown as Pod;
         if (type === "DELETED" && machines.isReachable(pod.spec?.nodeName ?? "")) forced.add(object.metadata.uid);
-        if (type === "ADDED") return this.#judgeStart(name, pod);
-        return isDeletion(entry) ? this.#judgeStop(name) : undefined;
+        if (type === "ADDED") return this.#checkStart(name, pod);
+        return isDeletion(entry) ? this.#checkStop(name) : undefined;
       }
       default:
         return undefined;
     }
   }
 
-  #judgeGrowth(name: string): string | undefined {
+  #checkGrowth(name: string): string | undefined {
     const world = this.#world;
-    const { census } = world;
-    if (!name.includes("-store-") || census.names.includes(name)) return undefined;
-    const present = census.stores.filter((store) => store.lifecycle === "up" && world.isAlive(store.name)).length;
+    const { groundTruth } = world;
+    if (!name.includes("-store-") || groundTruth.names.includes(name)) return undefined;
+    const present = groundTruth.stores.filter((store) => store.lifecycle === "up" && world.isAlive(store.name)).length;
     const limits = this.#specs.map(
       ({ stores, failover }) =>
         Math.max(stores.replicas, stores.autoscale?.maxReplicas ?? 0) + (failover?.maxReplacements ?? 3),
@@ -149,24 +150,24 @@ export class Invariants {
     return present >= Math.max(...limits) ? `adds ${name} to ${present} stores` : undefined;
   }
 
-  #judgeStart(name: string, pod: Pod): string | undefined {
-    const { everMembers } = this.#world.census;
+  #checkStart(name: string, pod: Pod): string | undefined {
+    const { everMembers } = this.#world.groundTruth;
     const args = mainContainer(pod)?.args ?? [];
     const mayBegin = ["new", "lost"].includes(pod.metadata?.annotations?.["rheakv.io/initial-state"] ?? "");
     const begins = mayBegin && !args.some((arg) => arg.startsWith("--join="));
     return begins && everMembers.size > 0 && !everMembers.has(name) ? `lets ${name} begin a second PD` : undefined;
   }
 
-  #judgeStop(name: string): string | undefined {
-    const { census } = this.#world;
-    const serving = [...census.serving].find((each) => each.name === name);
+  #checkStop(name: string): string | undefined {
+    const { groundTruth } = this.#world;
+    const serving = [...groundTruth.serving].find((each) => each.name === name);
     if (serving === undefined || !this.#world.isAlive(name)) return undefined;
     const { nowMs } = this.#world.queue;
     // Of one that has come back this very second nobody can know: PD has not heard it yet.
     const serves = (other: string): boolean =>
       this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
     const without = (other: string): boolean => other !== name && this.#seemsAlive(other);
-    const hurt = census.groups.find(
+    const hurt = groundTruth.groups.find(
       (group) =>
         group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
     );
@@ -175,14 +176,14 @@ export class Invariants {
     return `stops ${name}, and ${describe(hurt)} loses its quorum`;
   }
 
-  #judgePdCall(method: string, subject: unknown): string | undefined {
-    const { census, spec } = this.#world;
-    const { stores, pdGroup, leader } = census;
+  #checkPdCall(method: string, subject: unknown): string | undefined {
+    const { groundTruth, spec } = this.#world;
+    const { stores, pdGroup, leader } = groundTruth;
     const name = stores.find(({ storeId }) => storeId === subject)?.name ?? "";
     const others = stores.filter((store) => store.name !== name && store.lifecycle === "up");
     switch (method) {
       case "drainStore": {
-        const justDrained = census.allStores.filter(
+        const justDrained = groundTruth.allStores.filter(
           ({ storeId, drainOrigin }) =>
             storeId !== subject && drainOrigin === "user" && this.#isNews(this.#upMs.get(storeId)),
         );
@@ -204,8 +205,8 @@ export class Invariants {
         return hasQuorum(rest, this.#seemsAlive) ? undefined : `leaves ${describe(rest)} without a quorum`;
       }
       case "addOperation": {
-        const region = census.regions.get((subject as { regionId: number }).regionId);
-        const group = region && census.groupOf(region);
+        const region = groundTruth.regions.get((subject as { regionId: number }).regionId);
+        const group = region && groundTruth.groupOf(region);
         return group && !hasQuorum(group, this.#seemsAlive) ? `changes ${describe(group)} without a quorum` : undefined;
       }
       default:

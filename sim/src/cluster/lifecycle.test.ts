@@ -5,7 +5,7 @@ import { refusal } from "../kubernetes/api-server/requests.js";
 import { mainContainer, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
 import { FLOATING_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { createUntil } from "../world/progress.js";
-import { Fleet } from "./fleet.js";
+import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { differences } from "./settled.js";
@@ -23,7 +23,7 @@ function createCluster(stores: Stores = {}, seed = 1) {
   const { image: _image, ...drawn } = drawSpec(world, 0, 0);
   const failover = { deadAfterSeconds: 20 };
   world.spec = { ...drawn, failover, pd: { replicas: 1 }, stores: { replicas: 3, ...stores } };
-  const fleet = new Fleet(world, new Invariants(world));
+  const deployment = new OperatorDeployment(world, new Invariants(world));
   const pass = createUntil(world.queue, world.violations);
   const status = () => (world.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
   const blocked = () => JSON.stringify(status().blocked ?? []);
@@ -46,14 +46,14 @@ function createCluster(stores: Stores = {}, seed = 1) {
     },
     upgradeOperator: (image: string) => {
       world.defaultImage = image;
-      for (const operator of fleet.running) operator.kill();
+      for (const operator of deployment.running) operator.kill();
       return wait(30_000);
     },
     loseDisk: (name: string) => {
       world.doomed.add(name);
       world.server.delete(CLAIMS, keyOf(`data-${name}`), KUBECTL);
       world.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
-      return until(() => world.census.hasLeft(name));
+      return until(() => world.groundTruth.hasLeft(name));
     },
   };
 }
@@ -70,14 +70,14 @@ describe("injected sidecars @slow", function () {
   for (const [seed, layout] of SIDECAR_LAYOUTS.entries()) {
     it(`do not hide a crashing store (${layout})`, async () => {
       const { world, until } = await readyCluster({}, seed);
-      await until(() => !world.kubelets.crash("demo-store-1", 1) && world.census.hasLeft("demo-store-1"));
+      await until(() => !world.kubelets.crash("demo-store-1", 1) && world.groundTruth.hasLeft("demo-store-1"));
     });
 
     it(`cost no pod or volume when they crash (${layout})`, async () => {
       const { world, wait, claims, blocked } = await readyCluster({}, seed);
       const uids = () => [...world.pods, ...claims()].map(({ metadata }) => metadata?.uid);
       const before = uids();
-      for (const name of world.census.names) world.kubelets.setSidecarsCrashing(name, true);
+      for (const name of world.groundTruth.names) world.kubelets.setSidecarsCrashing(name, true);
       await wait(60_000);
       assert.deepEqual(uids(), before);
       assert.match(blocked(), /not ready.*mesh-proxy/);
@@ -220,7 +220,7 @@ describe("a mistyped size @slow", function () {
     await settle();
     world.spec = { ...world.spec, pd: { replicas: 3, storage: { size: "20Ti" } } };
     await loseDisk("demo-pd-1");
-    await until(() => world.census.members.filter(({ isVoter }) => isVoter).length === 3);
+    await until(() => world.groundTruth.members.filter(({ isVoter }) => isVoter).length === 3);
   });
 
   it("can be corrected in a cluster that has never started", async () => {
@@ -247,7 +247,7 @@ describe("a changed storage class @slow", function () {
       await until(() => claims().every(({ spec }) => spec?.storageClassName === LOCAL_CLASS));
       await settle();
       assert.deepEqual([...counts], [length, length + 1]);
-      assert.equal(world.census.allStores.length, 2 * length);
+      assert.equal(world.groundTruth.allStores.length, 2 * length);
     });
   }
 
@@ -279,7 +279,7 @@ describe("a changed storage class @slow", function () {
   it("can be taken back during a drain", async () => {
     const { world, setStores, until, settle, claims } = await readyCluster();
     setStores({ storage: { className: LOCAL_CLASS } });
-    await until(() => world.census.allStores.some(({ lifecycle }) => lifecycle === "draining"));
+    await until(() => world.groundTruth.allStores.some(({ lifecycle }) => lifecycle === "draining"));
     setStores({ storage: { className: FLOATING_CLASS } });
     await settle();
     assert.deepEqual(

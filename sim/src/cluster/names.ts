@@ -1,9 +1,9 @@
-/** Fixed names of every world. */
+/** Fixed names of every simulation. */
 import type { ObjectKey } from "@rhea/operator/kube";
 
 /** Namespace of the cluster. */
 export const NAMESPACE = "ns";
-/** The one cluster of each world. */
+/** The one cluster of each simulation. */
 export const CLUSTER = { namespace: NAMESPACE, name: "demo" } as const satisfies ObjectKey;
 /** Namespace of the operators' lease. */
 export const SYSTEM = "rhea-system";

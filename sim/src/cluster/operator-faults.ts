@@ -7,11 +7,11 @@ const WATCHED = [
   ...["services", "secrets", "poddisruptionbudgets"],
 ];
 
-/** By name; a report counts them. Each may return details for the story. */
+/** By name; a report counts them. Each may return details for the trace. */
 export const OPERATOR_FAULTS: Readonly<Record<string, (world: World, operator: OperatorProcess) => unknown>> = {
   operatorKilled: (_, operator) => operator.kill(),
   operatorDoomed: (world, operator) => {
-    operator.killIn = { writes: world.random.between(1, 8), stage: world.random.pick(["before", "after"] as const) };
+    operator.killIn = { writes: world.random.between(1, 8), sim: world.random.pick(["before", "after"] as const) };
     world.lasts(600_000, 600_000, () => (operator.killIn = undefined));
   },
   operatorPaused: ({ random }, { time }) => time.pause(random.between(2_000, 40_000)),

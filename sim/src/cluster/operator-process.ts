@@ -24,7 +24,7 @@ export class OperatorProcess {
   /** Chance that a call to PD fails, half of the time after it took effect; and the longest delay before it leaves. */
   pdFaults = { failureRate: 0, delayMs: 0 };
   /** Counts down with each write; at 0 the process is killed, before or after it. */
-  killIn: { writes: number; stage: "before" | "after" } | undefined;
+  killIn: { writes: number; sim: "before" | "after" } | undefined;
   isAlive = true;
   readonly #world: World;
   readonly #invariants: Invariants;
@@ -46,9 +46,9 @@ export class OperatorProcess {
       process: this,
       faults: this.faults,
       fieldManager: MANAGER,
-      onCall: ({ verb, resource, path, isWrite }, stage, outcome) => {
+      onCall: ({ verb, resource, path, isWrite }, sim, outcome) => {
         if (!isWrite || resource === "leases" || resource === "events") return;
-        if (outcome === undefined) this.#onWrite("write", `${verb} ${resource} ${path}`, stage);
+        if (outcome === undefined) this.#onWrite("write", `${verb} ${resource} ${path}`, sim);
         else world.tell(`${name}: ${verb} ${resource} ${path} refused: ${outcome.message}`);
       },
     });
@@ -81,17 +81,17 @@ export class OperatorProcess {
   }
 
   /** Writes are counted among the client's calls, as `write` and `change of PD`. */
-  #onWrite(kind: string, what: string, stage: "before" | "after"): void {
+  #onWrite(kind: string, what: string, sim: "before" | "after"): void {
     const { killIn, client } = this;
-    if (stage === "after") {
+    if (sim === "after") {
       client.calls.set(kind, (client.calls.get(kind) ?? 0) + 1);
       this.#world.tell(`${this.name}: ${what}`);
     }
     if (killIn === undefined) return;
-    if (stage === "before") killIn.writes--;
-    if (killIn.writes !== 0 || killIn.stage !== stage) return;
+    if (sim === "before") killIn.writes--;
+    if (killIn.writes !== 0 || killIn.sim !== sim) return;
     this.#world.count("killedAtWrite");
-    this.#world.tell(`-- ${this.name} is killed ${stage} ${what}`);
+    this.#world.tell(`-- ${this.name} is killed ${sim} ${what}`);
     this.kill();
   }
 
@@ -113,8 +113,8 @@ export class OperatorProcess {
     const what = isChange ? `PD ${method} ${JSON.stringify(subject)}` : "";
     // The timers of a killed process never fire.
     const wait = (ms: number) => sleep(this.scheduler, ms);
-    const step = async (stage: "before" | "after"): Promise<void> => {
-      if (isChange && this.isAlive) this.#onWrite("change of PD", what, stage);
+    const step = async (sim: "before" | "after"): Promise<void> => {
+      if (isChange && this.isAlive) this.#onWrite("change of PD", what, sim);
       if (!this.isAlive) await wait(0);
       if (random.chance(failureRate / 2)) throw new RheaError("UNAVAILABLE", `PD ${method}: the connection broke`);
     };

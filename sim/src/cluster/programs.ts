@@ -1,4 +1,4 @@
-/** The programs of the image: the real `rhea-store` and `rhea-pd`, configured by their pod. Only the key-value engine and PD's tick are the world's. */
+/** The programs of the image: the real `rhea-store` and `rhea-pd`, configured by their pod. Only the key-value engine and PD's tick are the simulation's. */
 import { ERROR_CODES, loadConfig, RheaError, type Logger } from "@rhea/common";
 import { startMember, type Pd } from "@rhea/pd";
 import { memberConfigOf, PD_CONFIG } from "@rhea/pd/env-node";
@@ -6,16 +6,16 @@ import { openMemoryKv, startStore, STORE_CONFIG, type StoreEnvironment } from "@
 import type { SimRandom } from "@rhea/testkit";
 import type { Launch, Program } from "../kubernetes/nodes/container.js";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
-import type { Census, Serving } from "./census.js";
+import type { GroundTruth, Serving } from "./ground-truth.js";
 import { IMAGES } from "./names.js";
 
-/** Raft's tick in these worlds: they last minutes, and idle ticks are most of their cost. */
+/** Raft's tick in these simulations: they last minutes, and idle ticks are most of their cost. */
 export const TICK_MS = 250;
 
-/** What programs need of their world. */
+/** What programs need of their simulation. */
 export interface ProgramSetting {
   readonly random: SimRandom;
-  readonly census: Census;
+  readonly groundTruth: GroundTruth;
   readonly safety: ConsensusChecker;
   hasData(name: string): boolean;
   violation(what: string): void;
@@ -58,7 +58,7 @@ export function launchProgram(world: ProgramSetting, launch: Launch): Program {
     if (state !== "runs") return;
     serving = { ...started, name, node: pod.spec?.nodeName ?? "" };
     if (started.store !== undefined || launch.argv.some((arg) => arg.startsWith("--join="))) world.onRegistered(name);
-    if (world.hasData(name)) world.census.serving.add(serving);
+    if (world.hasData(name)) world.groundTruth.serving.add(serving);
     else if (started.pd !== undefined) world.violation(`${name} begins a second PD on its wiped volume`);
   };
   machine.scheduler.setTimer(world.random.between(100, 800), () => {
@@ -75,7 +75,7 @@ export function launchProgram(world: ProgramSetting, launch: Launch): Program {
     },
     onEnd() {
       state = "ended";
-      if (serving !== undefined) world.census.look().serving.delete(serving);
+      if (serving !== undefined) world.groundTruth.look().serving.delete(serving);
     },
   };
 }

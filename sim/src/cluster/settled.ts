@@ -1,4 +1,4 @@
-/** Whether the world is as the user wants it, and what a settled one looks like. */
+/** Checks whether the simulated cluster has converged to its spec. */
 import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES, type KubeObject } from "@rhea/operator/kube";
 import type { AnyResource } from "../kubernetes/api-server/requests.js";
@@ -7,10 +7,10 @@ import { isConverged } from "../world/world-checks.js";
 import { CLUSTER, NAMESPACE } from "./names.js";
 import type { World } from "./world.js";
 
-/** What still differs from what is wanted; empty if the world has settled. */
+/** What still differs from what is wanted; empty if the simulation has settled. */
 export function differences(world: World): string[] {
   const { server, spec } = world;
-  const { stores, members, names, engines, leader } = world.census.look();
+  const { stores, members, names, engines, leader } = world.groundTruth.look();
   const cluster = server.find(RESOURCES.rheaClusters, CLUSTER);
   const status = cluster?.status as RheaClusterStatus | undefined;
   const found: string[] = [];

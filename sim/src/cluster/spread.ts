@@ -1,4 +1,4 @@
-/** The placement invariant of a cluster at rest, judged from pods, nodes and the stores' own region descriptors. */
+/** The placement invariant of a converged cluster, checked from pods, nodes and the stores' own region descriptors. */
 import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { CLUSTER, keyOf } from "./names.js";
@@ -10,11 +10,11 @@ const LEVELS = [
 ] as const;
 
 /**
- * No node or zone holds a majority of a region's voters if there are three with room, and the ReplicasSpread condition is accurate.
+ * No node or zone holds a majority of a region's voters if there are three with capacity, and the ReplicasSpread condition is accurate.
  * Returns the violation, or "" if there is none.
  */
-export function spreadViolation({ server, census, machines, fullNodes }: World): string {
-  const groups = [...census.look().regions.values()].map((region) => census.groupOf(region));
+export function spreadViolation({ server, groundTruth, machines, fullNodes }: World): string {
+  const groups = [...groundTruth.look().regions.values()].map((region) => groundTruth.groupOf(region));
   let expected: string | undefined;
   for (const { key, reason } of LEVELS) {
     const domainOf = (name = "") => server.find(RESOURCES.nodes, { name })?.metadata?.labels?.[key] ?? [];

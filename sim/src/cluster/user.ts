@@ -1,4 +1,4 @@
-/** What users do: they write specs, take them back, lay hands on objects that are not theirs, and ask things of PD. */
+/** Simulated users: they edit and revert specs, tamper with the operator's objects, and send admin requests to PD. */
 import type { RheaClusterSpec } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { FLOATING_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
@@ -10,7 +10,7 @@ import type { World } from "./world.js";
 
 const MAX_REGIONS = 8;
 
-/** Draws the spec that the world begins with. `fiveRatio`: chance that its regions survive the loss of two stores at once. */
+/** Draws the spec that the simulation begins with. `fiveRatio`: chance that its regions survive the loss of two stores at once. */
 export function drawSpec({ random }: World, fiveRatio: number, learners: number): RheaClusterSpec {
   const className = random.chance(0.5) ? LOCAL_CLASS : FLOATING_CLASS;
   const regionReplicas = random.chance(fiveRatio) ? 5 : 3;
@@ -44,15 +44,15 @@ function edit(change: (spec: RheaClusterSpec, world: World) => object | undefine
   };
 }
 
-/** PD may be away, or refuse: that is no finding. */
+/** PD may be away, or refuse: that is not a violation. */
 function ask(call: Promise<unknown>): void {
   call.catch(() => undefined);
 }
 
 /** Asks PD to split a region at some key of the workload. */
-export function split({ census, random, admin }: World): string | undefined {
+export function split({ groundTruth, random, admin }: World): string | undefined {
   const splitKey = drawKey(random);
-  const regions = [...census.look().regions.values()];
+  const regions = [...groundTruth.look().regions.values()];
   const region = regions.find(({ start, end }) => start < splitKey && (end === "" || splitKey < end));
   if (region === undefined || regions.length >= MAX_REGIONS) return undefined;
   ask(admin.addOperation({ kind: "split", regionId: region.regionId, splitKey }));
@@ -62,15 +62,15 @@ export function split({ census, random, admin }: World): string | undefined {
 export const leastStores = ({ regions }: RheaClusterSpec): number =>
   (regions?.replicas ?? 3) + (regions?.learners ?? 0);
 
-/** By name; a report counts them. `first`: the spec that the world began with. */
+/** By name; a report counts them. `first`: the spec that the simulation began with. */
 export function userActs(first: RheaClusterSpec): Readonly<Record<string, Fault>> {
   return {
     scale: edit((spec, { random }) =>
       spec.stores.autoscale ? undefined : { stores: { ...spec.stores, replicas: leastStores(spec) + random.int(4) } },
     ),
     // Not while a member's data are lost: the operator cannot know at once that the rest is needed.
-    scalePd: edit((spec, { random, doomed, census }) =>
-      census.members.some(({ name }) => doomed.has(name))
+    scalePd: edit((spec, { random, doomed, groundTruth }) =>
+      groundTruth.members.some(({ name }) => doomed.has(name))
         ? undefined
         : { pd: { ...spec.pd, replicas: random.pick([1, 3, 5]) } },
     ),
@@ -98,7 +98,7 @@ export function userActs(first: RheaClusterSpec): Readonly<Record<string, Fault>
 const HANDS_ON: Readonly<Record<string, Fault>> = {
   split,
   merge: (world) => {
-    const regions = [...world.census.look().regions.keys()];
+    const regions = [...world.groundTruth.look().regions.keys()];
     const regionId = regions.length > 1 ? world.any(regions) : undefined;
     if (regionId !== undefined) ask(world.admin.merge(regionId));
     return regionId?.toString();
@@ -128,17 +128,17 @@ const HANDS_ON: Readonly<Record<string, Fault>> = {
     return name;
   },
   pdLeaderMoved: (world) => {
-    const name = world.any(world.census.members)?.name;
+    const name = world.any(world.groundTruth.members)?.name;
     if (name !== undefined) ask(world.admin.transferPdLeader(name));
     return name;
   },
   userDrain: (world) => {
-    const { census, admin, queue } = world;
-    const store = world.any(census.stores.filter(({ lifecycle }) => lifecycle === "up"));
+    const { groundTruth, admin, queue } = world;
+    const store = world.any(groundTruth.stores.filter(({ lifecycle }) => lifecycle === "up"));
     if (store === undefined) return undefined;
     ask(admin.drainStore(store.storeId));
     const cancel = (): void => {
-      const now = census.look().stores.find(({ storeId }) => storeId === store.storeId);
+      const now = groundTruth.look().stores.find(({ storeId }) => storeId === store.storeId);
       if (now === undefined) return;
       if (now.lifecycle === "draining" && now.drainOrigin === "user") ask(admin.cancelDrain(store.storeId));
       queue.plan(5_000, cancel);
@@ -148,9 +148,9 @@ const HANDS_ON: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** What docs/operating/recovery.md asks of a person: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
+/** What docs/operating/recovery.md asks of an administrator: `rheactl end-wait` on a store that waits only for stores that are gone. Nobody else may decide that. */
 export function endWaits(world: World): void {
-  const stores = [...world.census.serving].flatMap(({ store }) => store ?? []);
+  const stores = [...world.groundTruth.serving].flatMap(({ store }) => store ?? []);
   for (const { storeId, registered, engine } of stores) {
     const missing = engine.host.waitingGroups().flatMap((group) => group.stores);
     if (missing.length === 0 || stores.some((other) => missing.includes(other.storeId))) continue;

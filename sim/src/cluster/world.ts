@@ -1,4 +1,4 @@
-/** One simulated Kubernetes with one Rhea in it: everything but the operators and the clients. */
+/** The state of a cluster simulation: a model of Kubernetes that runs one Rhea cluster. Operators and clients are added by the caller. */
 import { createAdmin, type Admin } from "@rhea/client";
 import type { Logger, RheaError } from "@rhea/common";
 import type { RheaClusterSpec } from "@rhea/operator";
@@ -16,7 +16,7 @@ import { Volumes } from "../kubernetes/nodes/volumes.js";
 import { timestampOf } from "../kubernetes/timestamp.js";
 import { ConsensusChecker } from "../world/consensus-checker.js";
 import { FINAL, isPlannedFault } from "../world/sim-process.js";
-import { Census } from "./census.js";
+import { GroundTruth } from "./ground-truth.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL, NAMESPACE, SYSTEM } from "./names.js";
 import { launchProgram } from "./programs.js";
 
@@ -26,7 +26,7 @@ export const PD = [`${CLUSTER.name}-pd.${NAMESPACE}.svc:7400`];
 export class World {
   readonly queue = new EventQueue();
   readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
-  readonly census = new Census();
+  readonly groundTruth = new GroundTruth();
   readonly safety = new ConsensusChecker();
   readonly random: SimRandom;
   readonly net: SimNet;
@@ -34,7 +34,7 @@ export class World {
   readonly machines: Machines;
   readonly volumes: Volumes;
   readonly kubelets: Kubelets;
-  /** A person's `rheactl`. */
+  /** An administrator's `rheactl`. */
   readonly admin: Admin;
   /** What must never happen and did. */
   readonly violations: Error[] = [];
@@ -44,11 +44,11 @@ export class World {
   readonly forced = new Set<string>();
   /** Members whose data a fault has destroyed, or will when their pod goes. */
   readonly doomed = new Set<string>();
-  /** Whether the scheduler finds room for another pod. */
+  /** Whether the scheduler finds capacity for another pod. */
   hasRoom = true;
   /** The `--default-image` of operators that start from now on. */
   defaultImage: string = IMAGES.first;
-  /** Nodes that look free to the operator, but have no room for another pod. */
+  /** Nodes that look free to the operator, but have no capacity for another pod. */
   readonly fullNodes = new Set<string>();
   /** Chance that the scheduler ignores a pod's soft constraints. */
   misplacedRatio = 0.1;
@@ -104,7 +104,7 @@ export class World {
     return items[this.random.int(items.length)];
   }
 
-  /** Ends a fault after a time in that range of ms, or when the world heals. */
+  /** Ends a fault after a time in that range of ms, or when the simulation heals. */
   lasts(fromMs: number, toMs: number, end: () => void): void {
     const once = (): void => {
       if (this.#lasting.delete(once)) end();
@@ -118,7 +118,7 @@ export class World {
     for (const end of [...this.#lasting]) end();
   }
 
-  /** Writes a line of the story. */
+  /** Appends a line to the trace. */
   tell(line: string): void {
     this.#trace?.(`${(this.queue.nowMs / 1000).toFixed(3).padStart(9)}  ${line}`);
   }
@@ -127,13 +127,13 @@ export class World {
     this.counts[name] = (this.counts[name] ?? 0) + 1;
   }
 
-  /** Notes what must never happen. */
+  /** Records an invariant violation. */
   violation(what: string): void {
     this.violations.push(new Error(`at ${(this.queue.nowMs / 1000).toFixed(1)} s: ${what}`));
     this.tell(`!! ${what}`);
   }
 
-  /** What a process logs is part of the story; a bug that it logs is a violation. */
+  /** Adds a process's log to the trace. A logged bug is a violation. */
   loggerOf(name: string): Logger {
     const logger: Logger = {
       isEnabled: (level) => this.#trace !== undefined && level !== "debug",
@@ -146,11 +146,12 @@ export class World {
     return logger;
   }
 
-  /** A process may exit when its disk fails, when PD is away at its first start, and for good when its data are lost or it was let go. */
+  /** A process may exit when its disk fails, when PD is away at its first start, and permanently when its data are lost or it was let go. */
   onFailure(name: string, error: RheaError): void {
     const what = `${name} exits with ${error.code}: ${error.message}`;
-    const { names, members } = this.census.look();
-    const isLetGo = this.census.hasLeft(name) || members.some((member) => member.name === name && member.isLeaving);
+    const { names, members } = this.groundTruth.look();
+    const isLetGo =
+      this.groundTruth.hasLeft(name) || members.some((member) => member.name === name && member.isLeaving);
     const isFinal = FINAL.has(error.code) && (this.doomed.has(name) || isLetGo);
     const isFirstStart = !names.includes(name) || !this.hasData(name);
     const missesPd = isFirstStart && error.code === "UNAVAILABLE";
@@ -166,7 +167,7 @@ export class World {
 
   /** Whether a store or member serves and its node can be reached. */
   isAlive(name: string): boolean {
-    return [...this.census.serving].some((each) => each.name === name && this.machines.isReachable(each.node));
+    return [...this.groundTruth.serving].some((each) => each.name === name && this.machines.isReachable(each.node));
   }
 
   /** Whether the volumes of a store or member still hold its data. */
@@ -178,10 +179,10 @@ export class World {
     return this.volumes.of(claim)?.isDestroyed === false;
   }
 
-  /** Dooms the data of these members if every group keeps a majority, also when its learners become voters or PD shrinks as asked. */
+  /** Marks these members' data for destruction if every group keeps a majority, also when its learners become voters or PD shrinks as requested. */
   mayDestroy(names: readonly string[]): boolean {
     const isLost = (name: string): boolean => names.includes(name) || this.doomed.has(name) || !this.hasData(name);
-    const { groups, pdGroup, regions } = this.census.look();
+    const { groups, pdGroup, regions } = this.groundTruth.look();
     const bears = (peers: readonly string[], voters: number): boolean => peers.filter(isLost).length * 2 < voters;
     const survives =
       regions.size > 0 &&

@@ -1,4 +1,4 @@
-/** Runs worlds in a process of their own, with a planted bug or without, so that a campaign uses more than one core. */
+/** Runs simulations in a process of their own, with a planted bug or without, so that a campaign uses more than one core. */
 import { execFile, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -18,18 +18,18 @@ import { oneOf } from "./campaign-program.js";
 /** Only ends a campaign that hangs: in CI campaigns get the time that other tests leave over. */
 export const CAMPAIGN_TIMEOUT_MS = 30 * 60_000;
 
-/** Which worlds one process runs: seeds `from`, `from + step`, ... */
+/** Which simulations one process runs: seeds `from`, `from + step`, ... */
 export interface CampaignPart {
   readonly from: number;
   readonly count: number;
   readonly step: number;
   /** What is common in them; default: by the seed. */
-  readonly flavour?: string;
+  readonly profile?: string;
   /** Default: none. */
   readonly mutant?: Mutant;
 }
 
-/** The kinds of worlds, and what they report. */
+/** The kinds of simulations, and what they report. */
 interface Reports {
   readonly raft: RaftWorldReport;
   readonly store: WorldReport;
@@ -48,16 +48,16 @@ function programOf(world: keyof Reports, mutant: Mutant | undefined): readonly s
 }
 
 /**
- * Runs worlds. `onReport` hears of each as it ends and may answer "stop".
+ * Runs simulations. `onReport` hears of each as it ends and may answer "stop".
  * @throws Error when the process ends badly, with what it wrote.
  */
 export async function runPart<World extends keyof Reports>(
   world: World,
-  { from, count, step, flavour, mutant }: CampaignPart,
+  { from, count, step, profile, mutant }: CampaignPart,
   signal: AbortSignal,
   onReport: (report: Reports[World]) => "stop" | undefined,
 ): Promise<void> {
-  const words = [String(from), String(count), String(step), ...(flavour === undefined ? [] : [flavour])];
+  const words = [String(from), String(count), String(step), ...(profile === undefined ? [] : [profile])];
   const child = spawn(process.execPath, [...programOf(world, mutant), ...words], {
     cwd: ROOT,
     // The loader must come before tsx, which the caller's options may name.
@@ -95,22 +95,22 @@ export function chosenMutants<T extends { readonly name: string }>(all: readonly
   return all.filter(({ name }) => names.includes(name));
 }
 
-/** By name of a planted bug, the seed that caught it when somebody last looked. One that is out of date only costs a world. */
+/** By name of a planted bug, the seed that caught it when somebody last looked. One that is out of date only costs a simulation. */
 const LAST_CAUGHT = JSON.parse(readFileSync(`${ROOT}sim/src/mutants/last-caught.json`, "utf8")) as Record<
   string,
   number
 >;
 
-/** Looks for a planted bug in its own kind of worlds; undefined if none of the promised seeds catches it. */
+/** Looks for a planted bug in its own kind of simulations; undefined if none of the promised seeds catches it. */
 export async function catchMutant(
   mutant: Mutant,
   signal: AbortSignal,
 ): Promise<RaftWorldReport | WorldReport | undefined> {
   let caught: RaftWorldReport | WorldReport | undefined;
-  const { flavour, caughtWithin: count } = mutant;
+  const { profile, caughtWithin: count } = mutant;
   const world = STORE_MUTANTS.includes(mutant) ? "store" : OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
   const look = (from: number, seeds: number) =>
-    runPart(world, { from, count: seeds, step: 1, flavour, mutant }, signal, (report) => {
+    runPart(world, { from, count: seeds, step: 1, profile, mutant }, signal, (report) => {
       if (report.failure === undefined) return undefined;
       caught = report;
       return "stop";

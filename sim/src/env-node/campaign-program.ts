@@ -1,4 +1,4 @@
-/** What the campaign programs share: `FROM COUNT STEP [KIND]` in, a line of JSON per world out. */
+/** What the campaign programs share: `FROM COUNT STEP [KIND]` in, a line of JSON per simulation out. */
 import { RheaError } from "@rhea/common";
 
 /** The one of this name; undefined for no name. @throws RheaError INVALID_ARGUMENT for a name that is not among them. */
@@ -8,7 +8,7 @@ export function oneOf<Name extends string>(known: readonly Name[], given = ""): 
   throw new RheaError("INVALID_ARGUMENT", `${given} is unknown: expected one of ${known.join(", ")}`);
 }
 
-/** Runs the worlds that the command line names, in this process. */
+/** Runs the simulations that the command line names, in this process. */
 export async function runCampaign<Kind extends string>(
   kinds: readonly Kind[],
   runWorld: (seed: number, kind: Kind | undefined) => Promise<object>,

@@ -1,4 +1,4 @@
-/** What campaigns take from the real world: time, and seeds that nobody has run before. */
+/** The nondeterministic inputs of a campaign (a run of many seeds): real time and fresh seeds. */
 import { randomInt } from "node:crypto";
 
 /** Returns a function that says whether `seconds` have passed since now. */

@@ -4,8 +4,8 @@ import type { Status } from "@rhea/etcd";
 import { toBytes } from "@rhea/proto";
 import { CompactionRequest, HeaderResponse, LeaseGrantRequest, LeaseRequest, LeaseResponse } from "@rhea/proto/etcd";
 import type { SimRandom } from "@rhea/testkit";
-import { drawPort, type KeyspaceSite } from "./keyspace-site.js";
-import { mayHaveEnded, type Ledger, type Notes } from "./ledger.js";
+import { drawPort, type KeyspaceCluster } from "./keyspace-cluster.js";
+import { mayHaveEnded, type KeyspaceHistory, type Notes } from "./history.js";
 import { ALL_KEYS, type Keys, type Request, type Step } from "./model.js";
 import { CODE, type Port } from "./ports.js";
 import { encode } from "./wire.js";
@@ -13,7 +13,7 @@ import { encode } from "./wire.js";
 const CALLERS = 3;
 const KEYS = 10;
 /** Enough for a request that is applied in many steps. */
-const CROWD = { key: "m", end: "n", size: 40 } as const;
+const BULK = { key: "m", end: "n", size: 40 } as const;
 const PATIENT_MS = 10_000;
 
 type Outcome =
@@ -24,16 +24,16 @@ const drawKey = (random: SimRandom): string => `k${random.int(KEYS)}`;
 
 export function drawKeys(random: SimRandom): Keys {
   const [key = "", last = ""] = [drawKey(random), drawKey(random)].sort();
-  return random.pick([{ key, end: "" }, { key, end: `${last}0` }, { key: CROWD.key, end: CROWD.end }, ALL_KEYS]);
+  return random.pick([{ key, end: "" }, { key, end: `${last}0` }, { key: BULK.key, end: BULK.end }, ALL_KEYS]);
 }
 
-/** Those of one keyspace. They begin at once. */
+/** Those of one keyspace. They start when constructed. */
 export class Callers {
   operations = 0;
   completed = 0;
   running = CALLERS;
-  readonly #site: KeyspaceSite;
-  readonly #ledger: Ledger;
+  readonly #site: KeyspaceCluster;
+  readonly #history: KeyspaceHistory;
   /** Bytes of its large values. */
   readonly #fatBytes: number;
   /** As far as anybody knows, so that many comparisons hold. */
@@ -41,9 +41,9 @@ export class Callers {
   readonly #leases: number[] = [];
   #lastNumber = 0;
 
-  constructor(site: KeyspaceSite, ledger: Ledger) {
+  constructor(site: KeyspaceCluster, history: KeyspaceHistory) {
     this.#site = site;
-    this.#ledger = ledger;
+    this.#history = history;
     this.#fatBytes = site.random.pick([0, 0, 0, 60_000]);
     for (let i = 0; i < CALLERS; i++) this.#work().then(() => this.running--, site.onViolation);
   }
@@ -52,7 +52,7 @@ export class Callers {
   async readAll(): Promise<string> {
     const port = drawPort(this.#site);
     const list = { success: [{ kind: "range", ...ALL_KEYS, revision: 0, limit: 0 }] } as const;
-    return port !== undefined && (await this.#ask(port, list)) ? "" : `${this.#ledger.name} gives no list`;
+    return port !== undefined && (await this.#ask(port, list)) ? "" : `${this.#history.name} gives no list`;
   }
 
   async #work(): Promise<void> {
@@ -76,7 +76,7 @@ export class Callers {
 
   #drawRead(): Request {
     const { random } = this.#site;
-    const revision = random.chance(0.2) ? Math.max(1, this.#ledger.latest.newest - random.int(60)) : 0;
+    const revision = random.chance(0.2) ? Math.max(1, this.#history.latest.newest - random.int(60)) : 0;
     const step = { kind: "range", ...drawKeys(random), revision, limit: random.pick([0, 0, 3]) } as const;
     return { success: [step], isSerializable: revision === 0 && random.chance(0.2) };
   }
@@ -90,7 +90,7 @@ export class Callers {
     };
     if (dice < 40) return { success: [put(key, random.chance(0.4) ? this.#fatBytes : 0)] };
     if (dice < 50) return { success: [{ kind: "delete", ...drawKeys(random) }] };
-    if (dice < 55) return { success: Array.from({ length: CROWD.size }, (_, i) => put(CROWD.key + String(i))) };
+    if (dice < 55) return { success: Array.from({ length: BULK.size }, (_, i) => put(BULK.key + String(i))) };
     const get = { kind: "range", key, end: "", revision: 0, limit: 0 } as const;
     const success: Step[] = dice < 65 ? [{ kind: "delete", key, end: "" }] : [put(key), put(`${key}-twin`), get];
     return { guard: { key, modRevision: this.#modRevisions.get(key) ?? 0 }, success, failure: [get] };
@@ -103,7 +103,7 @@ export class Callers {
 
   /** Whether it was answered. */
   async #ask(port: Port, request: Request): Promise<boolean> {
-    const { floor, latest } = this.#ledger;
+    const { floor, latest } = this.#history;
     const { sure } = latest.compacted;
     const [first] = request.success;
     const past = first?.kind === "range" ? first.revision : 0;
@@ -111,8 +111,8 @@ export class Callers {
     const outcome = await this.#call(port, method, bytes);
     if (outcome.notes === undefined) {
       const { code, message } = outcome.status;
-      if (code === CODE.unavailable || code === CODE.deadline) this.#ledger.unsure.push({ request, floor });
-      const isOfOneLife = latest === this.#ledger.latest && !this.#ledger.isReborn;
+      if (code === CODE.unavailable || code === CODE.deadline) this.#history.unsure.push({ request, floor });
+      const isOfOneLife = latest === this.#history.latest && !this.#history.isReborn;
       if (code === CODE.outOfRange && isOfOneLife && past >= latest.compacted.asked)
         this.#fail(`a read of revision ${past}: ${message}`);
       return false;
@@ -151,18 +151,18 @@ export class Callers {
 
   async #revoke(port: Port): Promise<void> {
     const id = this.#drawLease() ?? 0;
-    const lease = this.#ledger.latest.leases.get(id);
+    const lease = this.#history.latest.leases.get(id);
     if (lease === undefined) return;
     lease.mayBeRevoked = true;
     const outcome = await this.#call(port, "Lease/LeaseRevoke", toBytes(LeaseRequest, { id: BigInt(id) }));
     if (outcome.notes !== undefined) lease.revokedAt = outcome.revision;
   }
 
-  /** Never beyond the chronicle. Not in a keyspace that will be deleted: the call could arrive in the next one. */
+  /** Never beyond the event log. Not in a keyspace that will be deleted: the call could arrive in the next one. */
   async #compact(port: Port): Promise<void> {
-    const { life, chronicled, compacted } = this.#ledger.latest;
-    const revision = chronicled - this.#site.random.pick([0, 0, 5, 40]);
-    if (revision <= compacted.asked || (this.#ledger.isReborn && life === 0)) return;
+    const { life, loggedRevision, compacted } = this.#history.latest;
+    const revision = loggedRevision - this.#site.random.pick([0, 0, 5, 40]);
+    if (revision <= compacted.asked || (this.#history.isReborn && life === 0)) return;
     compacted.asked = revision;
     const { notes } = await this.#call(port, "KV/Compact", toBytes(CompactionRequest, { revision }));
     if (notes !== undefined) compacted.sure = Math.max(compacted.sure, revision);
@@ -174,15 +174,15 @@ export class Callers {
     this.operations++;
     return new Promise((resolve) => {
       let outcome: Outcome | undefined;
-      const line = port.call(this.#ledger.name, method, {
+      const line = port.call(this.#history.name, method, {
         onMessage: (bytes) => {
           const { clusterId = 0, revision = 0 } = HeaderResponse.decode(bytes).header ?? {};
-          outcome = { notes: this.#ledger.hear(clusterId, revision, queue.nowMs), revision, bytes };
+          outcome = { notes: this.#history.hear(clusterId, revision, queue.nowMs), revision, bytes };
           if (method === "Lease/LeaseKeepAlive") line.cancel();
         },
         onEnd: (status) => {
           timer.cancel();
-          if (outcome === undefined) this.#judgeFailure(method, status, sentMs);
+          if (outcome === undefined) this.#checkFailure(method, status, sentMs);
           else this.completed++;
           if (this.#site.phase === "gentle" && method !== "KV/Range") this.#site.count("gentleWrite");
           resolve(outcome ?? { status });
@@ -194,9 +194,9 @@ export class Callers {
     });
   }
 
-  #judgeFailure(method: string, { code, message }: Status, sentMs: number): void {
+  #checkFailure(method: string, { code, message }: Status, sentMs: number): void {
     const { queue, phase, count } = this.#site;
-    const { fromMs, toMs } = this.#ledger.absence;
+    const { fromMs, toMs } = this.#history.absence;
     const isPassing = code === CODE.unavailable || code === CODE.deadline;
     const isAbsent = code === CODE.notFound && !message.includes("lease");
     count(isPassing ? "unanswered" : isAbsent ? "absent" : "refused");
@@ -208,6 +208,6 @@ export class Callers {
   }
 
   #fail(what: string): void {
-    this.#site.onViolation(new InvariantError(`keyspace ${this.#ledger.name}: ${what}`));
+    this.#site.onViolation(new InvariantError(`keyspace ${this.#history.name}: ${what}`));
   }
 }

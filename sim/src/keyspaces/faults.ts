@@ -2,37 +2,37 @@
 import { InvariantError, fromLatin1 } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
 import type { RegionHandle } from "@rhea/store";
-import { areNeighbours, leaderOf, pdOf, regionsOf, strayMerge } from "../merges/merge-stage.js";
+import { areNeighbours, leaderOf, pdOf, regionsOf, strayMerge } from "../merges/merge-context.js";
 import { attempt } from "../world/admin-faults.js";
 import type { SimStore } from "../world/sim-store.js";
-import { mayTakeDown } from "../world/site.js";
+import { mayTakeDown } from "../world/sim-cluster.js";
 import { leaders } from "../world/world-checks.js";
-import { regionOf, type KeyspaceSite } from "./keyspace-site.js";
+import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 
 const CALL = { timeoutMs: 1_000 };
 
-function drawRegion(site: KeyspaceSite): RegionHandle | undefined {
-  return regionOf(site, site.random.pick(site.ledgers).name);
+function drawRegion(site: KeyspaceCluster): RegionHandle | undefined {
+  return regionOf(site, site.random.pick(site.histories).name);
 }
 
 const hasPeer = ({ descriptor }: RegionHandle, { storeId }: SimStore): boolean =>
   descriptor.peers.some((peer) => peer.storeId === storeId);
 
-export function drawFollower(site: KeyspaceSite, region: RegionHandle | undefined): SimStore | undefined {
+export function drawFollower(site: KeyspaceCluster, region: RegionHandle | undefined): SimStore | undefined {
   const others = site.stores().filter((store) => region && store !== leaderOf(site, region.descriptor));
   return site.pickAny(others.filter((store) => region && hasPeer(region, store)));
 }
 
 /** From the other stores. Its clients still reach it. */
-export function isolate({ stores, walls }: KeyspaceSite, { node }: SimStore): () => void {
+export function isolate({ stores, walls }: KeyspaceCluster, { node }: SimStore): () => void {
   return walls.raiseAround(
     node,
     stores().map((store) => store.node),
   );
 }
 
-/** Behind PD's back, in either direction. The stores must refuse it while the keyspace exists. */
-export function mergeWithNeighbour(site: KeyspaceSite, name: string): void {
+/** Without PD, in either direction. The stores must refuse it while the keyspace exists. */
+export function mergeWithNeighbour(site: KeyspaceCluster, name: string): void {
   const own = regionOf(site, name)?.descriptor;
   const other = own && site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, own)));
   if (own === undefined || other === undefined) return;
@@ -41,7 +41,7 @@ export function mergeWithNeighbour(site: KeyspaceSite, name: string): void {
 }
 
 /** As at SIGTERM. Resolves when it has stopped; never, if it dies before. */
-export async function restartInOrder(site: KeyspaceSite): Promise<void> {
+export async function restartInOrder(site: KeyspaceCluster): Promise<void> {
   const region = drawRegion(site);
   const leader = region && site.random.chance(0.7) ? leaderOf(site, region.descriptor) : undefined;
   const store = leader ?? site.random.pick(site.stores());
@@ -92,11 +92,11 @@ export const KEYSPACE_FAULTS = {
     }
     site.count("powerFailure");
   },
-  strayMerge: (site) => mergeWithNeighbour(site, site.random.pick(site.ledgers).name),
+  strayMerge: (site) => mergeWithNeighbour(site, site.random.pick(site.histories).name),
   /** Inside a keyspace that stays, which must be refused, or in the gap behind one. */
   straySplit(site) {
-    const { random, ledgers, stores, count } = site;
-    const { name, isReborn } = random.pick(ledgers);
+    const { random, histories, stores, count } = site;
+    const { name, isReborn } = random.pick(histories);
     const isInside = !isReborn && random.chance(0.7);
     const key = `${keyspaceRange(name)[isInside ? "start" : "end"]}${random.pick(["l", "n"])}`;
     const region = leaders(stores()).findLast(({ descriptor }) => descriptor.start < key);
@@ -118,10 +118,10 @@ export const KEYSPACE_FAULTS = {
       () => site.count("compareRefused"),
     );
   },
-} satisfies Record<string, (site: KeyspaceSite) => void>;
+} satisfies Record<string, (site: KeyspaceCluster) => void>;
 
 /** Called between two events, when a replica is in the midst of an entry. */
-export function harmHalfway(site: KeyspaceSite, store: SimStore): void {
+export function injectMidApply(site: KeyspaceCluster, store: SimStore): void {
   const { random, count } = site;
   if (!mayTakeDown(site)) return;
   const [region] = store.engine?.internals() ?? [];

@@ -1,4 +1,4 @@
-/** What etcd's KV service does, as far as these worlds ask for it. */
+/** What etcd's KV service does, as far as these simulations ask for it. */
 
 /** A key at one revision. A deletion has only `key` and `modRevision`; the rest is 0 or empty. */
 export interface Kv {

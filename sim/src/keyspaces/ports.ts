@@ -1,7 +1,7 @@
-/** Stands for the stores' etcd ports: calls as bytes, without HTTP/2. What a client does reaches a store only when that one's loop runs. */
+/** Simulates a store's etcd port: calls as bytes, without HTTP/2. A request arrives only while the store's event loop runs. */
 import { deferred, type Deferred } from "@rhea/common";
 import type { Call, CallListener, Authenticator, Session, Status } from "@rhea/etcd";
-import type { Life } from "../world/sim-process.js";
+import type { Incarnation } from "../world/sim-process.js";
 
 /** gRPC's, as far as clients here tell them apart. */
 export const CODE = { ok: 0, deadline: 4, notFound: 5, outOfRange: 11, unavailable: 14 } as const;
@@ -26,16 +26,16 @@ export interface Line {
   cancel(status?: Status): void;
 }
 
-/** Of one life of a store. */
+/** Of one incarnation of a store. */
 export class Port {
   readonly node: string;
-  readonly #life: Life;
+  readonly #life: Incarnation;
   /** Held from the start, so that no garbage collection decides when a keyspace's share of time begins anew. */
   readonly #sessions: ReadonlyMap<string, Session>;
   readonly #lines = new Set<Line>();
   #closing: Deferred | undefined;
 
-  constructor(node: string, life: Life, authenticator: Authenticator, names: readonly string[]) {
+  constructor(node: string, life: Incarnation, authenticator: Authenticator, names: readonly string[]) {
     this.node = node;
     this.#life = life;
     this.#sessions = new Map(names.map((name) => [name, authenticator.enter(name)]));

@@ -3,8 +3,8 @@ import { InvariantError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { drawKeys } from "./callers.js";
-import { drawPort, type KeyspaceSite } from "./keyspace-site.js";
-import type { Ledger, Notes } from "./ledger.js";
+import { drawPort, type KeyspaceCluster } from "./keyspace-cluster.js";
+import type { KeyspaceHistory, Notes } from "./history.js";
 import { ALL_KEYS, type Keys } from "./model.js";
 import { CODE, type Line, type Port } from "./ports.js";
 import { keysOf, kvOf } from "./wire.js";
@@ -13,12 +13,12 @@ const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
 /** By its client, or for reading too slowly. */
 const FAIR_ENDS = /the connection is lost|compaction has overtaken/;
 
-/** It begins at once. */
+/** It starts when constructed. */
 export class Watcher {
-  readonly #site: KeyspaceSite;
-  readonly #ledger: Ledger;
+  readonly #site: KeyspaceCluster;
+  readonly #history: KeyspaceHistory;
   /** It watches all keys, and no compaction passes it. */
-  readonly #isChronicler: boolean;
+  readonly #isRecorder: boolean;
   readonly #keys: Keys;
   /** The keyspace that it believes to watch. A replica that lags may still have an earlier one. */
   #notes: Notes;
@@ -26,18 +26,18 @@ export class Watcher {
   readonly #next = new Map<Notes, number>();
   #isClosed = false;
 
-  constructor(site: KeyspaceSite, ledger: Ledger, isChronicler: boolean) {
+  constructor(site: KeyspaceCluster, history: KeyspaceHistory, isRecorder: boolean) {
     this.#site = site;
-    this.#ledger = ledger;
-    this.#isChronicler = isChronicler;
-    this.#keys = isChronicler ? ALL_KEYS : drawKeys(site.random);
-    this.#notes = ledger.latest;
+    this.#history = history;
+    this.#isRecorder = isRecorder;
+    this.#keys = isRecorder ? ALL_KEYS : drawKeys(site.random);
+    this.#notes = history.latest;
     this.#keepWatching().catch(site.onViolation);
   }
 
   /** Says what it has not had yet. */
   get missing(): string {
-    const { latest, name } = this.#ledger;
+    const { latest, name } = this.#history;
     const next = this.#next.get(latest) ?? 1;
     return next > latest.newest ? "" : `a watcher of ${name} waits for revision ${next} of ${latest.newest}`;
   }
@@ -51,19 +51,19 @@ export class Watcher {
     while (!this.#isClosed) {
       const port = drawPort(this.#site);
       if (port !== undefined) await this.#follow(port);
-      await sleep(scheduler, random.between(5, this.#isChronicler ? 50 : random.pick([50, 1_000])));
+      await sleep(scheduler, random.between(5, this.#isRecorder ? 50 : random.pick([50, 1_000])));
     }
   }
 
-  /** Resolves when the stream has ended. Once all is healed it stays, so a stream that is stuck is a finding. */
+  /** Resolves when the stream has ended. Once all is healed it stays, so a stream that is stuck is a violation. */
   #follow(port: Port): Promise<void> {
     const { random, scheduler, count } = this.#site;
-    const restRatio = this.#isChronicler ? 0 : random.pick([0, 0.02, 0.2]);
+    const restRatio = this.#isRecorder ? 0 : random.pick([0, 0.02, 0.2]);
     const isHealed = (): boolean => this.#site.phase === "healed";
     const requiresLeader = random.chance(0.5);
     let isCreated = false;
     return new Promise((resolve) => {
-      const line = port.call(this.#ledger.name, "Watch/Watch", {
+      const line = port.call(this.#history.name, "Watch/Watch", {
         requiresLeader,
         restMs: () => (!isHealed() && random.chance(restRatio) ? random.between(1, random.pick([20, 2_000])) : 0),
         onMessage: (bytes) => {
@@ -74,10 +74,10 @@ export class Watcher {
         },
         onEnd: ({ code, message }) => {
           asking.cancel();
-          const isGone = code === CODE.notFound && this.#ledger.absence.fromMs < Infinity;
+          const isGone = code === CODE.notFound && this.#history.absence.fromMs < Infinity;
           if (code !== CODE.unavailable && !isGone) this.#fail(`ends with ${code}: ${message}`);
           const isFair = FAIR_ENDS.test(message) || (requiresLeader && message === "etcdserver: no leader");
-          if (isCreated && port.isOpen && this.#ledger.absence.fromMs === Infinity && !isFair)
+          if (isCreated && port.isOpen && this.#history.absence.fromMs === Infinity && !isFair)
             this.#fail(`ends though its connection is up: ${message}`);
           count("watchResumed");
           resolve();
@@ -97,14 +97,14 @@ export class Watcher {
   #take({ header, created, canceled, compactRevision, events }: WatchResponse, line: Line): void {
     const { queue, random, count } = this.#site;
     const { clusterId = 0, revision = 0 } = header ?? {};
-    const notes = this.#ledger.hear(clusterId, revision, queue.nowMs);
+    const notes = this.#history.hear(clusterId, revision, queue.nowMs);
     const from = this.#next.get(notes) ?? 1;
     if (notes !== this.#notes) {
       if (!created) this.#fail("goes on in another keyspace");
       this.#notes = notes;
       line.cancel();
     } else if (canceled) {
-      if (this.#isChronicler || compactRevision <= from || compactRevision > notes.compacted.asked)
+      if (this.#isRecorder || compactRevision <= from || compactRevision > notes.compacted.asked)
         this.#fail(`from ${from} is cancelled, with a compaction at ${compactRevision}`);
       this.#next.set(notes, random.pick([0, compactRevision]));
       count("watchCompacted");
@@ -116,14 +116,14 @@ export class Watcher {
       );
       const to = changes.at(-1)?.kv.modRevision ?? revision;
       if ((changes[0]?.kv.modRevision ?? revision + 1) < from) this.#fail(`goes back from ${from} to ${to}`);
-      notes.sights.push({ ...this.#keys, from, to, changes });
-      if (this.#isChronicler) notes.chronicle.push(...changes);
+      notes.observations.push({ ...this.#keys, from, to, changes });
+      if (this.#isRecorder) notes.eventLog.push(...changes);
       if (changes.length === 0) count("watchProgress");
       this.#next.set(notes, to + 1);
     }
   }
 
   #fail(what: string): void {
-    this.#site.onViolation(new InvariantError(`keyspace ${this.#ledger.name}: a watch ${what}`));
+    this.#site.onViolation(new InvariantError(`keyspace ${this.#history.name}: a watch ${what}`));
   }
 }

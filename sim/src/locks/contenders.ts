@@ -1,8 +1,8 @@
-/** The clients of a lock world, each a process with a clock of its own, and the checks of what they believe. */
+/** The clients of a lock simulation, each with its own clock, and the check that no two consider themselves the holder at once. */
 import { createClient, type Lock, type RheaClient } from "@rhea/client";
 import { InvariantError, RheaError, sleep } from "@rhea/common";
 import { createProcessTime, type ProcessTime } from "@rhea/testkit";
-import type { Stage } from "../world/stage.js";
+import type { SimContext } from "../world/context.js";
 
 const CONTENDERS = 5;
 /** Among the keys at which regions are split. */
@@ -13,7 +13,7 @@ const EXPECTED = ["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SESSION_EXPIRED"
 export interface Contender {
   readonly node: string;
   readonly time: ProcessTime;
-  /** World time until which it runs no timers. */
+  /** Simulation time until which it runs no timers. */
   pausedUntilMs: number;
 }
 
@@ -32,13 +32,13 @@ export class Contenders {
   completed = 0;
   /** How many have not had every lock once since `stop`. */
   running = 0;
-  readonly #stage: Stage;
+  readonly #sim: SimContext;
   readonly #newest = new Map<string, Grant>();
   #isStopping = false;
 
-  constructor(stage: Stage, pd: readonly string[]) {
-    const { queue, random, net } = stage;
-    this.#stage = stage;
+  constructor(sim: SimContext, pd: readonly string[]) {
+    const { queue, random, net } = sim;
+    this.#sim = sim;
     this.all = Array.from({ length: CONTENDERS }, (_, i) => {
       const node = `c${i + 1}`;
       const time = createProcessTime(queue, random, { rate: random.pick([0.99, 1, 1.01]), wallOffsetMs: 0 });
@@ -50,7 +50,7 @@ export class Contenders {
 
   start(): void {
     this.running = this.all.length;
-    for (const one of this.all) this.#run(one, one.client).then(() => this.running--, this.#stage.onViolation);
+    for (const one of this.all) this.#run(one, one.client).then(() => this.running--, this.#sim.onViolation);
   }
 
   stop(): void {
@@ -65,12 +65,12 @@ export class Contenders {
   }
 
   async #run(one: Contender, client: RheaClient): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     // Few objects, so that commands that were given up meet later ones of the same acquirer.
     const locks = NAMES.map((name) => {
       const leaseMs = random.pick([200, 500, 1_200]);
       const lock = client.lock(name, { leaseMs, watchdog: random.chance(0.5) });
-      lock.on("lost", () => this.#stage.count("lost"));
+      lock.on("lost", () => this.#sim.count("lost"));
       return { name, lock, leaseMs };
     });
     while (!this.#isStopping) {
@@ -78,7 +78,7 @@ export class Contenders {
       await this.#use(one, name, lock, random.pick([0, 30, 1_000, 3_000]), leaseMs).catch((error: unknown) => {
         const { code } = RheaError.from(error);
         if (!EXPECTED.includes(code)) throw error;
-        this.#stage.count(code);
+        this.#sim.count(code);
       });
       await sleep(one.time.scheduler, random.between(1, 150));
     }
@@ -91,7 +91,7 @@ export class Contenders {
   }
 
   async #use(one: Contender, name: string, lock: Lock, timeoutMs: number, leaseMs: number): Promise<void> {
-    const { random, count } = this.#stage;
+    const { random, count } = this.#sim;
     this.operations++;
     if (!(await lock.tryLock({ timeoutMs, context: one.node }))) {
       count("refused");
@@ -108,7 +108,7 @@ export class Contenders {
     await lock.unlock({ timeoutMs: random.pick([1, 1_000]) });
   }
 
-  /** A belief begins only here, so two that overlap do so at this instant. */
+  /** A client becomes a holder only here, so any overlap of two holders shows at this instant. */
   #onGrant(to: Contender, name: string, lock: Lock): void {
     const before = this.#newest.get(name);
     const { fencingToken: token, signal } = lock;
@@ -117,13 +117,13 @@ export class Contenders {
     const what = `${to.node} gets ${name} with token ${token}, while ${before.to.node} with token ${before.token}`;
     if (token <= before.token) this.#fail(`${what} had it before`);
     // Before `isHeld`, which would abort it.
-    const isUntold = !before.signal.aborted && this.#stage.queue.nowMs > before.to.pausedUntilMs;
-    if (!before.signal.aborted) this.#stage.count("takenFromPaused");
+    const isUntold = !before.signal.aborted && this.#sim.queue.nowMs > before.to.pausedUntilMs;
+    if (!before.signal.aborted) this.#sim.count("takenFromPaused");
     if (before.lock !== lock && before.lock.isHeld) this.#fail(`${what} believes that it holds it`);
     if (isUntold) this.#fail(`${what} has not had its signal`);
   }
 
   #fail(what: string): void {
-    this.#stage.onViolation(new InvariantError(`at ${Math.round(this.#stage.queue.nowMs)} ms ${what}`));
+    this.#sim.onViolation(new InvariantError(`at ${Math.round(this.#sim.queue.nowMs)} ms ${what}`));
   }
 }

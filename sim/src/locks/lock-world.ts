@@ -1,12 +1,12 @@
 /**
- * One seed, one run: clients compete for locks while clocks step, processes pause beyond their leases, leaders change, stores restart and regions
+ * A simulation in which clients compete for locks while clocks step, processes pause beyond their leases, leaders change, stores restart and regions
  * split and merge. Then all heals, and every client must get every lock.
  */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import type { WorldReport } from "../world/sim-world.js";
-import { drawLeader, type Site } from "../world/site.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { drawLeader, type SimCluster } from "../world/sim-cluster.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { Contenders } from "./contenders.js";
 
@@ -14,7 +14,7 @@ const CHAOS_MS = 8_000;
 const LIMIT_MS = 30_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-type LockFault = (site: Site, contenders: Contenders) => void;
+type LockFault = (site: SimCluster, contenders: Contenders) => void;
 
 const pauseClient: LockFault = ({ queue, random, count }, { all }) => {
   const [one, pauseMs] = [random.pick(all), random.between(100, 2_500)];
@@ -57,11 +57,11 @@ const OFTEN = [
   ...["restartAndLead", "restartAndLead", "merge", "merge"],
 ] as const;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runLockWorld(seed: number): Promise<WorldReport> {
-  const stage = createStage(seed);
-  const { queue, random, violations } = stage;
-  const site = await startSmallSite(stage, { storeCount: random.pick([3, 3, 4]), raft: RAFT, limitMs: LIMIT_MS });
+  const sim = createSimContext(seed);
+  const { queue, random, violations } = sim;
+  const site = await startSmallCluster(sim, { storeCount: random.pick([3, 3, 4]), raft: RAFT, limitMs: LIMIT_MS });
   const contenders = new Contenders(site, site.pd);
   contenders.start();
   const endMs = queue.nowMs + CHAOS_MS;

@@ -1,21 +1,21 @@
-/** A cluster on real stores is filled until it has split into many regions, and emptied. PD must bring it back to one region by itself. */
+/** A simulation that fills a cluster until it has split into many regions, and empties it. PD must merge it back to one region. */
 import { createClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
 import type { WorldReport } from "../world/sim-world.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { compareWithPd, isConverged } from "../world/world-checks.js";
-import { regionsOf } from "./merge-stage.js";
+import { regionsOf } from "./merge-context.js";
 
 const RAFT = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 const SETTINGS = { regionMaxKeys: 4, mergeAfterMs: 5_000 };
 /** What the default of `mergeAfterMs` leaves of an hour. */
 const LIMIT_MS = 30 * 60_000;
 
-/** Never throws for a finding. The report counts the `regions` that there were, and the `secondsToOne`. */
+/** Never throws for a violation. The report counts the `regions` that there were, and the `secondsToOne`. */
 export async function runEmptiedWorld(seed: number, regionCount: number): Promise<WorldReport> {
-  const site = await startSmallSite(createStage(seed), {
+  const site = await startSmallCluster(createSimContext(seed), {
     storeCount: 4,
     raft: RAFT,
     settings: SETTINGS,

@@ -1,13 +1,13 @@
-/** `MERGE_SEEDS=100-199` runs other worlds, `EMPTIED_REGIONS=1000` a larger cluster. */
+/** `MERGE_SEEDS=100-199` runs other simulations, `EMPTIED_REGIONS=1000` a larger cluster. */
 import assert from "node:assert/strict";
 import { runEmptiedWorld } from "./emptied-world.js";
-import { LIST_SCENES } from "./list-scene.js";
+import { LIST_SCENARIOS } from "./list-scenario.js";
 import { runMergeWorld, SEEDS_PER_ROUND } from "./merge-world.js";
-import { nameOf, SCENES } from "./scenes.js";
+import { nameOf, SCENARIOS } from "./scenarios.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["MERGE_SEEDS"] ?? `1-${SEEDS_PER_ROUND}`).split("-").map(Number);
 const REGIONS = Number(process.env["EMPTIED_REGIONS"] ?? 32);
-const SOMETIMES = [...SCENES.map(nameOf), ...LIST_SCENES, "snapshot over both", "takenBack", "verified"];
+const SOMETIMES = [...SCENARIOS.map(nameOf), ...LIST_SCENARIOS, "snapshot over both", "takenBack", "verified"];
 
 describe("merge worlds", () => {
   it("hold through every harm at every moment of a merge", async function () {

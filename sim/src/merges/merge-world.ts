@@ -1,4 +1,4 @@
-/** One seed, one run: regions merge under load, and each merge is hit at a chosen moment. In the end every key has one owner, and nothing is frozen or left behind. */
+/** A simulation in which regions merge under load, and each merge is hit at a chosen moment. In the end every key has one owner, and nothing is frozen or left behind. */
 import { InvariantError, RheaError } from "@rhea/common";
 import { MIX_PROCEDURE } from "@rhea/history";
 import { compileProcedures } from "@rhea/store";
@@ -6,30 +6,30 @@ import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { drawKey } from "../world/clients.js";
 import { MixedClients } from "../world/mixed-world.js";
 import type { WorldReport } from "../world/sim-world.js";
-import { startSmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { startSmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { checkWorld, compareReplicas, compareWithPd, isConverged } from "../world/world-checks.js";
-import { playList } from "./list-scene.js";
-import { Moments, regionsOf, splitAt, waitFor, type MergeStage } from "./merge-stage.js";
+import { playList } from "./list-scenario.js";
+import { Moments, regionsOf, splitAt, waitFor, type MergeContext } from "./merge-context.js";
 import { Owners } from "./owners.js";
-import { LOG_ENTRIES, nameOf, play, SCENES } from "./scenes.js";
+import { LOG_ENTRIES, nameOf, play, SCENARIOS } from "./scenarios.js";
 
 const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096, maxLogEntries: LOG_ENTRIES };
-/** So many seeds in a row play every scene. */
+/** So many seeds in a row play every scenario. */
 export const SEEDS_PER_ROUND = 4;
 const LEAST_REGIONS = 3;
-/** A scene is played again if the merge did not get to its moment; so many of them in a world at most. */
+/** A scenario is played again if the merge did not get to its moment; so many of them in a simulation at most. */
 const ENCORES = 8;
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
 const BESIDE = ["loss", "slowDisk", "pause", "clockJump", "reset", "transfer", "transfer", "move"] as const;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runMergeWorld(seed: number): Promise<WorldReport> {
-  const stage = createStage(seed);
-  const { random, violations, later } = stage;
+  const sim = createSimContext(seed);
+  const { random, violations, later } = sim;
   const moments = new Moments();
-  const small = await startSmallSite(stage, {
+  const small = await startSmallCluster(sim, {
     storeCount: random.pick([3, 4, 4]),
     raft: RAFT,
     procedures: () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]),
@@ -52,7 +52,7 @@ export async function runMergeWorld(seed: number): Promise<WorldReport> {
     if (isChaos) later(20, 150, look);
   };
   look();
-  await playScenes(site);
+  await playScenarios(site);
   clients.stop();
   await playList(site, seed, seed % 2 === 0);
   isChaos = false;
@@ -62,10 +62,10 @@ export async function runMergeWorld(seed: number): Promise<WorldReport> {
   return site.end(clients);
 }
 
-async function playScenes(site: MergeStage): Promise<void> {
+async function playScenarios(site: MergeContext): Promise<void> {
   const { seed, random, stores, violations } = site;
-  const scenes = SCENES.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
-  for (let left = scenes.length + ENCORES; left > 0 && scenes.length > 0 && violations.length === 0; left--) {
+  const scenarios = SCENARIOS.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
+  for (let left = scenarios.length + ENCORES; left > 0 && scenarios.length > 0 && violations.length === 0; left--) {
     await waitFor(site, 10_000, () => site.walls.isClear && isConverged(stores(), "members") === "");
     for (let i = 0; i < 10 && regionsOf(site).length < LEAST_REGIONS; i++) await splitAt(site, drawKey(random));
     if (random.chance(0.4)) FAULTS[random.pick(BESIDE)](site);
@@ -73,15 +73,15 @@ async function playScenes(site: MergeStage): Promise<void> {
     const regions = regionsOf(site);
     const at = random.int(Math.max(1, regions.length - 1));
     const [source, target] = random.chance(0.5) ? [regions[at], regions[at + 1]] : [regions[at + 1], regions[at]];
-    const [scene] = scenes.splice(random.int(scenes.length), 1);
-    if (source && target && scene) await play(site, { source, target }, scene);
-    const name = scene && nameOf(scene);
+    const [scenario] = scenarios.splice(random.int(scenarios.length), 1);
+    if (source && target && scenario) await play(site, { source, target }, scenario);
+    const name = scenario && nameOf(scenario);
     const owed = name === "followerAway when committed" ? "snapshot over both" : name;
-    if (scene && site.counts[owed ?? ""] === undefined) scenes.push(scene);
+    if (scenario && site.counts[owed ?? ""] === undefined) scenarios.push(scenario);
   }
 }
 
-async function settle(site: MergeStage, clients: MixedClients): Promise<void> {
+async function settle(site: MergeContext, clients: MixedClients): Promise<void> {
   const { until, stores, admin } = site;
   site.heal();
   await until("no progress after healing", () => (clients.running > 0 ? `${clients.running} calls go on` : ""));

@@ -1,7 +1,7 @@
 /** No key has two serving owners: once a region has answered a linearizable read of a key, no other region of an earlier version answers a later one. */
 import { InvariantError, isInRange } from "@rhea/common";
 import { ReadKind } from "@rhea/proto";
-import type { Site } from "../world/site.js";
+import type { SimCluster } from "../world/sim-cluster.js";
 
 interface Owner {
   readonly regionId: number;
@@ -9,11 +9,11 @@ interface Owner {
 }
 
 export class Owners {
-  readonly #site: Site;
+  readonly #site: SimCluster;
   /** By key: the latest that has answered. */
   readonly #latest = new Map<string, Owner>();
 
-  constructor(site: Site) {
+  constructor(site: SimCluster) {
     this.#site = site;
   }
 

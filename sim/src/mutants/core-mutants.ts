@@ -10,7 +10,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "(this.vote === NO_PEER && this.lead === NO_PEER) ||",
     replace: "this.lead === NO_PEER ||",
     breaks: "a peer gives a second vote in a term",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -19,7 +19,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "return term !== previous.term || vote !== previous.vote || log.committed !== previous.commit;",
     replace: "return term !== previous.term || log.committed !== previous.commit;",
     breaks: "a vote in the present term is not stored before it leaves",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 150,
   },
   {
@@ -28,7 +28,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (!canVote || !this.log.isUpToDate(m.index, m.logTerm)) {",
     replace: "if (!canVote) {",
     breaks: "a candidate that lacks committed entries is elected",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -37,7 +37,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "return term > lastTerm || (term === lastTerm && index >= this.lastIndex());",
     replace: "return index >= this.lastIndex();",
     breaks: "a longer log of an older term counts as newer",
-    flavour: "figureEight",
+    profile: "figureEight",
     caughtWithin: 20,
   },
   {
@@ -46,7 +46,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "this.term(index) !== term) return false;",
     replace: "this.term(index) < 0) return false;",
     breaks: "an entry of an earlier term commits once a majority has it (figure 8)",
-    flavour: "figureEight",
+    profile: "figureEight",
     caughtWithin: 20,
   },
   {
@@ -55,7 +55,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "return scratch[n - (Math.floor(n / 2) + 1)] as number;",
     replace: "return scratch[n - Math.max(1, Math.floor(n / 2))] as number;",
     breaks: "one voter less than a majority commits",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -64,7 +64,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "const needed = Math.floor(voters.length / 2) + 1;",
     replace: "const needed = Math.max(1, Math.floor(voters.length / 2));",
     breaks: "one voter less than a majority elects",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -73,7 +73,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (left === right) return left;",
     replace: 'if (left === "won" || right === "won") return "won";\n  if (left === right) return left;',
     breaks: "in a joint configuration one half alone elects",
-    flavour: "joint",
+    profile: "joint",
     caughtWithin: 20,
   },
   {
@@ -83,7 +83,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     replace:
       "return jointCommittedIndex([...this.conf.voters, ...this.conf.learners], this.conf.votersOutgoing, this);",
     breaks: "a learner's acknowledgement counts towards commit",
-    flavour: "joint",
+    profile: "joint",
     caughtWithin: 50,
   },
   {
@@ -92,7 +92,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (m.reject) handleRejection(r, pr, m);",
     replace: "if (m.reject) handleAcknowledgement(r, pr, m);",
     breaks: "a refused append counts as stored",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -101,7 +101,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "const commit = Math.min(pr.match, r.log.committed);",
     replace: "const commit = r.log.committed;",
     breaks: "a heartbeat commits what the follower may not have",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -110,7 +110,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (!this.matchesTerm(previousIndex, previousTerm)) return -1;",
     replace: "if (this.term(previousIndex) < 0) return -1;",
     breaks: "entries are appended behind an entry of another term",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 50,
   },
   {
@@ -119,7 +119,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (existingTerm === entry.term) continue;",
     replace: "if (existingTerm >= 0) continue;",
     breaks: "a follower keeps entries that its leader's contradict",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -128,7 +128,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: '    this.adoptMembership(restoreMembership(confState, this.newMemberOptions()));\n    this.emit?.({ kind: "logRestored"',
     replace: '    this.emit?.({ kind: "logRestored"',
     breaks: "a snapshot brings no membership to the core",
-    flavour: "members",
+    profile: "members",
     caughtWithin: 20,
   },
   {
@@ -137,7 +137,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (byLease || (",
     replace: "if (byLease || r.lead === r.id || (",
     breaks: "a leader answers reads without asking whether it still leads",
-    flavour: "reads",
+    profile: "reads",
     caughtWithin: 20,
   },
   {
@@ -146,7 +146,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "if (!r.hasCommittedInTerm()) {",
     replace: "if (r.log.committed === 0) {",
     breaks: "a new leader answers reads before it knows what its predecessors committed",
-    flavour: "reads",
+    profile: "reads",
     caughtWithin: 150,
   },
   {
@@ -155,7 +155,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "    this.#lastSequence++;\n",
     replace: "    this.#lastSequence = this.#pending.length + 1;\n",
     breaks: "an echo of an earlier read vouches for a later one",
-    flavour: "reads",
+    profile: "reads",
     caughtWithin: 150,
   },
   {
@@ -164,7 +164,7 @@ export const CORE_MUTANTS: readonly Mutant[] = [
     find: "const sequence = r.reads.add(r.log.committed, m);",
     replace: "const sequence = r.reads.add(0, m);",
     breaks: "a read does not wait for what is committed",
-    flavour: "reads",
+    profile: "reads",
     caughtWithin: 20,
   },
 ];

@@ -1,4 +1,4 @@
-/** mutants: bugs that are planted to see whether the worlds notice them. Tests only; the product has no switch for any of them. */
+/** mutants: bugs that are planted to see whether the simulations notice them. Tests only; the product has no switch for any of them. */
 import { BACKUP_MUTANTS } from "./backup-mutants.js";
 import { CORE_MUTANTS } from "./core-mutants.js";
 import { KEYSPACE_MUTANTS } from "./keyspace-mutants.js";
@@ -15,7 +15,7 @@ export type { Mutant, TestedMutant } from "./mutant.js";
 export { OPERATOR_MUTANTS } from "./operator-mutants.js";
 export { STORE_MUTANTS } from "./store-mutants.js";
 
-/** Every mutant for the worlds. */
+/** Every mutant for the simulations. */
 export const MUTANTS: readonly Mutant[] = [
   ...CORE_MUTANTS,
   ...LOG_MUTANTS,

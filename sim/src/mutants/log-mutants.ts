@@ -10,7 +10,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "await this.#sync(() => this.#syncAlone(file));\n    } catch (cause) {\n      this.#fail(`frame",
     replace: "await this.#sync(() => Promise.resolve());\n    } catch (cause) {\n      this.#fail(`frame",
     breaks: "frames are never synced",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -19,7 +19,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "      return Promise.reject(RheaError.from(error));\n    }\n    return pipeline.whenDurable();",
     replace: "      return Promise.reject(RheaError.from(error));\n    }\n    return Promise.resolve();",
     breaks: "an append resolves before it is written",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -28,7 +28,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "        group.hardState = record.hardState;\n        break;",
     replace: "        break;",
     breaks: "terms and votes are written and not read back",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -37,7 +37,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "    group.lifecycle = summary.lifecycle;\n    group.hardState = summary.hardState;",
     replace: "    group.lifecycle = summary.lifecycle;\n    group.hardState = { ...summary.hardState, vote: 0 };",
     breaks: "a vote is lost with the segment it was written in",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -46,7 +46,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "        truncate(group, record.index, record.term);",
     replace: "        if (record.index < 0) truncate(group, record.index, record.term);",
     breaks: "a cut of the log is not applied",
-    flavour: "snapshots",
+    profile: "snapshots",
     caughtWithin: 20,
   },
   {
@@ -55,7 +55,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "    group.index.dropFrom(index);\n    while",
     replace: "    if (index > group.index.last) group.index.dropFrom(index);\n    while",
     breaks: "entries that were replaced come back at the next start",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 50,
   },
   {
@@ -64,7 +64,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "  if (sequence <= place.markedFrame) return false;",
     replace: "  if (sequence > 0) return false;",
     breaks: "an end that was never durable condemns groups",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 150,
   },
   {
@@ -73,7 +73,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: '    const group = this.#table.get(groupId);\n    if (group?.lifecycle.state === "condemned") return;\n    const peer',
     replace: "    const group = this.#table.get(groupId);\n    if (group !== undefined) return;\n    const peer",
     breaks: "a group that lost records is not condemned",
-    flavour: "disks",
+    profile: "disks",
     caughtWithin: 150,
   },
   {
@@ -82,7 +82,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "    await file.write(0, [head]);\n    await file.datasync();\n    await disk.syncDir(directory);",
     replace: "    await file.write(0, [head]);\n    await file.datasync();",
     breaks: "a new segment's name is not durable",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -91,7 +91,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "const MAX_IN_FLIGHT = 2;",
     replace: "const MAX_IN_FLIGHT = 6;",
     breaks: "more frames are in flight than recovery expects",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 50,
   },
   {
@@ -100,7 +100,7 @@ export const LOG_MUTANTS: readonly Mutant[] = [
     find: "  await segment.file?.truncate(offset);",
     replace: "  await Promise.resolve();",
     breaks: "a torn end is forgotten, and left in the file",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 150,
   },
 ];

@@ -10,7 +10,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     find: "get isFrozen(): boolean {",
     replace: "get isFrozen(): boolean {\n    if (this.regionId > 0) return false;",
     breaks: "the source of a merge goes on taking writes, which some of its replicas are taken over without",
-    flavour: "merges",
+    profile: "merges",
     caughtWithin: 20,
   },
   {
@@ -19,7 +19,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     find: "if (parts.length === 1) return parts;",
     replace: "if (parts.length > 0) return parts;",
     breaks: "a merged region takes the second part of a divided list for a repetition of the first",
-    flavour: "merges",
+    profile: "merges",
     caughtWithin: 10,
   },
   {
@@ -28,7 +28,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
     find: "Math.max(target.epoch.version, source.epoch.version) + 1",
     replace: "target.epoch.version + 1",
     breaks: "a merged region may have a lower version than its source, so that it counts as the older one",
-    flavour: "merges",
+    profile: "merges",
     caughtWithin: 10,
   },
   {
@@ -44,7 +44,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       },
     ],
     breaks: "a region splits while it is bound by a merge, and then takes in what is no longer its neighbour",
-    flavour: "merges",
+    profile: "merges",
     caughtWithin: 40,
   },
 ];

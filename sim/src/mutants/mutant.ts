@@ -1,6 +1,6 @@
 /** A bug to plant in the product, as changes of its text: see `sim/scripts/mutant-loader.mjs`. */
-import type { Plot } from "../cluster/run-cluster-world.js";
-import type { Flavour } from "../raft/flavours.js";
+import type { ClusterScenario } from "../cluster/run-cluster-world.js";
+import type { Profile } from "../raft/profiles.js";
 import type { Focus } from "../world/focus.js";
 
 /** Other text in one file. */
@@ -20,16 +20,16 @@ interface PlantedBug extends Change {
   readonly breaks: string;
 }
 
-/** One that no world can notice, so that a test beside the code has to. */
+/** One that no simulation can notice, so that a test beside the code has to. */
 export interface TestedMutant extends PlantedBug {
   /** The test that must fail: its file, and a part of its title. */
   readonly test: readonly [file: string, title: string];
 }
 
-/** One that worlds must notice. */
+/** One that simulations must notice. */
 export interface Mutant extends PlantedBug {
-  /** The kind of raft world, the focus of store worlds or the plot of cluster worlds that it is looked for in. */
-  readonly flavour: Flavour | Focus | Plot;
+  /** The kind of raft simulation, the focus of store simulations or the scenario of cluster simulations that it is looked for in. */
+  readonly profile: Profile | Focus | ClusterScenario;
   /** Seeds from 1 on, within which it must be caught. */
   readonly caughtWithin: number;
 }

@@ -1,4 +1,4 @@
-/** The planted bugs: each must still fit the source, and those that worlds do not meet must fail their test. */
+/** The planted bugs: each must still fit the source, and those that simulations do not meet must fail their test. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -10,7 +10,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);",
     replace: "if (awaited.installed === undefined) this.respond(awaited.responses);",
     breaks: "append responses and votes leave before what they vouch for is durable",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -19,7 +19,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "if (!awaited.hasRecords && this.#appends.isIdle) this.respond(awaited.responses);",
     replace: "if (!awaited.hasRecords) this.respond(awaited.responses);",
     breaks: "a response without records of its own does not wait for the writes before it",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -29,7 +29,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     replace:
       "if (awaited.installed !== undefined || (!awaited.hasRecords && this.#appends.isIdle)) this.respond(awaited.responses);",
     breaks: "a snapshot is acknowledged before its install record is durable",
-    flavour: "snapshots",
+    profile: "snapshots",
     caughtWithin: 20,
   },
   {
@@ -39,7 +39,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     replace:
       "      if (batch.length > 3) void stateMachine.onApply(batch);\n      pending = stateMachine.onApply(batch);",
     breaks: "a batch is applied twice",
-    flavour: "mixed",
+    profile: "mixed",
     caughtWithin: 20,
   },
   {
@@ -49,7 +49,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     replace:
       "      const { index, term } = entry;\n      const data = index % 31 === 0 && batch.length > 0 ? EMPTY_BYTES : entry.data;\n",
     breaks: "an entry is counted and not applied where it is not the first of its batch",
-    flavour: "mixed",
+    profile: "mixed",
     caughtWithin: 20,
   },
   {
@@ -58,7 +58,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "return applied === 0 && truncatedIndex === DEFAULT_START.index ? DEFAULT_START.index : applied;",
     replace: "return Math.max(truncatedIndex, applied - 1);",
     breaks: "the last entry is applied again after a restart",
-    flavour: "crashes",
+    profile: "crashes",
     caughtWithin: 20,
   },
   {
@@ -67,7 +67,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "if (index === entry.index && term === entry.term) {",
     replace: "if (index === entry.index) {",
     breaks: "a proposal is answered with success when another one took its place",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 50,
   },
   {
@@ -76,7 +76,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "const details = { regionId: groupId, maybeApplied: true,",
     replace: "const details = { regionId: groupId,",
     breaks: "a proposal that may still be applied is reported as refused",
-    flavour: "terms",
+    profile: "terms",
     caughtWithin: 20,
   },
   {
@@ -85,7 +85,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "const ready = this.#confirmed.filter((round) => round.index <= applied);",
     replace: "const ready = applied < 0 ? [] : this.#confirmed;",
     breaks: "a read does not wait until its index is applied here",
-    flavour: "reads",
+    profile: "reads",
     caughtWithin: 50,
   },
   {
@@ -95,7 +95,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     replace:
       "snapshotMetaToWire(saved.index, saved.term, message.snapshot?.metadata.confState ?? saved.confState, saved.peers.slice(1))",
     breaks: "a snapshot does not carry the members that belong to its data",
-    flavour: "members",
+    profile: "members",
     caughtWithin: 150,
   },
   {
@@ -104,7 +104,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "      await file.datasync();\n      await file.close();",
     replace: "      await file.close();",
     breaks: "a snapshot is installed whose files are not durable",
-    flavour: "snapshots",
+    profile: "snapshots",
     caughtWithin: 20,
   },
   {
@@ -113,7 +113,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: "const durable = Math.min(applied, durableIndex);",
     replace: "const durable = Math.max(applied, durableIndex);",
     breaks: "the log is cut above what the state machine has stored",
-    flavour: "snapshots",
+    profile: "snapshots",
     caughtWithin: 20,
   },
   {
@@ -122,7 +122,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     find: 'return lifecycle?.state !== "destroyed" || lifecycle.peerId < peerId;',
     replace: "return lifecycle !== undefined || peerId > 0;",
     breaks: "a late message brings a destroyed peer back",
-    flavour: "members",
+    profile: "members",
     caughtWithin: 50,
   },
   {
@@ -143,7 +143,7 @@ export const NODE_MUTANTS: readonly Mutant[] = [
       },
     ],
     breaks: "a store that runs from an older image is listened to",
-    flavour: "disks",
+    profile: "disks",
     caughtWithin: 150,
   },
 ];

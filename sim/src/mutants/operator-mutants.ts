@@ -12,7 +12,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: 'rememberWrite(memory, "cluster", status, times.nowMs);',
     replace: 'await deps.kube.mergePatch(CLUSTERS, { name, namespace }, { spec: { mode: "Reconcile" } });',
     breaks: "the operator writes a default into the spec",
-    flavour: "chaos",
+    profile: "chaos",
     caughtWithin: 2,
   },
   {
@@ -21,7 +21,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "replicas: info.config?.replicas ?? 0",
     replace: "replicas: 1",
     breaks: "a setting of PD is misread, and set again in every reconcile",
-    flavour: "chaos",
+    profile: "chaos",
     caughtWithin: 2,
   },
   {
@@ -31,7 +31,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     replace: "const current = next ?? underWay[0];",
     also: [{ file: "operator/src/plan/rollout.ts", find: "unhealthy.length + degraded.length === 0", replace: "true" }],
     breaks: "a rollout restarts the next store before the last one is back",
-    flavour: "rollouts",
+    profile: "rollouts",
     caughtWithin: 20,
   },
   {
@@ -40,7 +40,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "gracePeriodSeconds: graceSeconds,",
     replace: "gracePeriodSeconds: 0,",
     breaks: "pods are deleted without a grace period",
-    flavour: "rollouts",
+    profile: "rollouts",
     caughtWithin: 20,
   },
   {
@@ -50,7 +50,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     replace: `await executeOnPd(context.pd(), action);
       if (action.kind === "drainStore") await deleteMember(context, "store", action.name);`,
     breaks: "a store's volume is deleted when its drain begins",
-    flavour: "rollouts",
+    profile: "rollouts",
     caughtWithin: 20,
   },
   {
@@ -60,7 +60,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     replace: "0",
     also: [{ file: `${KUBERNETES}/records.ts`, find: "objects.object.status?.pd?.nextOrdinal ?? 0", replace: "0" }],
     breaks: "the name of a member that has left is given out again",
-    flavour: "losses",
+    profile: "losses",
     caughtWithin: 20,
   },
   {
@@ -69,7 +69,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: 'component === "pd" && initialised',
     replace: "false",
     breaks: "the first PD member begins a second PD when its volume is wiped",
-    flavour: "losses",
+    profile: "losses",
     caughtWithin: 20,
   },
   {
@@ -78,7 +78,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "failover.maxReplacements ?? 3",
     replace: "100",
     breaks: "failover.maxReplacements is ignored",
-    flavour: "twoVolumesLost",
+    profile: "twoVolumesLost",
     caughtWithin: 10,
   },
   {
@@ -87,7 +87,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
     find: "heartbeatMsAgo: info.lastHeartbeatMsAgo",
     replace: "heartbeatMsAgo: Math.min(info.lastHeartbeatMsAgo, 1_000)",
     breaks: "every store counts as heard, so that dead ones are never replaced",
-    flavour: "nodeReturns",
+    profile: "nodeReturns",
     caughtWithin: 5,
   },
 ];

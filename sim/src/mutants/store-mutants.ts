@@ -26,7 +26,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     breaks: "a command that was checked before a split is applied by the region that no longer owns its key",
-    flavour: "splits",
+    profile: "splits",
     caughtWithin: 30,
   },
   {
@@ -42,7 +42,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     breaks: "a restarted store votes before anybody who would know has said that its disk is no older image",
-    flavour: "oldDisks",
+    profile: "oldDisks",
     caughtWithin: 20,
   },
   {
@@ -51,7 +51,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     find: "bornMs !== file.bornMs",
     replace: "bornMs < 0",
     breaks: "copied files take part on the word of PD and a store that were both away",
-    flavour: "copiedDisks",
+    profile: "copiedDisks",
     caughtWithin: 40,
   },
   {
@@ -84,7 +84,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
     ],
     breaks: "a PD that has lost its records begins anew, and stores with data make a first region for it",
-    flavour: "emptyPd",
+    profile: "emptyPd",
     caughtWithin: 10,
   },
   {
@@ -93,7 +93,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
     find: "return Math.max(2, bytes.readUIntBE(0, 6) * 32 + (bytes.readUInt8(6) & 31));",
     replace: "return bytes.length > 0 ? 1 : 2;",
     breaks: "every cluster has the same id, so that two on the same addresses take each other for themselves",
-    flavour: "twoClusters",
+    profile: "twoClusters",
     caughtWithin: 10,
   },
   ...MERGE_MUTANTS,

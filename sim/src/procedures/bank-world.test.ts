@@ -1,4 +1,4 @@
-/** `BANK_SEEDS=100-199` runs other worlds. */
+/** `BANK_SEEDS=100-199` runs other simulations. */
 import assert from "node:assert/strict";
 import { runBankWorld } from "./bank-world.js";
 

@@ -1,4 +1,4 @@
-/** One seed, one run: balances move under faults. In the end each move is in both its accounts once or in neither, and all replicas are equal. */
+/** A simulation in which balances move under faults. In the end each move is in both its accounts once or in neither, and all replicas are equal. */
 import { RaftMethods } from "@rhea/proto";
 import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
@@ -8,18 +8,18 @@ import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimStore } from "../world/sim-store.js";
 import type { WorldReport } from "../world/sim-world.js";
-import type { Site } from "../world/site.js";
-import { createStage, outcomeOf } from "../world/stage.js";
+import type { SimCluster } from "../world/sim-cluster.js";
+import { createSimContext, outcomeOf } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { checkWorld, compareReplicas, isConverged } from "../world/world-checks.js";
-import { LEDGER, Tellers } from "./tellers.js";
+import { LEDGER, BankClients } from "./bank-clients.js";
 
 const CHAOS_MS = 10_000;
 const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
 /** Its commands are applied, and it hears of them late or never. */
-function deafenClient({ random, stores, walls, later, count }: Site, { nodes }: Tellers): void {
+function deafenClient({ random, stores, walls, later, count }: SimCluster, { nodes }: BankClients): void {
   const node = random.pick(nodes);
   later(100, 1_500, walls.raise(stores().map((store) => [store.node, node])));
   count("clientCut");
@@ -31,54 +31,56 @@ const OFTEN = [
   ...["split", "split", "merge", "transfer", "transfer", "move", "deafenClient", "deafenClient"],
 ] as const;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runBankWorld(seed: number): Promise<WorldReport> {
-  const stage = createStage(seed);
-  const { queue, random, net, walls, violations, count } = stage;
+  const sim = createSimContext(seed);
+  const { queue, random, net, walls, violations, count } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
-  const member = new SimPd({ ...stage, settings: {}, clusterId: 1 }, 1);
+  const member = new SimPd({ ...sim, settings: {}, clusterId: 1 }, 1);
   const pd = [member.address];
-  const tellers = new Tellers(stage, pd);
+  const bankClients = new BankClients(sim, pd);
   let isOneWrong = false;
-  /** One store of a world, once it restarts, has no procedure, or one that makes money. */
+  /** One store of a simulation, once it restarts, has no procedure, or one that makes money. */
   const procedures = () => {
-    if (isOneWrong || tellers.running === 0 || random.chance(0.5))
+    if (isOneWrong || bankClients.running === 0 || random.chance(0.5))
       return compileProcedures([{ file: "a", text: LEDGER }]);
     isOneWrong = true;
     const isAbsent = random.chance(0.5);
     count(isAbsent ? "noCode" : "otherCode");
     return isAbsent ? [] : compileProcedures([{ file: "b", text: LEDGER.replace("-amount", "0") }]);
   };
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft: RAFT, compareMs: 500, procedures };
+  const setting = { ...sim, safety: new ConsensusChecker(), pd, raft: RAFT, compareMs: 500, procedures };
   const stores = [1, 2, 3, 4].map((n) => new SimStore(setting, `s${n}`));
-  const clients = new Clients({ ...stage, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
-  const admin = createSimAdmin(stage, pd);
-  const site: Site = { ...stage, focus: undefined, members: [member], stores: () => stores, admin, clients };
+  const clients = new Clients({ ...sim, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
+  const admin = createSimAdmin(sim, pd);
+  const site: SimCluster = { ...sim, focus: undefined, members: [member], stores: () => stores, admin, clients };
   const until = createUntil(queue, violations);
 
   for (const one of [member, ...stores]) one.start();
   await until(LIMIT_MS, "no first region with all its replicas", () => isConverged(stores, "members"));
-  tellers.start();
+  bankClients.start();
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
     await queue.runUntil(queue.nowMs + random.between(50, 700));
-    FAULTS[random.pick(OFTEN)](site, tellers);
+    FAULTS[random.pick(OFTEN)](site, bankClients);
   }
   Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
   walls.raze();
   for (const store of stores) store.heal();
-  tellers.isStopped = true;
-  await until(LIMIT_MS, "did not converge", () => (tellers.running > 0 ? "clients still wait" : isConverged(stores)));
-  await until(LIMIT_MS, "the accounts cannot be read", () => tellers.audit().then(() => "", String));
+  bankClients.isStopped = true;
+  await until(LIMIT_MS, "did not converge", () =>
+    bankClients.running > 0 ? "clients still wait" : isConverged(stores),
+  );
+  await until(LIMIT_MS, "the accounts cannot be read", () => bankClients.audit().then(() => "", String));
   await until(LIMIT_MS, "replicas are not compared", async () => {
     const unrest = isConverged(stores);
     if (unrest === "")
       await compareReplicas(stores)
         .then(() => checkWorld(stores))
-        .catch(stage.onViolation);
+        .catch(sim.onViolation);
     return unrest;
   });
-  const report = { ...outcomeOf(stage, tellers), faults: { ...stage.counts } };
-  await tellers.close();
+  const report = { ...outcomeOf(sim, bankClients), faults: { ...sim.counts } };
+  await bankClients.close();
   admin.close();
   for (const one of [...stores, member]) one.kill();
   return report;

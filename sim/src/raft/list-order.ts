@@ -1,5 +1,5 @@
 /**
- * Judges histories of growing lists when the final lists are known: they are the order of all appends, so that what the general search of
+ * Checks histories of growing lists when the final lists are known: they are the order of all appends, so that what the general search of
  * `history/` may have to give up on (many open appends) is decided in one pass.
  */
 import type { AppendListOp, AppendListResult, Operation } from "@rhea/history";
@@ -7,7 +7,7 @@ import type { AppendListOp, AppendListResult, Operation } from "@rhea/history";
 type ListOperation = Operation<AppendListOp, AppendListResult>;
 
 /** Says what contradicts the final lists; undefined if nothing does. `finalOf` gives the list of a key. */
-export function judgeListOrder(
+export function checkListOrder(
   operations: readonly ListOperation[],
   finalOf: (key: string) => readonly string[],
 ): string | undefined {
@@ -18,13 +18,13 @@ export function judgeListOrder(
     else ofKey.push(operation);
   }
   for (const [key, ofKey] of byKey) {
-    const what = judgeKey(ofKey, finalOf(key));
+    const what = checkKey(ofKey, finalOf(key));
     if (what !== undefined) return `key ${key}: ${what}`;
   }
   return undefined;
 }
 
-function judgeKey(operations: readonly ListOperation[], final: readonly string[]): string | undefined {
+function checkKey(operations: readonly ListOperation[], final: readonly string[]): string | undefined {
   const places = new Map(final.map((item, place) => [item, place]));
   if (places.size < final.length) return "an append took effect twice";
   const invokedAt = new Map<string, number>();

@@ -1,8 +1,8 @@
-/** Clients of a raft world: append to lists and read them, wherever they find somebody who takes the call. */
+/** Clients of a raft simulation: append to lists and read them, wherever they find somebody who takes the call. */
 import { RheaError } from "@rhea/common";
 import { createHistory, type AppendListOp, type AppendListResult, type History } from "@rhea/history";
 import { createProcessTime } from "@rhea/testkit";
-import type { RaftStage } from "./raft-stage.js";
+import type { RaftContext } from "./raft-context.js";
 
 export interface Workload {
   readonly clients: number;
@@ -27,11 +27,11 @@ export class RaftClients {
   completed = 0;
   /** Clients that wait for an answer. */
   waiting = 0;
-  readonly #setting: RaftStage & Workload;
+  readonly #setting: RaftContext & Workload;
   #isStopped = false;
   #serial = 0;
 
-  constructor(setting: RaftStage & Workload) {
+  constructor(setting: RaftContext & Workload) {
     this.#setting = setting;
     this.history = createHistory(createProcessTime(setting.queue, setting.random, { rate: 1, wallOffsetMs: 0 }).clock);
   }
@@ -118,7 +118,7 @@ export class RaftClients {
     );
   }
 
-  /** Rests, then makes one call. */
+  /** Sleeps, then makes one call. */
   #run(name: string): void {
     const { queue, random, groups, pauseMs, keysPerGroup, readRatio } = this.#setting;
     queue.plan(random.fraction() * pauseMs, () => {

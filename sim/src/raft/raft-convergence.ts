@@ -1,6 +1,6 @@
-/** Whether a healed raft world stands still and agrees byte for byte. */
+/** Checks that all replicas of a healed raft simulation have caught up and are identical. */
 import { InvariantError } from "@rhea/common";
-import type { Janitor } from "./raft-janitor.js";
+import type { Repairer } from "./raft-repairer.js";
 import type { RaftProcess } from "./raft-process.js";
 import { fingerprint } from "./register-machine.js";
 
@@ -8,7 +8,7 @@ import { fingerprint } from "./register-machine.js";
 export function whatIsMissing(
   stores: readonly RaftProcess[],
   groups: readonly number[],
-  janitor: Janitor,
+  repairer: Repairer,
 ): string | undefined {
   const down = stores.find((store) => store.host === undefined);
   if (down !== undefined) return `store ${down.storeId} is not up`;
@@ -21,7 +21,8 @@ export function whatIsMissing(
     // Its followers may be ahead of it: what it says of the membership is as of what it has applied itself.
     if (applied < committed) return `group ${groupId}: its leader applied ${applied} of ${committed}`;
     if (confState.votersOutgoing.length > 0) return `group ${groupId} is in a joint configuration`;
-    if ((janitor.members(groupId)?.index ?? 0) > lastIndex) return `group ${groupId}: its leader lacks a configuration`;
+    if ((repairer.members(groupId)?.index ?? 0) > lastIndex)
+      return `group ${groupId}: its leader lacks a configuration`;
     const prints = new Map<string, number>();
     for (const { peerId, storeId } of peers) {
       const machine = stores.find((store) => store.storeId === storeId)?.machines.get(groupId);
@@ -42,7 +43,7 @@ export function whatIsMissing(
   return undefined;
 }
 
-/** Returns what every peer of a group says of itself, for a person. */
+/** Returns what every peer of a group says of itself, for an administrator. */
 function describe(stores: readonly RaftProcess[], groupId: number): string {
   const peers = stores.map(({ storeId, host, log }) => ({
     storeId,

@@ -1,12 +1,12 @@
-/** Does the harm in raft worlds: faults of network, disk, clock and process, and changes of membership, each undone after a while. */
+/** The fault injector (Jepsen's nemesis) of raft simulations: network, disk, clock and process faults, and membership changes, each undone after a while. */
 import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
 import type { Link } from "@rhea/testkit";
-import type { RangeMs } from "../world/stage.js";
-import { bringBackOldImage, flipBit, loseDisk, type DiskHarm } from "./disk-harm.js";
-import type { Janitor } from "./raft-janitor.js";
+import type { RangeMs } from "../world/context.js";
+import { bringBackOldImage, flipBit, loseDisk, type DiskFault } from "./disk-faults.js";
+import type { Repairer } from "./raft-repairer.js";
 import type { RaftProcess } from "./raft-process.js";
-import type { RaftStage } from "./raft-stage.js";
+import type { RaftContext } from "./raft-context.js";
 
 type RaftFault = keyof typeof FAULTS;
 
@@ -14,12 +14,12 @@ type RaftFault = keyof typeof FAULTS;
 export type FaultWeights = Readonly<Partial<Record<RaftFault, number>>>;
 
 /** What a nemesis may touch. */
-export interface RaftNemesisSetting extends RaftStage {
-  readonly janitor: Janitor;
+export interface RaftNemesisSetting extends RaftContext {
+  readonly repairer: Repairer;
   readonly weights: FaultWeights;
   /** Virtual ms between faults. */
   readonly restMs: RangeMs;
-  /** Whether a running store has spoken with another's present life. */
+  /** Whether a running store has spoken with another's present incarnation. */
   readonly hasMet: (store: RaftProcess, other: RaftProcess) => boolean;
   /** Gives a store another address from its next start on. */
   move(storeId: number): void;
@@ -50,7 +50,7 @@ export class RaftNemesis {
     this.#tick();
   }
 
-  /** Ends all harm: starts what is down, heals network and disks. */
+  /** Ends all faults: starts what is down, heals network and disks. */
   stop(): void {
     this.isActive = false;
     Object.assign(this.setting.net.faults, {
@@ -102,11 +102,11 @@ export class RaftNemesis {
     return this.stores().map(({ node }) => node);
   }
 
-  /** At most a minority is down by harm, but for what hits all. */
+  /** At most a minority is down through faults, but for what hits all. */
   mayTakeDown(): boolean {
     return (
       this.stores().filter((store) => !store.isUp).length < Math.max(1, Math.floor((this.stores().length - 1) / 2)) &&
-      this.stores().every((store) => !store.isOutlaw)
+      this.stores().every((store) => !store.hasStaleDisk)
     );
   }
 
@@ -124,7 +124,7 @@ export class RaftNemesis {
     return this.setting.pickAny(this.#up()) ?? this.setting.random.pick(this.stores());
   }
 
-  /** A refused administrative call is no finding: leaders move, other changes run. */
+  /** A refused administrative call is not a violation: leaders move, other changes run. */
   attempt(name: string, make: () => Promise<void>): void {
     const { count } = this.setting;
     const call = (async () => {
@@ -157,27 +157,27 @@ export class RaftNemesis {
     this.attempt("transfer", () => at.node.transferLeadershipTo(target.peerId));
   }
 
-  /** Destroys something on one disk: only while all is well otherwise, so that what is left can always mend it. */
-  harmDisk(harm: DiskHarm): void {
-    if (this.#isWell()) harm({ ...this.setting, isWell: () => this.#isWell() }, this.victim());
+  /** Destroys something on one disk: only while all is well otherwise, so that what is left can always repair it. */
+  damageDisk(fault: DiskFault): void {
+    if (this.#isWell()) fault({ ...this.setting, isWell: () => this.#isWell() }, this.victim());
   }
 
-  /** Two voters of which one is lost can never be mended, whichever came first. */
-  isHarmed(): boolean {
+  /** Two voters of which one is lost can never be repaired, whichever came first. */
+  isDamaged(): boolean {
     return this.stores().some((store) => store.isDamaged || store.isLost);
   }
 
   #up(): RaftProcess[] {
-    return this.stores().filter((store) => store.host !== undefined && !store.isOutlaw);
+    return this.stores().filter((store) => store.host !== undefined && !store.hasStaleDisk);
   }
 
-  /** Acts when something is on its way to the disk, or after a while. */
+  /** Acts when something is in flight to the disk, or after a while. */
   #whenWriting(store: RaftProcess, act: () => void): void {
     const { queue, random } = this.setting;
     const { life } = store;
     let looks = 0;
     const look = (): void => {
-      if (store.life !== life || store.isOutlaw) return;
+      if (store.life !== life || store.hasStaleDisk) return;
       if (looks++ < MAX_LOOKS && (store.log?.stats().oldestPendingMs ?? 0) === 0) queue.plan(LOOK_EVERY_MS, look);
       else queue.plan(random.fraction() * LOOK_EVERY_MS, act);
     };
@@ -185,13 +185,13 @@ export class RaftNemesis {
   }
 
   #isWell(): boolean {
-    const { walls, queue, janitor, groups } = this.setting;
+    const { walls, queue, repairer, groups } = this.setting;
     return (
       walls.isClear &&
       queue.nowMs - this.shrunkAtMs > SHRINKING_MS &&
       this.stores().every((store) => store.host !== undefined && !store.isDamaged) &&
-      janitor.isTidy &&
-      groups.every((groupId) => (janitor.members(groupId)?.conf.voters.length ?? 0) >= 3)
+      repairer.isRepaired &&
+      groups.every((groupId) => (repairer.members(groupId)?.conf.voters.length ?? 0) >= 3)
     );
   }
 
@@ -226,7 +226,7 @@ const FAULTS = {
     count("killLeader");
   },
   powerFailure: (n, { count }) => {
-    if (n.stores().some((store) => store.isOutlaw)) return;
+    if (n.stores().some((store) => store.hasStaleDisk)) return;
     for (const store of n.stores()) {
       store.crash();
       store.startLater(20, 300);
@@ -234,7 +234,7 @@ const FAULTS = {
     count("powerFailure");
   },
   restartAll: (n, { later, count }) => {
-    if (n.stores().some((store) => store.isOutlaw)) return;
+    if (n.stores().some((store) => store.hasStaleDisk)) return;
     for (const store of n.stores())
       later(0, 200, () => {
         store.kill();
@@ -331,9 +331,9 @@ const FAULTS = {
       store.start();
     });
   },
-  flipBit: (n) => n.harmDisk(flipBit),
-  loseDisk: (n) => n.harmDisk(loseDisk),
-  oldImage: (n) => n.harmDisk(bringBackOldImage),
+  flipBit: (n) => n.damageDisk(flipBit),
+  loseDisk: (n) => n.damageDisk(loseDisk),
+  oldImage: (n) => n.damageDisk(bringBackOldImage),
   transfer: (n) => n.transfer(false),
   transferCut: (n) => n.transfer(true),
   addLearner: (n) => {
@@ -357,13 +357,13 @@ const FAULTS = {
     const at = n.leading();
     const peers = at?.node.listPeers() ?? [];
     const voters = peers.filter(({ role }) => role === "voter");
-    if (at === undefined || voters.length < 3 || n.isHarmed()) return;
+    if (at === undefined || voters.length < 3 || n.isDamaged()) return;
     n.shrunkAtMs = queue.nowMs;
     n.attempt("removed", () => at.node.removePeer(random.pick(peers).peerId));
   },
   change: (n, { queue, random }) => {
     const at = n.leading();
-    if (at === undefined || n.isHarmed()) return;
+    if (at === undefined || n.isDamaged()) return;
     const peers = at.node.listPeers();
     const free = n.freeStore(peers);
     const voters = peers.filter(({ role }) => role === "voter");

@@ -1,14 +1,14 @@
-/** One store of a raft world: the real host, log and transport on a virtual disk, network and clock; can crash, come back, be lost. */
+/** One store of a raft simulation: the real host, log and transport on a virtual disk, network and clock; can crash, come back, be lost. */
 import { EMPTY_BYTES, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";
 import { createRaftHost, openLog } from "@rhea/raft";
 import type { ConfState, HostLimits, PeerInfo, RaftHost, RaftLog, RaftObserver } from "@rhea/raft";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
-import { FINAL, isPlannedFault, SimProcess, type Life } from "../world/sim-process.js";
-import type { RangeMs, Stage } from "../world/stage.js";
+import { FINAL, isPlannedFault, SimProcess, type Incarnation } from "../world/sim-process.js";
+import type { RangeMs, SimContext } from "../world/context.js";
 import { emptyState, loadState, RegisterMachine, removeState, type RegisterState } from "./register-machine.js";
 import { LogAccount } from "./watched-log.js";
 
-/** How the hosts of a world are set. */
+/** How the hosts of a simulation are set. */
 export interface ProcessShape {
   readonly limits: Partial<HostLimits>;
   readonly segmentBytes: number;
@@ -20,14 +20,14 @@ export interface ProcessShape {
   readonly driftRatio: number;
 }
 
-/** What all stores of a world share. */
-export interface RaftSetting extends Stage {
+/** What all stores of a simulation share. */
+export interface RaftSetting extends SimContext {
   readonly checker: ConsensusChecker;
   readonly shape: ProcessShape;
   /** Groups of the first day, and their members. */
   readonly initialGroups: readonly { readonly groupId: number; readonly peers: readonly PeerInfo[] }[];
   addressOf(storeId: number): string;
-  /** Plays PD at a boot: throws STALE_IDENTITY for a life below the newest seen. */
+  /** Plays PD at a boot: throws STALE_IDENTITY for an incarnation below the newest seen. */
   register(storeId: number, incarnation: number): void;
   onLeader(store: RaftProcess, groupId: number, term: number): void;
   /** Entries of `firstTerm` and later were committed there. */
@@ -39,9 +39,9 @@ export interface RaftSetting extends Stage {
   onDropped(context: unknown, error: RheaError): void;
 }
 
-/** What one life has opened. */
+/** What one incarnation has opened. */
 interface Running {
-  readonly life: Life;
+  readonly life: Incarnation;
   readonly host: RaftHost;
   readonly log: RaftLog;
   readonly machines: Map<number, RegisterMachine>;
@@ -57,7 +57,7 @@ export class RaftProcess extends SimProcess<Running> {
   /** Its disk was damaged, replaced or set back on purpose: it may refuse, but must not lie. */
   isDamaged = false;
   /** Runs from an older image: nobody may listen to it, so that nothing it does counts. */
-  isOutlaw = false;
+  hasStaleDisk = false;
   readonly #setting: RaftSetting;
   #wasBorn = false;
 
@@ -85,7 +85,7 @@ export class RaftProcess extends SimProcess<Running> {
     return this.host?.group(groupId)?.isLeader === true;
   }
 
-  /** Ends the life of a group's peer here, which the configuration at `membershipIndex` does not have. */
+  /** Ends the incarnation of a group's peer here, which the configuration at `membershipIndex` does not have. */
   destroyPeer(groupId: number, membershipIndex: number): void {
     if (this.running === undefined) return;
     const { life, host, machines } = this.running;
@@ -98,10 +98,10 @@ export class RaftProcess extends SimProcess<Running> {
       .catch(life.onFatal);
   }
 
-  protected async open(life: Life): Promise<void> {
+  protected async open(life: Incarnation): Promise<void> {
     const { disk, clock, logger, net } = life.env;
     const { segmentBytes, cacheBytes } = this.#setting.shape;
-    const incarnation = await this.#beginLife(disk);
+    const incarnation = await this.#beginIncarnation(disk);
     for (const directory of ["/data", "/snapshots"]) await disk.mkdir(directory);
     const opened = await openLog({
       disk,
@@ -115,15 +115,15 @@ export class RaftProcess extends SimProcess<Running> {
     });
     if (life.isOver()) return;
     if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#setting.count("tornTailRecovered");
-    if (!this.isOutlaw) this.account.open(opened, this.isDamaged);
-    this.condemned = this.#findCondemned(opened);
+    if (!this.hasStaleDisk) this.account.open(opened, this.isDamaged);
+    this.condemned = this.#findCorrupt(opened);
     const running = (this.running = this.#createHost(life, opened, incarnation));
     this.#noteSize(opened);
     for (const { groupId, lifecycle } of opened.groups()) {
       if (lifecycle.state !== "live") continue;
       const stored = await loadState(disk, groupId);
       if (life.isOver()) return;
-      // The janitor may have destroyed it meanwhile.
+      // The repairer may have destroyed it meanwhile.
       if (opened.group(groupId)?.lifecycle.state !== "live") continue;
       const state = stored?.peerId === lifecycle.peerId ? stored : this.#initialState(groupId, lifecycle.peerId);
       try {
@@ -148,7 +148,7 @@ export class RaftProcess extends SimProcess<Running> {
   protected onFailure(error: RheaError): void {
     const { count, onViolation } = this.#setting;
     if (isPlannedFault(error)) count("failStop");
-    else if (this.isOutlaw) count("outlawStopped");
+    else if (this.hasStaleDisk) count("outlawStopped");
     else if (this.isDamaged && FINAL.has(error.code)) {
       count(`refused ${error.code}`);
       this.isLost = true;
@@ -161,8 +161,8 @@ export class RaftProcess extends SimProcess<Running> {
     if (this.syncedSizes.length > 64) this.syncedSizes = this.syncedSizes.slice(-48);
   }
 
-  /** Reads the identity, and begins a new life. */
-  async #beginLife(view: Disk): Promise<number> {
+  /** Reads the identity, and begins a new incarnation. */
+  async #beginIncarnation(view: Disk): Promise<number> {
     await view.mkdir("/id");
     const isThere = (await view.stat("/id/identity")) !== undefined;
     if (!isThere && this.#wasBorn) throw new RheaError("DISK_LOST", `store ${this.storeId}: its identity is gone`);
@@ -170,11 +170,11 @@ export class RaftProcess extends SimProcess<Running> {
     const incarnation = before + 1;
     await replaceFile(view, "/id", "identity", Buffer.from(String(incarnation)));
     this.#wasBorn = true;
-    if (!this.isOutlaw) this.#setting.register(this.storeId, incarnation);
+    if (!this.hasStaleDisk) this.#setting.register(this.storeId, incarnation);
     return incarnation;
   }
 
-  #findCondemned(opened: RaftLog): Set<number> {
+  #findCorrupt(opened: RaftLog): Set<number> {
     const found = new Set<number>();
     for (const { groupId, lifecycle } of opened.groups()) {
       if (lifecycle.state !== "condemned") continue;
@@ -188,16 +188,18 @@ export class RaftProcess extends SimProcess<Running> {
     return found;
   }
 
-  #createHost(life: Life, opened: RaftLog, incarnation: number): Running {
+  #createHost(life: Incarnation, opened: RaftLog, incarnation: number): Running {
     const onInstall = (): void => {
       if (!life.isOver()) this.#setting.onInstall(this);
     };
-    const log = this.isOutlaw ? opened : this.account.watch(opened, (groupId) => this.host?.group(groupId), onInstall);
+    const log = this.hasStaleDisk
+      ? opened
+      : this.account.watch(opened, (groupId) => this.host?.group(groupId), onInstall);
     const host = createRaftHost({
       ...life.env,
       log,
       incarnation,
-      observer: this.isOutlaw ? undefined : this.#observer(opened),
+      observer: this.hasStaleDisk ? undefined : this.#observer(opened),
       clusterId: 1,
       storeId: this.storeId,
       bootNonce: life.env.rng.bytes(16),
@@ -239,7 +241,7 @@ export class RaftProcess extends SimProcess<Running> {
 
   #startGroup({ life, host, machines }: Running, groupId: number, state: RegisterState): void {
     const { random, shape, checker } = this.#setting;
-    const { isOutlaw } = this;
+    const { hasStaleDisk } = this;
     const machine = new RegisterMachine(state, {
       groupId,
       disk: life.env.disk,
@@ -247,10 +249,10 @@ export class RaftProcess extends SimProcess<Running> {
       applyDelayMs: () => (shape.slowApplyRatio > 0 && random.chance(shape.slowApplyRatio) ? random.between(1, 20) : 0),
       later: (delayMs, run) => void life.env.scheduler.setTimer(delayMs, run),
       onState: (index, hash) => {
-        if (!isOutlaw) checker.onState(groupId, machine.state.peerId, index, hash);
+        if (!hasStaleDisk) checker.onState(groupId, machine.state.peerId, index, hash);
       },
       onMembers: (conf, peers, index) => {
-        if (!isOutlaw) this.#setting.onMembers(this, groupId, conf, peers, index);
+        if (!hasStaleDisk) this.#setting.onMembers(this, groupId, conf, peers, index);
       },
       onAnswer: (context) => this.#setting.onAnswer(context),
       onDropped: (context, error) => this.#setting.onDropped(context, error),

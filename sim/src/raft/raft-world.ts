@@ -1,6 +1,6 @@
 /**
- * One seed, one run of consensus alone: hosts with their log, snapshots and transport, a small replicated state, clients and a nemesis, all
- * on virtual time. First chaos; then everything heals, and the world must elect, commit, and be equal byte for byte.
+ * A simulation of consensus alone: hosts with their log, snapshots and transport, a small replicated state, clients and a nemesis, all
+ * on virtual time. First chaos; then everything heals, and the simulation must elect, commit, and be equal byte for byte.
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { appendListModel, checkLinearizable } from "@rhea/history";
@@ -8,27 +8,27 @@ import { RaftMethods, type RaftBatchReplyInit, type SnapshotReplyInit } from "@r
 import type { ConfState, PeerInfo } from "@rhea/raft";
 import { ConsensusChecker } from "../world/consensus-checker.js";
 import { FigureEight } from "../world/figure-eight.js";
-import { createStage, outcomeOf, type Outcome } from "../world/stage.js";
-import { vouchesIn } from "../world/vouches.js";
-import { banish } from "./disk-harm.js";
-import { shapeWorld, type Flavour, type WorldShape } from "./flavours.js";
-import { judgeListOrder } from "./list-order.js";
+import { createSimContext, outcomeOf, type Outcome } from "../world/context.js";
+import { acknowledgementsIn } from "../world/acknowledgements.js";
+import { retireStale } from "./disk-faults.js";
+import { shapeWorld, type Profile, type WorldShape } from "./profiles.js";
+import { checkListOrder } from "./list-order.js";
 import { RaftClients } from "./raft-clients.js";
 import { whatIsMissing } from "./raft-convergence.js";
-import { Janitor } from "./raft-janitor.js";
+import { Repairer } from "./raft-repairer.js";
 import { RaftNemesis } from "./raft-nemesis.js";
 import { confStateOf, RaftProcess, type RaftSetting } from "./raft-process.js";
-import type { RaftStage } from "./raft-stage.js";
+import type { RaftContext } from "./raft-context.js";
 
 export interface RaftWorldOptions {
   /** Default: by the seed. */
-  readonly flavour?: Flavour | undefined;
+  readonly profile?: Profile | undefined;
   /** Gets what the stores log; default: nobody. */
   readonly logger?: Logger;
 }
 
 export interface RaftWorldReport extends Outcome {
-  readonly flavour: Flavour;
+  readonly profile: Profile;
   /** How often each fault was done and each rare case seen. */
   readonly marks: Readonly<Record<string, number>>;
 }
@@ -39,7 +39,7 @@ const STEP_MS = 50;
 /** A history whose general check needs more is left to the check against the final lists: many appends are open. */
 const MAX_CHECK_STEPS = 10_000;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runRaftWorld(seed: number, options: RaftWorldOptions = {}): Promise<RaftWorldReport> {
   const world = new RaftWorld(seed, options);
   await world.chaos();
@@ -48,13 +48,13 @@ export async function runRaftWorld(seed: number, options: RaftWorldOptions = {})
 }
 
 class RaftWorld {
-  readonly #stage: RaftStage;
+  readonly #sim: RaftContext;
   readonly #shape: WorldShape;
   readonly #setting: RaftSetting;
   readonly #clients: RaftClients;
-  readonly #janitor: Janitor;
+  readonly #repairer: Repairer;
   readonly #nemesis: RaftNemesis;
-  readonly #scene: FigureEight;
+  readonly #scenario: FigureEight;
   readonly #ports = new Map<number, number>();
   /** Links on which a connection for a snapshot has begun, and is not answered yet. */
   readonly #greeted = new Set<string>();
@@ -65,52 +65,52 @@ class RaftWorld {
   #swept = 0;
   #isHealing = false;
 
-  constructor(seed: number, { flavour, logger }: RaftWorldOptions) {
-    const bare = createStage(seed, logger);
-    const shape = (this.#shape = shapeWorld(bare.random, flavour));
+  constructor(seed: number, { profile, logger }: RaftWorldOptions) {
+    const bare = createSimContext(seed, logger);
+    const shape = (this.#shape = shapeWorld(bare.random, profile));
     const groups = Array.from({ length: shape.groups }, (_, i) => i + 1);
-    const stage = (this.#stage = { ...bare, groups, stores: () => this.#stores, newPeerId: () => ++this.#lastPeerId });
-    Object.assign(stage.net.faults, { unreliable: [RaftMethods.Messages.path], ghostRatio: shape.ghostRatio });
+    const sim = (this.#sim = { ...bare, groups, stores: () => this.#stores, newPeerId: () => ++this.#lastPeerId });
+    Object.assign(sim.net.faults, { unreliable: [RaftMethods.Messages.path], ghostRatio: shape.ghostRatio });
     this.#setting = this.#createSetting();
-    this.#clients = new RaftClients({ ...stage, ...shape.clients });
-    this.#janitor = new Janitor({ ...stage, replicas: shape.replicas, replace: (lost) => this.#replace(lost) });
+    this.#clients = new RaftClients({ ...sim, ...shape.clients });
+    this.#repairer = new Repairer({ ...sim, replicas: shape.replicas, replace: (lost) => this.#replace(lost) });
     this.#nemesis = new RaftNemesis({
-      ...stage,
-      janitor: this.#janitor,
+      ...sim,
+      repairer: this.#repairer,
       hasMet: (store, other) => this.#met.has(meeting(store, other)),
       weights: shape.weights,
       restMs: shape.restMs,
       move: (storeId) => this.#ports.set(storeId, (this.#ports.get(storeId) ?? 7410) + 1),
     });
-    this.#scene = new FigureEight(stage, { patienceMs: 900, stayMs: [50, 300] });
-    stage.net.tap = (from, to, path, message, isAnswer) => this.#tap(from, to, path, message, isAnswer);
+    this.#scenario = new FigureEight(sim, { patienceMs: 900, stayMs: [50, 300] });
+    sim.net.tap = (from, to, path, message, isAnswer) => this.#tap(from, to, path, message, isAnswer);
   }
 
   async chaos(): Promise<void> {
-    const { queue, random, groups } = this.#stage;
+    const { queue, random, groups } = this.#sim;
     for (const { groupId, peers } of this.#setting.initialGroups)
-      this.#janitor.onMembers(groupId, confStateOf(peers), peers, 0);
+      this.#repairer.onMembers(groupId, confStateOf(peers), peers, 0);
     for (let i = 0; i < this.#shape.hosts; i++) this.#stores.push(this.#addStore());
     for (const store of this.#stores) store.start();
     await this.#step(400);
     this.#clients.start();
     this.#nemesis.start();
     const chaosEndMs = queue.nowMs + this.#shape.chaosMs;
-    let nextSceneMs = queue.nowMs + random.between(100, 600);
+    let nextScenarioMs = queue.nowMs + random.between(100, 600);
     while (this.#isSound() && queue.nowMs < chaosEndMs) {
       await this.#step(STEP_MS);
-      if (!this.#shape.scenes || queue.nowMs < nextSceneMs || this.#scene.isRunning) continue;
-      nextSceneMs = queue.nowMs + random.between(50, 400);
+      if (!this.#shape.scenarios || queue.nowMs < nextScenarioMs || this.#scenario.isRunning) continue;
+      nextScenarioMs = queue.nowMs + random.between(50, 400);
       const groupId = random.pick(groups);
       const leader = this.#stores.find((store) => store.leads(groupId));
-      if (leader !== undefined) this.#scene.begin(groupId, leader.node);
+      if (leader !== undefined) this.#scenario.begin(groupId, leader.node);
     }
   }
 
-  /** Ends all harm and waits for the world to converge. */
+  /** Ends all faults and waits for the simulation to converge. */
   async heal(): Promise<void> {
-    const { queue, onViolation } = this.#stage;
-    this.#scene.end();
+    const { queue, onViolation } = this.#sim;
+    this.#scenario.end();
     this.#nemesis.stop();
     this.#clients.stop();
     this.#isHealing = true;
@@ -124,30 +124,30 @@ class RaftWorld {
     }
   }
 
-  /** Judges the history and stops the stores. */
+  /** Checks the history and stops the stores. */
   end(): RaftWorldReport {
-    const { net, counts } = this.#stage;
+    const { net, counts } = this.#sim;
     if (net.ghosts > 0) counts["ghost"] = net.ghosts;
-    if (this.#isSound()) this.#judgeHistory();
+    if (this.#isSound()) this.#checkHistory();
     for (const store of this.#stores) store.kill();
-    const outcome = outcomeOf(this.#stage, this.#clients, this.#setting.checker.checked);
-    return { ...outcome, flavour: this.#shape.flavour, marks: counts };
+    const outcome = outcomeOf(this.#sim, this.#clients, this.#setting.checker.checked);
+    return { ...outcome, profile: this.#shape.profile, marks: counts };
   }
 
   #isSound(): boolean {
-    return this.#stage.violations.length === 0;
+    return this.#sim.violations.length === 0;
   }
 
   #whatIsMissing(): string | undefined {
     if (this.#clients.waiting > 0) return `${this.#clients.waiting} clients wait`;
-    if (!this.#janitor.isTidy) return `something lost is not replaced: ${this.#janitor.describe()}`;
-    return whatIsMissing(this.#stores, this.#stage.groups, this.#janitor);
+    if (!this.#repairer.isRepaired) return `something lost is not replaced: ${this.#repairer.describe()}`;
+    return whatIsMissing(this.#stores, this.#sim.groups, this.#repairer);
   }
 
-  #judgeHistory(): void {
-    const { count, onViolation } = this.#stage;
+  #checkHistory(): void {
+    const { count, onViolation } = this.#sim;
     const { history } = this.#clients;
-    const disorder = judgeListOrder(history.operations(), (key) => this.#finalList(key));
+    const disorder = checkListOrder(history.operations(), (key) => this.#finalList(key));
     if (disorder !== undefined) onViolation(new InvariantError(`not linearizable: ${disorder}`));
     const verdict = checkLinearizable(history, appendListModel(), { maxStepsPerKey: MAX_CHECK_STEPS });
     if (verdict.ok) return;
@@ -156,7 +156,7 @@ class RaftWorld {
   }
 
   #placeGroups(): RaftSetting["initialGroups"] {
-    const { random, groups, newPeerId } = this.#stage;
+    const { random, groups, newPeerId } = this.#sim;
     return groups.map((groupId) => {
       const storeIds = Array.from({ length: this.#shape.hosts }, (_, i) => i + 1);
       const peers = Array.from({ length: this.#shape.replicas }, (): PeerInfo => {
@@ -169,11 +169,11 @@ class RaftWorld {
 
   /** Power loss within 3 ms, and rather sooner than later. */
   #crashSoon(store: RaftProcess, name: string): void {
-    const { queue, random, count } = this.#stage;
+    const { queue, random, count } = this.#sim;
     if (!this.#nemesis.isActive) return;
     const { life } = store;
     queue.plan(random.fraction() ** 2 * 3, () => {
-      if (store.life !== life || !store.isUp || store.isOutlaw) return;
+      if (store.life !== life || !store.isUp || store.hasStaleDisk) return;
       count(name);
       this.#nemesis.strike(store, "crashNow");
     });
@@ -182,17 +182,17 @@ class RaftWorld {
   /** What the stores are given, and what happens when they report. */
   #createSetting(): RaftSetting {
     return {
-      ...this.#stage,
+      ...this.#sim,
       checker: new ConsensusChecker(),
       initialGroups: this.#placeGroups(),
       shape: this.#shape.process,
       addressOf: (storeId) => `s${storeId}:${this.#ports.get(storeId) ?? 7410}`,
-      register: (storeId, incarnation) => this.#janitor.register(storeId, incarnation),
+      register: (storeId, incarnation) => this.#repairer.register(storeId, incarnation),
       onLeader: (store, groupId, term) => this.#onLeader(store, groupId, term),
       onMembers: (store, groupId, conf, peers, index) => this.#onMembers(store, groupId, conf, peers, index),
-      onCommitted: (store, groupId, firstTerm) => this.#scene.onCommitted(store.node, groupId, firstTerm),
+      onCommitted: (store, groupId, firstTerm) => this.#scenario.onCommitted(store.node, groupId, firstTerm),
       onInstall: (store) => {
-        if (this.#stage.random.chance(this.#shape.crashAtInstallRatio)) this.#crashSoon(store, "crashAtInstall");
+        if (this.#sim.random.chance(this.#shape.crashAtInstallRatio)) this.#crashSoon(store, "crashAtInstall");
       },
       onAnswer: (context) => this.#clients.onAnswer(context),
       onDropped: (context, error) => this.#clients.onDropped(context, error),
@@ -200,9 +200,9 @@ class RaftWorld {
   }
 
   #onLeader(store: RaftProcess, groupId: number, term: number): void {
-    const { random, count } = this.#stage;
+    const { random, count } = this.#sim;
     count("elected");
-    this.#scene.onLeader(store.node, groupId, term);
+    this.#scenario.onLeader(store.node, groupId, term);
     if (this.#nemesis.isActive && random.chance(this.#shape.cutNewLeaderRatio)) {
       count("newLeaderCut");
       this.#nemesis.cutOff(store, 50, 500);
@@ -212,8 +212,8 @@ class RaftWorld {
   }
 
   #onMembers(store: RaftProcess, groupId: number, conf: ConfState, peers: readonly PeerInfo[], index: number): void {
-    const { queue, random, count } = this.#stage;
-    this.#janitor.onMembers(groupId, conf, peers, index);
+    const { queue, random, count } = this.#sim;
+    this.#repairer.onMembers(groupId, conf, peers, index);
     if (conf.votersOutgoing.length === 0) return;
     count("jointEntered");
     if (!store.leads(groupId) || !this.#nemesis.isActive || !random.chance(0.5)) return;
@@ -226,7 +226,7 @@ class RaftWorld {
     }
     queue.plan(random.fraction() ** 2 * 20, () => {
       if (random.chance(0.3)) this.#nemesis.cutOff(store, 100, 500);
-      else if (store.isUp && !store.isOutlaw) this.#nemesis.strike(store, random.chance(0.5) ? "kill" : "crash");
+      else if (store.isUp && !store.hasStaleDisk) this.#nemesis.strike(store, random.chance(0.5) ? "kill" : "crash");
     });
   }
 
@@ -240,14 +240,14 @@ class RaftWorld {
     fresh.start();
   }
 
-  /** Judges what goes over the wire: votes and acknowledgements must be durable, and stale lives refused. */
-  /** In worlds of snapshots, connections break when a part of one has come. */
+  /** Checks what goes over the wire: votes and acknowledgements must be durable, and stale incarnations refused. */
+  /** In simulations of snapshots, connections break when a part of one has come. */
   #onSnapshotReply(from: string, to: string, { writtenBytes = 0 }: SnapshotReplyInit): void {
-    const { queue, random, net, count } = this.#stage;
+    const { queue, random, net, count } = this.#sim;
     const isFirstAnswer = this.#greeted.delete(`${to}>${from}`);
     if (writtenBytes === 0) return;
     if (isFirstAnswer) count("snapshotResumed");
-    if (this.#shape.flavour === "snapshots" && !this.#isHealing && random.chance(SNAPSHOT_BREAK_RATIO))
+    if (this.#shape.profile === "snapshots" && !this.#isHealing && random.chance(SNAPSHOT_BREAK_RATIO))
       queue.plan(0, () => net.reset(from, to));
   }
 
@@ -257,20 +257,20 @@ class RaftWorld {
       else if ("header" in (message as object)) this.#greeted.add(`${from}>${to}`);
     }
     if (path !== RaftMethods.Messages.path) return;
-    const { onViolation } = this.#stage;
+    const { onViolation } = this.#sim;
     const sender = this.#stores.find(({ node }) => node === from);
-    if (sender === undefined || sender.isOutlaw) return;
+    if (sender === undefined || sender.hasStaleDisk) return;
     if (isAnswer) {
       const asker = this.#stores.find(({ node }) => node === to);
       const { handshake } = message as RaftBatchReplyInit;
       if (handshake === undefined || handshake === null || asker === undefined) return;
-      if (asker.isOutlaw && this.#hasMetNewer(sender, asker))
+      if (asker.hasStaleDisk && this.#hasMetNewer(sender, asker))
         onViolation(new InvariantError(`stale identity: ${from} accepts ${to}, which runs from an older image`));
       this.#met.add(meeting(sender, asker));
       return;
     }
     try {
-      for (const { isVote, groupId, fromPeer, toPeer, term, index } of vouchesIn(message)) {
+      for (const { isVote, groupId, fromPeer, toPeer, term, index } of acknowledgementsIn(message)) {
         if (isVote) sender.account.checkVote(groupId, fromPeer, term, toPeer);
         else sender.account.checkAck(groupId, fromPeer, term, index);
       }
@@ -279,18 +279,19 @@ class RaftWorld {
     }
   }
 
-  /** The life before the outlaw's was met by the present life of the other. */
-  #hasMetNewer(store: RaftProcess, outlaw: RaftProcess): boolean {
-    return this.#met.has(`${store.storeId}.${store.life}/${outlaw.storeId}.${outlaw.life - 1}`);
+  /** Whether the other store has seen a newer incarnation than the one on the stale disk. */
+  #hasMetNewer(store: RaftProcess, staleStore: RaftProcess): boolean {
+    return this.#met.has(`${store.storeId}.${store.life}/${staleStore.storeId}.${staleStore.life - 1}`);
   }
 
   #afterEach(): void {
-    const outlaw = this.#stores.find((store) => store.isOutlaw);
-    if (outlaw !== undefined && this.#stores.some((store) => !store.isUp && store !== outlaw)) banish(outlaw);
-    const due = Math.floor(this.#stage.queue.nowMs / 60);
+    const staleStore = this.#stores.find((store) => store.hasStaleDisk);
+    if (staleStore !== undefined && this.#stores.some((store) => !store.isUp && store !== staleStore))
+      retireStale(staleStore);
+    const due = Math.floor(this.#sim.queue.nowMs / 60);
     if (due === this.#swept) return;
     this.#swept = due;
-    this.#janitor.sweep(this.#isHealing);
+    this.#repairer.sweep(this.#isHealing);
   }
 
   #finalList(key: string): readonly string[] {
@@ -300,7 +301,7 @@ class RaftWorld {
   }
 
   #step(ms: number): Promise<void> {
-    const { queue } = this.#stage;
+    const { queue } = this.#sim;
     return queue.runUntil(queue.nowMs + ms, () => this.#afterEach());
   }
 }

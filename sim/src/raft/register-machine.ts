@@ -1,5 +1,5 @@
 /**
- * The replicated state of raft worlds: lists that only grow, and a hash of everything applied. It keeps its own storage (one file per
+ * The replicated state of raft simulations: lists that only grow, and a hash of everything applied. It keeps its own storage (one file per
  * group, replaced as a whole, some time behind), so that restarts replay the log and snapshots carry the state.
  */
 import { crc32, InvariantError, readWholeFile, replaceFile, RheaError, type Disk } from "@rhea/common";

@@ -1,11 +1,11 @@
 /**
- * A log under watch: passes everything on to the real one, judges what the host writes, and keeps an account over crashes of what was
- * promised durable. What recovery finds must be that, and of what was still on its way a prefix.
+ * Wraps the real raft log, checks what the host writes, and tracks across crashes which records were reported durable. Recovery must find all of those,
+ * followed by a prefix of the writes in flight.
  */
 import { InvariantError } from "@rhea/common";
 import type { LogRecord, RaftLog } from "@rhea/raft";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
-import { applyRecord, copyTable, differenceOf, lastIndexOf, readTable, type ShadowTable } from "./group-shadow.js";
+import { applyRecord, copyTable, differenceOf, lastIndexOf, readTable, type LogModel } from "./log-model.js";
 
 /** What the checks look at in a running peer. */
 export interface WatchedNode {
@@ -28,7 +28,7 @@ interface Durable {
 export class LogAccount {
   readonly #storeId: number;
   readonly #checker: ConsensusChecker;
-  #durable: ShadowTable = new Map();
+  #durable: LogModel = new Map();
   #pending: (readonly LogRecord[])[] = [];
   #life = 0;
   readonly #marks = new Map<string, Durable>();
@@ -41,7 +41,7 @@ export class LogAccount {
   }
 
   /**
-   * Compares a log that was just opened with the account. On a disk that was damaged on purpose it may have condemned groups.
+   * Compares a log that was just opened with the account. On a disk that was damaged on purpose it may have corrupt groups.
    * @throws InvariantError where something durable is missing and the log does not say so.
    */
   open(log: RaftLog, isDamaged: boolean): void {
@@ -84,7 +84,7 @@ export class LogAccount {
         for (const record of records) {
           if (record.kind === "entries") {
             const { groupId, entries } = record;
-            this.#judgeEntries(log, record, ends.get(groupId), nodeOf(groupId));
+            this.#checkEntries(log, record, ends.get(groupId), nodeOf(groupId));
             ends.set(groupId, entries.at(-1));
           } else if (record.kind === "created" || record.kind === "install") {
             this.#changes.delete(record.groupId);
@@ -109,7 +109,7 @@ export class LogAccount {
     };
   }
 
-  /** Judges an append response about to leave: what it acknowledges must be durable. */
+  /** Checks an append response about to leave: what it acknowledges must be durable. */
   checkAck(groupId: number, peerId: number, term: number, index: number): void {
     const mark = this.#markOf(groupId, peerId);
     const { highest } = mark;
@@ -120,7 +120,7 @@ export class LogAccount {
     );
   }
 
-  /** Judges a vote about to leave. */
+  /** Checks a vote about to leave. */
   checkVote(groupId: number, peerId: number, term: number, candidate: number): void {
     const mark = this.#markOf(groupId, peerId);
     const vote = mark.votes.get(term) ?? 0;
@@ -153,7 +153,7 @@ export class LogAccount {
   }
 
   /** `before`: the entry or snapshot that an earlier record of the same append puts before these. */
-  #judgeEntries(log: RaftLog, record: EntriesRecord, before?: Pick<Entry, "index" | "term">, node?: WatchedNode): void {
+  #checkEntries(log: RaftLog, record: EntriesRecord, before?: Pick<Entry, "index" | "term">, node?: WatchedNode): void {
     const { groupId, entries } = record;
     const group = log.group(groupId);
     const first = entries[0];

@@ -1,9 +1,9 @@
-/** A cluster under load meets a disaster, and is recovered by runs that are interrupted at random points. */
+/** The recovery simulation: a cluster under load loses its quorum or its disks, and forced recovery is interrupted at random points. */
 import { createAdmin, type RecoveryOptions } from "@rhea/client";
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
-import { createStage } from "../world/stage.js";
+import { createSimContext } from "../world/context.js";
 import { isConverged } from "../world/world-checks.js";
-import { RecoverySite } from "./site.js";
+import { RecoveryCluster } from "./recovery-cluster.js";
 import { Workload } from "./workload.js";
 
 /** Every voter has a write this long after it was acknowledged, unless it is cut off. */
@@ -12,7 +12,7 @@ const REPLICATION_MS = 1_500;
 /** Each returns the time before which no write may be lost. */
 export const DISASTERS = {
   "two stores lost": loseTwoStores,
-  "two stores and PD lost": async (site: RecoverySite) => {
+  "two stores and PD lost": async (site: RecoveryCluster) => {
     const safeMs = await loseTwoStores(site);
     site.replacePd();
     return safeMs;
@@ -21,15 +21,15 @@ export const DISASTERS = {
   "one disk rolled back": rollBackOne,
 };
 
-/** Throws on a finding. Returns how often rare cases occurred. */
+/** Throws on a violation. Returns how often rare cases occurred. */
 export async function runRecoveryWorld(
   seed: number,
   disaster: keyof typeof DISASTERS,
   logger?: Logger,
 ): Promise<Record<string, number>> {
-  const stage = createStage(seed, logger);
-  const { random } = stage;
-  const site = new RecoverySite(stage, random.pick([1, 3]));
+  const sim = createSimContext(seed, logger);
+  const { random } = sim;
+  const site = new RecoveryCluster(sim, random.pick([1, 3]));
   await site.grow(random.pick([3, 5]));
   const workload = new Workload(site);
   await workload.start();
@@ -44,11 +44,11 @@ export async function runRecoveryWorld(
   await site.grow(3);
   await site.until("replicas are left over", () => isConverged(site.stores));
   await workload.check(safeMs);
-  return stage.counts;
+  return sim.counts;
 }
 
-async function loseTwoStores(site: RecoverySite): Promise<number> {
-  const { random, walls, queue } = site.stage;
+async function loseTwoStores(site: RecoveryCluster): Promise<number> {
+  const { random, walls, queue } = site.sim;
   const safeMs = queue.nowMs - REPLICATION_MS;
   const lagging = random.pick(site.stores);
   const others = site.stores.filter((store) => store !== lagging);
@@ -66,8 +66,8 @@ async function loseTwoStores(site: RecoverySite): Promise<number> {
   return safeMs;
 }
 
-async function startFromCopies(site: RecoverySite, workload: Workload): Promise<number> {
-  const { random, queue, later } = site.stage;
+async function startFromCopies(site: RecoveryCluster, workload: Workload): Promise<number> {
+  const { random, queue, later } = site.sim;
   const safeMs = queue.nowMs - REPLICATION_MS;
   const all = [...site.stores, ...site.members];
   const [kind, spanMs] = [random.pick(["files", "blocks"] as const), random.pick([500, 2_000, 8_000])];
@@ -83,8 +83,8 @@ async function startFromCopies(site: RecoverySite, workload: Workload): Promise<
   return safeMs;
 }
 
-async function rollBackOne(site: RecoverySite): Promise<number> {
-  const restore = site.stage.random.pick(site.stores).disk.image("files");
+async function rollBackOne(site: RecoveryCluster): Promise<number> {
+  const restore = site.sim.random.pick(site.stores).disk.image("files");
   await site.pass(7_000);
   for (const store of site.stores) store.crash();
   restore();
@@ -92,8 +92,8 @@ async function rollBackOne(site: RecoverySite): Promise<number> {
   return Infinity;
 }
 
-async function recover(site: RecoverySite, fromCopies: boolean): Promise<void> {
-  const { random, count } = site.stage;
+async function recover(site: RecoveryCluster, fromCopies: boolean): Promise<void> {
+  const { random, count } = site.sim;
   for (let run = 0, interruptions = random.between(0, 3); ; run++) {
     // A stale store exits if no region needs it.
     site.lose(site.stores.filter(({ refusal }) => refusal !== undefined));
@@ -133,12 +133,12 @@ async function recover(site: RecoverySite, fromCopies: boolean): Promise<void> {
 }
 
 /** If no quorum was lost, dead stores are drained as usual. */
-async function replaceLost(site: RecoverySite): Promise<void> {
+async function replaceLost(site: RecoveryCluster): Promise<void> {
   for (const { store } of await site.finish(site.admin.stores())) {
     if (store !== null && site.lost.some(({ storeId }) => storeId === store.storeId))
       await site.finish(site.admin.drainStore(store.storeId));
   }
-  // A manual move to a dead store would wait for its timeout, which is longer than this world.
+  // A manual move to a dead store would wait for its timeout, which is longer than this simulation.
   for (const { operationId, origin, state, steps } of await site.finish(site.admin.operations())) {
     const isTargetLost = site.lost.some(({ storeId }) => storeId === steps[0]?.peer?.storeId);
     if (origin === "user" && state === "running" && isTargetLost)

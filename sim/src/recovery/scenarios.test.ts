@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { createAdmin, createClient } from "@rhea/client";
 import { Command, CommandKind, EntryPayload } from "@rhea/proto";
-import { createStage } from "../world/stage.js";
+import { createSimContext } from "../world/context.js";
 import { leaders } from "../world/world-checks.js";
-import { RecoverySite, type SupervisedStore } from "./site.js";
+import { RecoveryCluster, type SupervisedStore } from "./recovery-cluster.js";
 
 async function start() {
-  const site = new RecoverySite(createStage(1));
+  const site = new RecoveryCluster(createSimContext(1));
   await site.grow(3);
   const client = createClient({ pd: site.pd, timeoutMs: 10_000 }, site.process("client").env);
   const regionIds = () => leaders(site.stores).map(({ regionId }) => regionId);
@@ -26,7 +26,7 @@ async function start() {
 }
 
 /** When a leader commits this command, only the follower with the longest logs survives. It has not applied the command. */
-function loseQuorumAt(site: RecoverySite, kind: CommandKind): void {
+function loseQuorumAt(site: RecoveryCluster, kind: CommandKind): void {
   const logged = ({ engine }: SupervisedStore): number =>
     [...engine!.recoveryParts().log.groups()].reduce((sum, { lastIndex }) => sum + lastIndex, 0);
   site.onEntries = (leader, entries) => {
@@ -40,7 +40,7 @@ function loseQuorumAt(site: RecoverySite, kind: CommandKind): void {
 }
 
 /** Starts a recovery, and kills it when the stores restart into recovery mode. */
-async function interruptAfterEnter(site: RecoverySite, fromCopies = false): Promise<void> {
+async function interruptAfterEnter(site: RecoveryCluster, fromCopies = false): Promise<void> {
   const { env, kill } = site.process("rheactl");
   void createAdmin({ pd: site.pd }, env).recover({ lost: site.lost.map(({ node }) => node), fromCopies });
   for (let ms = 0; ms < 20_000 && !site.stores[0]!.running?.recovery.isRestarting; ms += 10) await site.pass(10);
@@ -52,13 +52,13 @@ async function interruptAfterEnter(site: RecoverySite, fromCopies = false): Prom
 }
 
 /** The store cannot reach PD afterwards, so it stays up as stale. */
-async function rollBack(site: RecoverySite, store: SupervisedStore, write: () => Promise<unknown>): Promise<void> {
+async function rollBack(site: RecoveryCluster, store: SupervisedStore, write: () => Promise<unknown>): Promise<void> {
   const restore = store.disk.image("blocks");
   await site.finish(write());
   await site.pass(7_000);
   store.crash();
   restore();
-  site.stage.walls.raiseAround("pd1", [store.node]);
+  site.sim.walls.raiseAround("pd1", [store.node]);
   store.start();
   await site.pass(2_000);
 }
@@ -98,8 +98,8 @@ describe("a forced recovery", () => {
     const { site } = world;
     site.lose(site.stores.slice(1));
     await world.recover();
-    const reachPd = site.stage.walls.raiseAround("pd1", ["s2", "s3"]);
-    const reachSurvivor = site.stage.walls.raiseAround("s1", ["s2", "s3"]);
+    const reachPd = site.sim.walls.raiseAround("pd1", ["s2", "s3"]);
+    const reachSurvivor = site.sim.walls.raiseAround("s1", ["s2", "s3"]);
     for (const store of site.lost) store.start();
     await site.pass(5_000);
     assert.equal(leaders(site.lost).length, 0);
@@ -215,7 +215,7 @@ describe("a forced recovery", () => {
     await rollBack(site, site.stores[2]!, () => client.put("k", ""));
     await interruptAfterEnter(site, true);
     await site.finish(site.admin.abortRecovery());
-    site.stage.walls.raze();
+    site.sim.walls.raze();
     await site.until("not rejected", () => (site.stores[2]!.refusal ? "" : "running"));
     await world.checkData();
   });

@@ -4,12 +4,12 @@ import { InvariantError, sleep, type Scheduler } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { PutRequest, PutResponse } from "@rhea/proto/etcd";
 import { leaders } from "../world/world-checks.js";
-import { KEYSPACE, type RecoverySite } from "./site.js";
+import { KEYSPACE, type RecoveryCluster } from "./recovery-cluster.js";
 
 const PREFIXES = ["a", "c", "e", "g", "m", "p", "s", "w"];
 
 export class Workload {
-  readonly #site: RecoverySite;
+  readonly #site: RecoveryCluster;
   /** Stays connected throughout, with routes to regions that may be lost. */
   readonly #client: RheaClient;
   readonly #scheduler: Scheduler;
@@ -19,7 +19,7 @@ export class Workload {
   #count = 0;
   #isRunning = true;
 
-  constructor(site: RecoverySite) {
+  constructor(site: RecoveryCluster) {
     const { env } = site.process("client");
     this.#site = site;
     this.#scheduler = env.scheduler;
@@ -28,7 +28,7 @@ export class Workload {
 
   async start(): Promise<void> {
     const site = this.#site;
-    const { random } = site.stage;
+    const { random } = site.sim;
     await site.finish(site.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 60_000 }));
     void this.#repeat(60, () => this.#put());
     void this.#repeat(200, () => this.#drawNumbers(random.pick(PREFIXES)));
@@ -56,13 +56,13 @@ export class Workload {
 
   async #repeat(pauseMs: number, call: () => Promise<unknown>): Promise<void> {
     while (this.#isRunning) {
-      await call().catch(() => this.#site.stage.count("failedCalls"));
+      await call().catch(() => this.#site.sim.count("failedCalls"));
       await sleep(this.#scheduler, pauseMs);
     }
   }
 
   async #put(): Promise<void> {
-    const { random, queue } = this.#site.stage;
+    const { random, queue } = this.#site.sim;
     const key = `${random.pick(PREFIXES)}${this.#count++}`;
     await this.#client.put(key, "v");
     this.#written.set(key, queue.nowMs);
@@ -77,10 +77,10 @@ export class Workload {
   }
 
   async #putInKeyspace(): Promise<void> {
-    const { stores, stage } = this.#site;
+    const { stores, sim } = this.#site;
     const response = await new Promise<Uint8Array>((resolve, reject) => {
       const onEnd = (): void => reject(new InvariantError("the put failed"));
-      const line = stage.random.pick(stores).port?.call(KEYSPACE, "KV/Put", { onMessage: resolve, onEnd });
+      const line = sim.random.pick(stores).port?.call(KEYSPACE, "KV/Put", { onMessage: resolve, onEnd });
       line?.send(toBytes(PutRequest, { key: Buffer.from("k") }));
       this.#scheduler.setTimer(1_000, onEnd);
     });
@@ -89,18 +89,18 @@ export class Workload {
 
   #requireRising(name: string, value: number): void {
     const before = this.#highest.get(name) ?? -1;
-    if (value <= before) this.#site.stage.onViolation(new InvariantError(`${name} went from ${before} to ${value}`));
+    if (value <= before) this.#site.sim.onViolation(new InvariantError(`${name} went from ${before} to ${value}`));
     this.#highest.set(name, value);
   }
 
   async #changeRegion(): Promise<unknown> {
-    const { stores, admin, stage } = this.#site;
-    const splitKey = stage.random.pick(PREFIXES);
+    const { stores, admin, sim } = this.#site;
+    const splitKey = sim.random.pick(PREFIXES);
     const region = leaders(stores).findLast(({ descriptor }) => descriptor.start < splitKey);
     if (region === undefined) return undefined;
     const { regionId, descriptor } = region;
-    const fromStoreId = stage.random.pick(descriptor.peers).storeId;
+    const fromStoreId = sim.random.pick(descriptor.peers).storeId;
     const kinds = [{ kind: "split", splitKey }, { kind: "merge" }, { kind: "replace-peer", fromStoreId }] as const;
-    return admin.addOperation({ ...stage.random.pick(kinds), regionId }, { timeoutMs: 500 });
+    return admin.addOperation({ ...sim.random.pick(kinds), regionId }, { timeoutMs: 500 });
   }
 }

@@ -1,5 +1,5 @@
 /**
- * One seed, one run: clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump. Then PD, an hour ahead of
+ * A simulation in which clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump. Then PD, an hour ahead of
  * every clock, loses its records or gets an old copy of them. Timestamps must rise throughout.
  */
 import type { Admin } from "@rhea/client";
@@ -9,18 +9,18 @@ import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimStore } from "../world/sim-store.js";
 import type { WorldReport } from "../world/sim-world.js";
-import { createStage, outcomeOf, type Stage } from "../world/stage.js";
-import { Takers } from "./takers.js";
+import { createSimContext, outcomeOf, type SimContext } from "../world/context.js";
+import { TimestampClients } from "./timestamp-clients.js";
 
 const CHAOS_MS = 20_000;
 const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-interface World extends Stage {
+interface World extends SimContext {
   readonly members: readonly SimPd[];
   readonly stores: readonly SimStore[];
   readonly admin: Admin;
-  readonly takers: Takers;
+  readonly timestampClients: TimestampClients;
   readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
 }
 
@@ -49,12 +49,12 @@ const FAULTS: Record<string, (world: World, leader: SimPd) => void> = {
   clockAhead: ({ random }, leader) => leader.jumpWall(random.between(1, 600_000)),
 };
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runTimestampWorld(seed: number): Promise<WorldReport> {
-  const world = await startWorld(createStage(seed));
-  const { queue, random, members, stores, takers, violations } = world;
+  const world = await startWorld(createSimContext(seed));
+  const { queue, random, members, stores, timestampClients, violations } = world;
   const restores = members.map(({ disk }) => disk.image());
-  takers.start();
+  timestampClients.start();
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(200, 2_000));
@@ -65,21 +65,28 @@ export async function runTimestampWorld(seed: number): Promise<WorldReport> {
   world.walls.raze();
   await untilServed(world, "after healing");
   await loseRecords(world, seed % 2 === 0 ? restores : undefined);
-  takers.checkDistinct();
-  const report = { ...outcomeOf(world, takers), faults: { ...world.counts } };
-  await takers.close();
+  timestampClients.checkDistinct();
+  const report = { ...outcomeOf(world, timestampClients), faults: { ...world.counts } };
+  await timestampClients.close();
   world.admin.close();
   for (const one of [...stores, ...members]) one.kill();
   return report;
 }
 
-async function startWorld(stage: Stage): Promise<World> {
-  const members = [1, 2, 3].map((ordinal) => new SimPd({ ...stage, settings: {}, clusterId: 1 }, ordinal));
+async function startWorld(sim: SimContext): Promise<World> {
+  const members = [1, 2, 3].map((ordinal) => new SimPd({ ...sim, settings: {}, clusterId: 1 }, ordinal));
   const pd = members.map(({ address }) => address);
-  const setting = { ...stage, safety: new ConsensusChecker(), pd, raft: RAFT, procedures: () => [], compareMs: 0 };
+  const setting = { ...sim, safety: new ConsensusChecker(), pd, raft: RAFT, procedures: () => [], compareMs: 0 };
   const stores = [new SimStore(setting, "s1")];
-  const until = createUntil(stage.queue, stage.violations).bind(undefined, LIMIT_MS);
-  const world = { ...stage, members, stores, until, admin: createSimAdmin(stage, pd), takers: new Takers(stage, pd) };
+  const until = createUntil(sim.queue, sim.violations).bind(undefined, LIMIT_MS);
+  const world = {
+    ...sim,
+    members,
+    stores,
+    until,
+    admin: createSimAdmin(sim, pd),
+    timestampClients: new TimestampClients(sim, pd),
+  };
   for (const one of [...members, ...stores]) one.start();
   await untilWhole(world);
   return world;
@@ -105,20 +112,22 @@ function untilWhole(world: World): Promise<void> {
   });
 }
 
-function untilServed({ until, takers }: World, when: string): Promise<void> {
-  const wanted = takers.completed + 50;
-  return until(`no timestamps ${when}`, () => (takers.completed < wanted ? "clients wait" : ""));
+function untilServed({ until, timestampClients }: World, when: string): Promise<void> {
+  const wanted = timestampClients.completed + 50;
+  return until(`no timestamps ${when}`, () => (timestampClients.completed < wanted ? "clients wait" : ""));
 }
 
-/** The whole site stops, after the store has had time to write down the last window. Without `restores` PD's disks are empty afterwards. */
+/** The whole cluster stops, after the store has had time to write down the last window. Without `restores` PD's disks are empty afterwards. */
 async function loseRecords(world: World, restores: readonly (() => void)[] | undefined): Promise<void> {
-  const { queue, members, stores, takers, admin, until } = world;
+  const { queue, members, stores, timestampClients, admin, until } = world;
   await queue.runUntil(queue.nowMs + 8_000); // the longest pause is over
   await untilWhole(world);
   for (const member of members) member.jumpWall(3_600_000);
   await untilServed(world, "after the clocks have jumped");
-  takers.stop();
-  await until("calls do not end", () => (takers.running > 0 ? `${takers.running} callers wait` : ""));
+  timestampClients.stop();
+  await until("calls do not end", () =>
+    timestampClients.running > 0 ? `${timestampClients.running} callers wait` : "",
+  );
   await queue.runUntil(queue.nowMs + 1_000);
   for (const one of [...members, ...stores]) one.crash();
   if (restores === undefined) for (const { disk } of members) disk.wipe();
@@ -126,7 +135,7 @@ async function loseRecords(world: World, restores: readonly (() => void)[] | und
   world.count(restores === undefined ? "recordsLost" : "oldCopy");
   for (const member of members) member.start();
   for (const store of stores) store.startLater(1_000, 2_500);
-  takers.start();
+  timestampClients.start();
   await until("PD does not get its records back", async () => {
     const { loss, bootstrapped } = await admin.clusterInfo();
     if (loss?.rebuiltAt !== 0) return bootstrapped ? "" : "it is empty";
@@ -137,5 +146,5 @@ async function loseRecords(world: World, restores: readonly (() => void)[] | und
     return "they are lost";
   });
   await untilServed(world, "after the loss of PD's records");
-  takers.stop();
+  timestampClients.stop();
 }

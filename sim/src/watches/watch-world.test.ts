@@ -1,4 +1,4 @@
-/** `WORLD=n` runs that world alone. */
+/** `WORLD=n` runs that simulation alone. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
 import { runWatchWorld } from "./watch-world.js";

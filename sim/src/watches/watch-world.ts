@@ -1,20 +1,20 @@
 /**
- * One seed, one run: clients write and others watch, while stores crash, leaders change, and regions split, merge and move. Then all heals, the watchers
- * catch up, and what they saw is judged.
+ * A simulation in which clients write and others watch, while stores crash, leaders change, and regions split, merge and move. Then all heals, the watchers
+ * catch up, and what they saw is checked.
  */
 import { InvariantError } from "@rhea/common";
 import { compileProcedures } from "@rhea/store";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { drawKey } from "../world/clients.js";
 import type { WorldReport } from "../world/sim-world.js";
-import { mayTakeDown, restartAll, type Site } from "../world/site.js";
-import { startSmallSite, type SmallSite } from "../world/small-site.js";
-import { createStage } from "../world/stage.js";
+import { mayTakeDown, restartAll, type SimCluster } from "../world/sim-cluster.js";
+import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
+import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { isConverged } from "../world/world-checks.js";
-import { judgeWatches } from "./judge.js";
+import { checkWatches } from "./checker.js";
 import { Watcher } from "./watchers.js";
-import { REPLACE, Writers, crowdKey } from "./writers.js";
+import { REPLACE, Writers, bulkKey } from "./writers.js";
 
 /** `ample` holds all that happens; the others are cut by age and by size. */
 export const CHANGELOGS = ["ample", "brief", "small"] as const;
@@ -24,7 +24,7 @@ const FLAGS = { ample: {}, brief: { "changelog.keep-ms": 1_500 }, small: { "chan
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 const CHAOS_MS = 8_000;
 const WATCHERS = 6;
-/** Fewer may have been on their way since before the last write. */
+/** Fewer may have been in flight since before the last write. */
 const FRESH_MARKS = 4;
 
 interface Cast {
@@ -32,9 +32,9 @@ interface Cast {
   readonly watchers: readonly Watcher[];
 }
 
-const regionsOf = ({ stores }: Site) => stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
+const regionsOf = ({ stores }: SimCluster) => stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
 
-function powerFailure(site: Site): void {
+function powerFailure(site: SimCluster): void {
   if (!mayTakeDown(site)) return;
   for (const store of site.stores()) {
     store.crash();
@@ -43,18 +43,18 @@ function powerFailure(site: Site): void {
   site.count("powerFailure");
 }
 
-function cutWatcher({ random, stores, walls, later, count }: Site, { watchers }: Cast): void {
+function cutWatcher({ random, stores, walls, later, count }: SimCluster, { watchers }: Cast): void {
   const { node } = random.pick(watchers);
   later(100, 2_500, walls.raise(stores().map((store) => [store.node, node])));
   count("watcherCut");
 }
 
-/** Thousands of keys go in one delete, which a store works off in steps: harm comes between them. */
-function deleteCrowd(site: SmallSite, { writers }: Cast): void {
+/** Thousands of keys go in one delete, which a store works off in steps: faults come between them. */
+function deleteBulk(site: SmallCluster, { writers }: Cast): void {
   const { random, later, admin, stores, count } = site;
   const [base, size] = [drawKey(random), random.between(2_100, 4_500)];
-  const splitKey = crowdKey(base, random.int(size));
-  const splitCrowd = (): void => {
+  const splitKey = bulkKey(base, random.int(size));
+  const splitBulk = (): void => {
     const region = stores()
       .flatMap(({ engine }) => engine?.regions() ?? [])
       .find(
@@ -65,14 +65,14 @@ function deleteCrowd(site: SmallSite, { writers }: Cast): void {
       () => count("splitRefused"),
     );
   };
-  const harm = random.pick([powerFailure, powerFailure, restartAll, () => STORE_FAULTS.kill(site), splitCrowd]);
+  const fault = random.pick([powerFailure, powerFailure, restartAll, () => STORE_FAULTS.kill(site), splitBulk]);
   const isHalfway = (): boolean => regionsOf(site).some(({ changes }) => changes.isAheadOfHead);
   const lurk = (leftMs: number): void => {
     if (leftMs > 0 && !isHalfway()) later(1, 1, () => lurk(leftMs - 1));
     else
       later(0, random.pick([2, 10, 60]), () => {
         if (isHalfway()) count("harmHalfway");
-        harm(site);
+        fault(site);
       });
   };
   writers.crowd(base, size, () => {
@@ -89,11 +89,11 @@ const OFTEN = [
   ...["merge", "merge", "merge", "merge"],
 ] as const;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. Default for `changelog`: by the seed. */
+/** Runs one seed. A violation is returned in the report, not thrown. Default for `changelog`: by the seed. */
 export async function runWatchWorld(seed: number, given?: Changelog): Promise<WorldReport> {
   const changelog = given ?? (seed % 2 === 1 ? "ample" : seed % 4 === 0 ? "small" : "brief");
   const procedures = () => compileProcedures([{ file: "replace.mjs", text: REPLACE }]);
-  const site = await startSmallSite(createStage(seed), {
+  const site = await startSmallCluster(createSimContext(seed), {
     storeCount: 4,
     raft: RAFT,
     flags: FLAGS[changelog],
@@ -108,18 +108,18 @@ export async function runWatchWorld(seed: number, given?: Changelog): Promise<Wo
     const isOfAllKeys = random.chance(i < 2 ? 0.8 : 0);
     return new Watcher(site, { name: `w${i}`, pd, isOfAllKeys, withPrevious, mayBeCompacted });
   });
-  // In the other worlds regions begin to record in the midst of writes and faults.
+  // In the other simulations regions begin to record in the midst of writes and faults.
   const early = watchers.slice(0, random.pick([0, 3]));
   for (const watcher of early) watcher.start();
-  await until("watches did not begin", () => namesOf(early.filter(({ stretches }) => stretches.length === 0)));
+  await until("watches did not begin", () => namesOf(early.filter(({ segments }) => segments.length === 0)));
   for (const watcher of watchers.slice(early.length)) later(0, CHAOS_MS * 0.7, () => watcher.start());
   writers.start();
-  if (random.chance(0.6)) later(500, CHAOS_MS - 1_500, () => deleteCrowd(site, { writers, watchers }));
+  if (random.chance(0.6)) later(500, CHAOS_MS - 1_500, () => deleteBulk(site, { writers, watchers }));
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
     await queue.runUntil(queue.nowMs + random.between(50, 800));
     FAULTS[random.pick(OFTEN)](site, { writers, watchers });
   }
-  await judgeAtRest(site, { writers, watchers });
+  await checkAtRest(site, { writers, watchers });
   const close = async (): Promise<void> => {
     for (const one of [writers, ...watchers]) await one.close();
   };
@@ -128,7 +128,7 @@ export async function runWatchWorld(seed: number, given?: Changelog): Promise<Wo
 
 const namesOf = (watchers: readonly Watcher[]): string => watchers.map(({ name }) => name).join(", ");
 
-async function judgeAtRest(site: SmallSite, { writers, watchers }: Cast): Promise<void> {
+async function checkAtRest(site: SmallCluster, { writers, watchers }: Cast): Promise<void> {
   const { heal, until, stores, violations, count } = site;
   heal();
   writers.stop();
@@ -145,8 +145,8 @@ async function judgeAtRest(site: SmallSite, { writers, watchers }: Cast): Promis
   });
   for (const watcher of watchers) watcher.marks = 0;
   await until("watchers did not catch up", () => namesOf(watchers.filter(({ marks }) => marks < FRESH_MARKS)));
-  const wrong = violations.length === 0 ? judgeWatches(writers.writesByKey, watchers, final) : undefined;
+  const wrong = violations.length === 0 ? checkWatches(writers.writesByKey, watchers, final) : undefined;
   if (wrong !== undefined) violations.push(new InvariantError(wrong));
-  const seen = watchers.flatMap(({ stretches }) => stretches.flatMap(({ events }) => [...events.values()].flat()));
+  const seen = watchers.flatMap(({ segments }) => segments.flatMap(({ events }) => [...events.values()].flat()));
   for (const { kind } of seen) count(`${kind}Event`);
 }

@@ -1,12 +1,12 @@
-/** The watchers of a watch world: slow and fast ones, and some that leave at any event and come back as another client. */
+/** The watchers of a watch simulation: slow and fast ones, and some that leave at any event and come back as another client. */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { CompactedError, createClient, type RheaClient, type Watch, type WatchOptions } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
 import { drawKey } from "../world/clients.js";
-import type { Stage } from "../world/stage.js";
-import type { SeenEvent, Sight, Stretch } from "./judge.js";
+import type { SimContext } from "../world/context.js";
+import type { SeenEvent, Observation, Segment } from "./checker.js";
 
-/** A watch may fail to begin with these while the cluster is harmed. */
+/** A watch may fail to begin with these while the cluster is damaged. */
 const PASSING: ReadonlySet<string> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
 
 export interface WatcherOptions {
@@ -14,15 +14,15 @@ export interface WatcherOptions {
   readonly pd: readonly string[];
   readonly isOfAllKeys: boolean;
   readonly withPrevious: boolean;
-  /** False: the changelog holds all that happens in the world. */
+  /** False: the changelog holds all that happens in the simulation. */
   readonly mayBeCompacted: boolean;
 }
 
-function drawTarget({ random }: Stage, isOfAllKeys: boolean): [WatchOptions, Sight["covers"]] {
+function drawTarget({ random }: SimContext, isOfAllKeys: boolean): [WatchOptions, Observation["covers"]] {
   const [start = "", end = ""] = [drawKey(random), `${drawKey(random)}/c3`].sort();
   const prefix = isOfAllKeys ? "" : drawKey(random).slice(0, random.between(2, 3));
   const one = drawKey(random);
-  const byPrefix: [WatchOptions, Sight["covers"]] = [{ prefix }, (key) => key.startsWith(prefix)];
+  const byPrefix: [WatchOptions, Observation["covers"]] = [{ prefix }, (key) => key.startsWith(prefix)];
   if (isOfAllKeys) return byPrefix;
   return random.pick<typeof byPrefix>([
     byPrefix,
@@ -32,34 +32,34 @@ function drawTarget({ random }: Stage, isOfAllKeys: boolean): [WatchOptions, Sig
   ]);
 }
 
-export class Watcher implements Sight {
+export class Watcher implements Observation {
   readonly name: string;
-  readonly covers: Sight["covers"];
+  readonly covers: Observation["covers"];
   readonly withPrevious: boolean;
-  readonly stretches: Stretch[] = [];
+  readonly segments: Segment[] = [];
   /** Calls of `onProgress`. */
   marks = 0;
-  /** From now on it neither dawdles nor leaves. */
+  /** From now on it neither delays nor leaves. */
   isCalm = false;
-  readonly #stage: Stage;
+  readonly #sim: SimContext;
   readonly #options: WatcherOptions;
   readonly #target: WatchOptions;
   readonly #scheduler: Scheduler;
   /** Chances at each event. */
-  readonly #habits: { readonly dawdles: number; readonly leaves: number };
+  readonly #habits: { readonly delays: number; readonly leaves: number };
   #client: RheaClient | undefined;
   #lives = 0;
   #isClosed = false;
 
-  constructor(stage: Stage, options: WatcherOptions) {
-    const { queue, random } = stage;
-    this.#stage = stage;
+  constructor(sim: SimContext, options: WatcherOptions) {
+    const { queue, random } = sim;
+    this.#sim = sim;
     this.#options = options;
     this.name = options.name;
     this.withPrevious = options.withPrevious;
-    [this.#target, this.covers] = drawTarget(stage, options.isOfAllKeys);
+    [this.#target, this.covers] = drawTarget(sim, options.isOfAllKeys);
     this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
-    this.#habits = { dawdles: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
+    this.#habits = { delays: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
   }
 
   /** Of its present client. */
@@ -70,7 +70,7 @@ export class Watcher implements Sight {
   start(): void {
     this.#keepWatching().catch((thrown: unknown) => {
       const { code, message } = RheaError.from(thrown);
-      if (!this.#isClosed) this.#stage.onViolation(new InvariantError(`${this.name} ends with ${code}: ${message}`));
+      if (!this.#isClosed) this.#sim.onViolation(new InvariantError(`${this.name} ends with ${code}: ${message}`));
     });
   }
 
@@ -80,20 +80,20 @@ export class Watcher implements Sight {
   }
 
   async #keepWatching(): Promise<void> {
-    const { queue, random, count } = this.#stage;
+    const { queue, random, count } = this.#sim;
     let from: string | undefined;
-    let stretch: Stretch | undefined;
+    let segment: Segment | undefined;
     while (!this.#isClosed) {
       const askedMs = queue.nowMs;
       try {
         const watch = await this.#open(from);
         if (watch === undefined) continue;
-        if (stretch === undefined) {
+        if (segment === undefined) {
           // The oldest position may lie before the first watch in a region that others have watched.
-          stretch = { notBeforeMs: from === undefined ? askedMs : 0, sinceMs: queue.nowMs, events: new Map() };
-          this.stretches.push(stretch);
+          segment = { notBeforeMs: from === undefined ? askedMs : 0, sinceMs: queue.nowMs, events: new Map() };
+          this.segments.push(segment);
         }
-        await this.#follow(watch, stretch);
+        await this.#follow(watch, segment);
         from = watch.position;
         count("resumed");
         await this.#client?.close();
@@ -102,7 +102,7 @@ export class Watcher implements Sight {
       } catch (thrown) {
         if (!(thrown instanceof CompactedError && this.#options.mayBeCompacted)) throw thrown;
         if (thrown.oldest === from) throw new InvariantError("the oldest position is too old itself");
-        [from, stretch] = [thrown.oldest, undefined];
+        [from, segment] = [thrown.oldest, undefined];
         count("compacted");
       }
     }
@@ -110,7 +110,7 @@ export class Watcher implements Sight {
 
   /** Undefined: try again. */
   async #open(from: string | undefined): Promise<Watch | undefined> {
-    const { queue, random, net } = this.#stage;
+    const { queue, random, net } = this.#sim;
     if (this.#client === undefined) {
       this.#lives++;
       const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
@@ -132,9 +132,9 @@ export class Watcher implements Sight {
   }
 
   /** Returns when it has left. */
-  async #follow(watch: Watch, { events }: Stretch): Promise<void> {
-    const { queue, random, later } = this.#stage;
-    const { dawdles, leaves } = this.#habits;
+  async #follow(watch: Watch, { events }: Segment): Promise<void> {
+    const { queue, random, later } = this.#sim;
+    const { delays, leaves } = this.#habits;
     // Also between two events.
     if (leaves > 0)
       later(0, 6_000, () => {
@@ -150,10 +150,10 @@ export class Watcher implements Sight {
       };
       const name = String(key);
       events.set(name, [...(events.get(name) ?? []), seen]);
-      // A crowd has a hundred times the events.
+      // A bulk write has a hundred times the events.
       const weight = this.isCalm ? 0 : name.includes("/c") ? 0.01 : 1;
       if (random.chance(leaves * weight)) return;
-      if (random.chance(dawdles * weight)) await sleep(this.#scheduler, random.int(random.pick([50, 1_500])));
+      if (random.chance(delays * weight)) await sleep(this.#scheduler, random.int(random.pick([50, 1_500])));
     }
   }
 }

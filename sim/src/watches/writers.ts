@@ -1,10 +1,10 @@
-/** The writers of a watch world: they use every call that changes values, and note for each key what they were told. */
+/** The writers of a watch simulation: they use every call that changes values, and note for each key what they were told. */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
 import { drawKey } from "../world/clients.js";
-import type { Stage } from "../world/stage.js";
-import type { Write } from "./judge.js";
+import type { SimContext } from "../world/context.js";
+import type { Write } from "./checker.js";
 
 const WRITERS = 4;
 
@@ -31,15 +31,15 @@ type Call = (writes: readonly Write[]) => Promise<unknown>;
 const removal = (key: string): Change => ({ key, kind: "delete", value: "" });
 
 /** The name of one of many keys that lie together. */
-export const crowdKey = (base: string, n: number): string => `${base}/c${String(n).padStart(4, "0")}`;
+export const bulkKey = (base: string, n: number): string => `${base}/c${String(n).padStart(4, "0")}`;
 
 export class Writers {
   readonly writesByKey = new Map<string, Write[]>();
   operations = 0;
   completed = 0;
-  /** Loops and crowds that have not ended. */
+  /** Loops and bulk writes that have not ended. */
   running = 0;
-  readonly #stage: Stage;
+  readonly #sim: SimContext;
   readonly #scheduler: Scheduler;
   readonly #clients: readonly RheaClient[];
   readonly #padding: string;
@@ -48,10 +48,10 @@ export class Writers {
   #values = 0;
   #isStopping = false;
 
-  /** `padBytes`: added to each value but those of a crowd. */
-  constructor(stage: Stage, pd: readonly string[], padBytes: number) {
-    const { queue, random, net } = stage;
-    this.#stage = stage;
+  /** `padBytes`: added to each value but those of a bulk write. */
+  constructor(sim: SimContext, pd: readonly string[], padBytes: number) {
+    const { queue, random, net } = sim;
+    this.#sim = sim;
     this.#padding = ".".repeat(padBytes);
     this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
     this.#clients = Array.from({ length: WRITERS }, (_, i) => {
@@ -71,22 +71,22 @@ export class Writers {
 
   /** Writes `count` keys and deletes them as one range; `onDelete` is told when that call begins. */
   crowd(base: string, count: number, onDelete: () => void): void {
-    const client = this.#stage.random.pick(this.#clients);
+    const client = this.#sim.random.pick(this.#clients);
     const value = `v${this.#values++}`;
-    const entries = Array.from({ length: count }, (_, n) => ({ key: crowdKey(base, n), kind: "put" as const, value }));
+    const entries = Array.from({ length: count }, (_, n) => ({ key: bulkKey(base, n), kind: "put" as const, value }));
     const story = async (): Promise<void> => {
       await this.#call(entries, undefined, () => client.putAll(entries));
-      await sleep(this.#scheduler, this.#stage.random.int(600));
+      await sleep(this.#scheduler, this.#sim.random.int(600));
       onDelete();
       await this.#deleteRange(client, base, `${base}0`);
-      this.#stage.count("crowd");
+      this.#sim.count("crowd");
     };
     this.#run(story());
   }
 
   /** All keys with their values. */
   async scan(): Promise<Map<string, string>> {
-    const entries = await this.#stage.random.pick(this.#clients).scan();
+    const entries = await this.#sim.random.pick(this.#clients).scan();
     return new Map(entries.map(({ key, value }) => [String(key), String(value)]));
   }
 
@@ -96,11 +96,11 @@ export class Writers {
 
   #run(story: Promise<void>): void {
     this.running++;
-    story.then(() => this.running--, this.#stage.onViolation);
+    story.then(() => this.running--, this.#sim.onViolation);
   }
 
   async #keepWriting(client: RheaClient): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     while (!this.#isStopping) {
       // Calls at the same time share a raft entry.
       const calls = Array.from({ length: random.pick([1, 1, 4]) }, () => drawKey(random));
@@ -116,7 +116,7 @@ export class Writers {
   }
 
   #drawTtl(): number | undefined {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     return random.chance(0.25) ? random.between(1, 1_000) : undefined;
   }
 
@@ -133,7 +133,7 @@ export class Writers {
       const found = await client.getAndPut(key, value, { ttlMs });
       for (const write of writes) write.found = found?.toString() ?? null;
     };
-    await this.#stage.random.pick([
+    await this.#sim.random.pick([
       () => call(put, () => client.put(key, value, { ttlMs })),
       () => call(put, getAndPut),
       () => call({ ...put, found: null }, async () => (await client.putIfAbsent(key, value, { ttlMs })) === undefined),
@@ -145,7 +145,7 @@ export class Writers {
   }
 
   async #writeMany(client: RheaClient, key: string): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     const keys = [...new Set([key, `${key}/a`, drawKey(random), `${drawKey(random)}/a`])];
     const [puts, ttlMs] = [keys.map((one) => this.#put(one)), this.#drawTtl()];
     const compareAll = async (): Promise<void> => {
@@ -177,7 +177,7 @@ export class Writers {
       try {
         const found = await client.execute({ name: "replace", version: 1, keys: [key, gone.key], args: put.value });
         if (write !== undefined) write.found = found === "" ? null : found;
-        this.#stage.count("executed");
+        this.#sim.count("executed");
         return true;
       } catch (thrown) {
         if (RheaError.from(thrown).code === "PROCEDURE_FAILED") return false;
@@ -217,12 +217,12 @@ export class Writers {
   }
 
   #begin({ kind, value, found, together }: Change, ttlMs: number | undefined): Write {
-    const [beganMs, hasTtl] = [this.#stage.queue.nowMs, ttlMs !== undefined];
+    const [beganMs, hasTtl] = [this.#sim.queue.nowMs, ttlMs !== undefined];
     return { kind, value, found, together, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
   }
 
   async #settle(writes: readonly Write[], call: Call): Promise<void> {
-    const { queue, count } = this.#stage;
+    const { queue, count } = this.#sim;
     this.operations++;
     try {
       const isApplied = (await call(writes)) !== false;

@@ -1,15 +1,15 @@
-/** What people ask of PD while all else goes wrong: splits, merges, moves, leaders elsewhere, drains. */
+/** Admin operations injected as faults: splits, merges, replica moves, leader transfers and drains. */
 import { RheaError } from "@rhea/common";
 import { drawKey } from "./clients.js";
 import { pinStoreOf } from "./learners.js";
 import type { SimStore } from "./sim-store.js";
-import { drawLeader, type Fault, type Site } from "./site.js";
+import { drawLeader, type Fault, type SimCluster } from "./sim-cluster.js";
 
 const CALL = { timeoutMs: 1_000 };
 
 export const ADMIN_FAULTS = {
   split: (site) => void split(site, false),
-  /** A busy leader gets the answers to its split and its clients' next calls in one turn. */
+  /** A busy leader gets the answers to its split and its clients' next calls in one event-loop iteration. */
   busySplit(site) {
     const { queue, random, count } = site;
     const leader = split(site, true);
@@ -76,8 +76,8 @@ export const ADMIN_FAULTS = {
   },
 } satisfies Record<string, Fault>;
 
-/** A refused call is no finding: leaders move, epochs differ, PD is away. */
-export function attempt({ count }: Site, name: string, call: Promise<unknown>): void {
+/** A refused call is not a violation: leaders move, epochs differ, PD is away. */
+export function attempt({ count }: SimCluster, name: string, call: Promise<unknown>): void {
   call.then(
     () => count(name),
     () => count(`${name}Refused`),
@@ -85,7 +85,7 @@ export function attempt({ count }: Site, name: string, call: Promise<unknown>): 
 }
 
 /** Returns the leader of the region that is to split. `isBusy`: everybody wants what the region gives away. */
-function split(site: Site, isBusy: boolean): SimStore | undefined {
+function split(site: SimCluster, isBusy: boolean): SimStore | undefined {
   const at = drawLeader(site);
   const descriptor = at?.store.engine?.region(at.regionId)?.descriptor;
   if (at === undefined || descriptor === undefined) return undefined;

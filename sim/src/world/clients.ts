@@ -1,4 +1,4 @@
-/** The clients of a store world: real ones, each with one call at a time, and the history of what they were told. */
+/** The clients of a store simulation: real ones, each with one call at a time, and the history of what they were told. */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { createAdmin, createClient, type Admin, type RheaClient } from "@rhea/client";
 import {
@@ -14,19 +14,19 @@ import {
   type SequenceResult,
 } from "@rhea/history";
 import { createProcessTime, type EventQueue, type SimNet, type SimRandom } from "@rhea/testkit";
-import type { Stage } from "./stage.js";
+import type { SimContext } from "./context.js";
 
 const CLIENTS = 12;
 const KEYS = 24;
 const SEQUENCES = 3;
 const TIMEOUT_MS = 4_000;
 
-/** What the clients of a world share. */
+/** What the clients of a simulation share. */
 export interface ClientsOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly net: Pick<SimNet, "processNet">;
-  /** Ms that a client rests after a call that failed, beside its pause: waiting calls are dear. Default 0. */
+  /** Ms that a client sleeps after a call that failed, beside its pause: waiting calls are dear. Default 0. */
   readonly backoffMs?: number;
   /** Of a call; default 4,000. */
   readonly timeoutMs?: number;
@@ -45,7 +45,7 @@ export interface ClientsOptions {
   onViolation(error: Error): void;
 }
 
-/** One client: calls, rests, calls. */
+/** One client: calls, sleeps, calls. */
 interface Caller {
   readonly name: string;
   readonly client: RheaClient;
@@ -64,8 +64,8 @@ function keyOf(n: number): string {
   return `k${String(n).padStart(2, "0")}`;
 }
 
-/** A person's `rheactl`. */
-export function createSimAdmin({ queue, random, net }: Stage, pd: readonly string[]): Admin {
+/** An administrator's `rheactl`. */
+export function createSimAdmin({ queue, random, net }: SimContext, pd: readonly string[]): Admin {
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   return createAdmin({ pd, timeoutMs: 2_000 }, { ...time, net: net.processNet("admin", time).net, rng: random });
 }
@@ -141,7 +141,7 @@ export class Clients {
     return "";
   }
 
-  /** Says what is wrong with what they were told, if anything. */
+  /** Describes what is wrong with what they were told, if anything. */
   judge(): string | undefined {
     const verdict = checkLinearizable(this.history, registerModel);
     if (!verdict.ok) return `not linearizable: key ${verdict.key}\n${verdict.witness}`;

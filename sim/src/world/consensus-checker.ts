@@ -1,4 +1,4 @@
-/** What must hold always in consensus, checked as it happens. A checker belongs to a world: it remembers over crashes and over all peers. */
+/** Checks raft's safety properties as events happen. One checker serves a whole simulation, across all peers and crashes. */
 import { crc32, InvariantError } from "@rhea/common";
 import type { Entry } from "@rhea/raft";
 
@@ -19,7 +19,7 @@ interface GroupBook {
   newest: number;
 }
 
-/** Judges consensus over all peers of all groups. Methods throw InvariantError with group, index and peers of a violation. */
+/** Checks consensus over all peers of all groups. Methods throw InvariantError with group, index and peers of a violation. */
 export class ConsensusChecker {
   /** How many entries were checked, each on each peer. */
   checked = 0;

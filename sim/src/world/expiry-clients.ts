@@ -1,20 +1,20 @@
-/** The clients of an expiry world. They write in bursts: between two, only reads and the stores themselves can bring region time into a log. */
+/** The clients of an expiry simulation. They write in bursts: between two, only reads and the stores themselves can bring region time into a log. */
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { checkLinearizable, createHistory, registerModel, runRegisterOp } from "@rhea/history";
 import type { History, RegisterOp, RegisterResult } from "@rhea/history";
 import { createProcessTime } from "@rhea/testkit";
 import { drawKey } from "./clients.js";
-import type { Stage } from "./stage.js";
+import type { SimContext } from "./context.js";
 
 const CLIENTS = 4;
 const REGISTERS = ["k03", "k09", "k15", "k21"];
-/** Stores' clocks run up to 1% fast, and stamps are whole ms. */
+/** Stores' clocks run up to 1% fast, and timestamps are whole ms. */
 const EARLY = { ratio: 0.011, ms: 2 } as const;
 /** Reads of a key after the one that found it gone. */
 const LATER_LOOKS = 6;
 /** In the name of every key that is written with a TTL. */
-export const MORTAL = "/t";
+export const EXPIRING = "/t";
 
 type Write = (client: RheaClient, key: string, ttlMs: number) => Promise<unknown>;
 const WRITES: readonly Write[] = [
@@ -47,7 +47,7 @@ export class ExpiryClients {
   running = 0;
   /** Keys that expired and were written again without a TTL; false: that write may be lost. */
   readonly reborn = new Map<string, boolean>();
-  readonly #stage: Stage;
+  readonly #sim: SimContext;
   readonly #scheduler: Scheduler;
   readonly #clients: readonly RheaClient[];
   readonly #history: History<RegisterOp, RegisterResult>;
@@ -56,10 +56,10 @@ export class ExpiryClients {
   #names = 0;
 
   /** `onGone`: a key is found gone for the first time. */
-  constructor(stage: Stage, pd: readonly string[], onGone: () => void) {
-    const { queue, random, net } = stage;
+  constructor(sim: SimContext, pd: readonly string[], onGone: () => void) {
+    const { queue, random, net } = sim;
     const own = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-    this.#stage = stage;
+    this.#sim = sim;
     this.#scheduler = own.scheduler;
     this.#history = createHistory(own.clock);
     this.#onGone = onGone;
@@ -76,9 +76,9 @@ export class ExpiryClients {
 
   /** Starts some keys with a TTL, and some work on keys without. */
   burst(): void {
-    const { random, onViolation } = this.#stage;
+    const { random, onViolation } = this.#sim;
     const stories = [
-      ...Array.from({ length: 3 }, () => this.#liveAndExpire(`${drawKey(random)}${MORTAL}${this.#names++}`)),
+      ...Array.from({ length: 3 }, () => this.#liveAndExpire(`${drawKey(random)}${EXPIRING}${this.#names++}`)),
       ...this.#clients.map((client, i) => this.#useRegisters(client, `c${i}`)),
     ];
     this.running += stories.length;
@@ -92,7 +92,7 @@ export class ExpiryClients {
     return "";
   }
 
-  /** Says what is wrong with what they were told of the registers, if anything. */
+  /** Describes what is wrong with what they were told of the registers, if anything. */
   judge(): string | undefined {
     const verdict = checkLinearizable(this.#history, registerModel);
     return verdict.ok ? undefined : `not linearizable: key ${verdict.key}\n${verdict.witness}`;
@@ -103,12 +103,12 @@ export class ExpiryClients {
   }
 
   #anyClient(): RheaClient {
-    return this.#stage.random.pick(this.#clients);
+    return this.#sim.random.pick(this.#clients);
   }
 
   /** Writes a key with a TTL and watches it to its end, and beyond. */
   async #liveAndExpire(key: string): Promise<void> {
-    const { queue, random, count } = this.#stage;
+    const { queue, random, count } = this.#sim;
     const [ttlMs, beganMs] = [random.between(300, 3_000), queue.nowMs];
     const written = random.pick(WRITES)(this.#anyClient(), key, ttlMs);
     if ((await written.then(() => true, orNothing)) !== true) return;
@@ -133,7 +133,7 @@ export class ExpiryClients {
 
   /** Asks until there is an answer. Seldom by a write, which would bring the time into the log. */
   async #isThere(key: string): Promise<boolean> {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     for (;;) {
       const look = random.pick(random.chance(0.1) ? LOOKS : LOOKS.slice(0, -1));
       const isThere = await look(this.#anyClient(), key).catch(orNothing);
@@ -143,7 +143,7 @@ export class ExpiryClients {
   }
 
   async #useRegisters(client: RheaClient, name: string): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#sim;
     for (let i = 0; i < 12; i++) {
       const [key, value] = [random.pick(REGISTERS), String(this.#names++)];
       const expected = this.#held.get(key) ?? null;
@@ -169,7 +169,7 @@ export class ExpiryClients {
       this.completed++;
       if (op.kind === "get") this.#held.set(op.key, typeof result === "string" ? result : null);
       if (op.kind === "cas" && result === true && op.expected !== null && op.value === null)
-        this.#stage.count("deletedByList");
+        this.#sim.count("deletedByList");
       return true;
     } catch (thrown) {
       if (!(thrown instanceof RheaError)) throw thrown;

@@ -1,15 +1,15 @@
 /**
- * A store world about TTLs, merges and lists that delete. No key may go before its time or come back after it; once all has healed, every expired row
+ * A store simulation about TTLs, merges and lists that delete. No key may go before its time or come back after it; once all has healed, every expired row
  * must be swept from every replica, and nothing else.
  */
 import { InvariantError } from "@rhea/common";
 import { ADMIN_FAULTS } from "./admin-faults.js";
-import { ExpiryClients, MORTAL } from "./expiry-clients.js";
+import { ExpiryClients, EXPIRING } from "./expiry-clients.js";
 import type { SimStore } from "./sim-store.js";
 import type { WorldReport } from "./sim-world.js";
-import { restartAll } from "./site.js";
-import { startSmallSite } from "./small-site.js";
-import { createStage } from "./stage.js";
+import { restartAll } from "./sim-cluster.js";
+import { startSmallCluster } from "./small-cluster.js";
+import { createSimContext } from "./context.js";
 import { STORE_FAULTS } from "./store-faults.js";
 import { isConverged } from "./world-checks.js";
 
@@ -22,22 +22,22 @@ const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 const BURSTS = 6;
 const BURST_EVERY_MS = 3_500;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runExpiryWorld(seed: number): Promise<WorldReport> {
   const settings = { disconnectedAfterMs: 6_000 };
-  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT, settings });
+  const site = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, settings });
   const { queue, random, violations, later, until } = site;
   const stores = site.stores();
   let isChaos = true;
   const clients = new ExpiryClients(site, site.pd, () => {
     if (isChaos && random.chance(0.25)) restartAll(site);
   });
-  const harm = (): void => {
+  const fault = (): void => {
     if (!isChaos) return;
     FAULTS[random.pick(OFTEN)](site);
-    later(200, 1_500, harm);
+    later(200, 1_500, fault);
   };
-  harm();
+  fault();
   for (let i = 0; i < BURSTS && violations.length === 0; i++) {
     clients.burst();
     await queue.runUntil(queue.nowMs + BURST_EVERY_MS);
@@ -55,7 +55,7 @@ export async function runExpiryWorld(seed: number): Promise<WorldReport> {
 /** Looks at the rows themselves, which reads would hide. Empty if all replicas hold the same bytes, and of keys with a TTL just those written again. */
 async function whatIsNotSwept(stores: readonly SimStore[], reborn: ReadonlyMap<string, boolean>): Promise<string> {
   const regions = stores.flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
-  const mortals = new Set<string>();
+  const expiring = new Set<string>();
   for (const leader of regions.filter(({ isLeader }) => isLeader)) {
     const { regionId, start, end, peers } = leader.descriptor;
     if (leader.expiries.earliest !== undefined) return `region ${regionId} still expects a row to expire`;
@@ -66,7 +66,7 @@ async function whatIsNotSwept(stores: readonly SimStore[], reborn: ReadonlyMap<s
       for (let rows = await iterator.next(100); rows.length > 0; rows = await iterator.next(100)) {
         for (const { key, value } of rows) {
           state += `${key} ${value.toString("hex")}\n`;
-          if (key.includes(MORTAL)) mortals.add(key.slice(1));
+          if (key.includes(EXPIRING)) expiring.add(key.slice(1));
         }
       }
       await iterator.close();
@@ -74,7 +74,7 @@ async function whatIsNotSwept(stores: readonly SimStore[], reborn: ReadonlyMap<s
     }
     if (states.size !== 1) return `the replicas of region ${regionId} differ`;
   }
-  for (const key of mortals) if (!reborn.has(key)) return `${key} is still there`;
-  for (const [key, isSure] of reborn) if (isSure && !mortals.has(key)) return `${key} was swept though it had no TTL`;
+  for (const key of expiring) if (!reborn.has(key)) return `${key} is still there`;
+  for (const [key, isSure] of reborn) if (isSure && !expiring.has(key)) return `${key} was swept though it had no TTL`;
   return "";
 }

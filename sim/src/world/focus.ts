@@ -1,4 +1,4 @@
-/** What a store world may be about. Default: a bit of everything. */
+/** The features that a store simulation can concentrate on. Default: all of them. */
 export const FOCUSES = ["splits", "oldDisks", "copiedDisks", "emptyPd", "learners", "twoClusters", "merges"] as const;
 
 /** One of {@link FOCUSES}. */

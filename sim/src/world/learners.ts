@@ -1,14 +1,14 @@
-/** What worlds about learners add: a person who pins and removes them, and a count of the reads that they answer. */
+/** What simulations about learners add: an administrator who pins and removes them, and a count of the reads that they answer. */
 import { KvMethods, PeerRole, type KvRequestsInit, type KvResponsesInit } from "@rhea/proto";
 import type { SimNet } from "@rhea/testkit";
-import { drawLeader, type Site } from "./site.js";
+import { drawLeader, type SimCluster } from "./sim-cluster.js";
 
 /** The only store with pinned learners, so that no region is to have more learners than the setting says. */
-export function pinStoreOf({ focus, stores }: Site): number {
+export function pinStoreOf({ focus, stores }: SimCluster): number {
   return focus === "learners" ? (stores().find(({ node }) => node === "s5")?.storeId ?? 0) : 0;
 }
 
-export function pinOrRemove(site: Site): void {
+export function pinOrRemove(site: SimCluster): void {
   const { random, admin, count } = site;
   const regionId = drawLeader(site)?.regionId;
   const storeId = pinStoreOf(site);
@@ -21,7 +21,7 @@ export function pinOrRemove(site: Site): void {
 }
 
 /** Counts as `learnerRead` each read that was sent to a learner and answered with a result. */
-export function createLearnerReads({ stores, count }: Site): NonNullable<SimNet["tap"]> {
+export function createLearnerReads({ stores, count }: SimCluster): NonNullable<SimNet["tap"]> {
   const asked = new Set<string>();
   return (from, to, path, message, isAnswer) => {
     if (path !== KvMethods.Operations.path) return;

@@ -1,4 +1,4 @@
-/** A small store world whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split and merge, stores crash and clocks step. */
+/** A small store simulation whose clients mix every command (`Mix` of `@rhea/history`) while leaders change, regions split and merge, stores crash and clocks step. */
 import { createClient } from "@rhea/client";
 import { InvariantError, sleep } from "@rhea/common";
 import { MIX_PROCEDURE, Mix } from "@rhea/history";
@@ -6,9 +6,9 @@ import { compileProcedures } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import type { WorldReport } from "./sim-world.js";
-import { restartAll } from "./site.js";
-import { startSmallSite, type SmallSite } from "./small-site.js";
-import { createStage } from "./stage.js";
+import { restartAll } from "./sim-cluster.js";
+import { startSmallCluster, type SmallCluster } from "./small-cluster.js";
+import { createSimContext } from "./context.js";
 import { STORE_FAULTS } from "./store-faults.js";
 import { compareReplicas, isConverged } from "./world-checks.js";
 
@@ -35,10 +35,10 @@ const CLIENTS = 8;
 /** Among the keys at which regions are split. */
 const KEYS = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
 
-/** Runs one world to its end. Never throws for a finding: the report has it. Its counts include the commands that were answered. */
+/** Runs one seed. A violation is returned in the report, not thrown. Its counts include the commands that were answered. */
 export async function runMixedWorld(seed: number): Promise<WorldReport> {
   const procedures = () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]);
-  const site = await startSmallSite(createStage(seed), { storeCount: 4, raft: RAFT, procedures });
+  const site = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, procedures });
   const { queue, random, stores, violations, until } = site;
   const clients = new MixedClients(site);
   const endMs = queue.nowMs + CHAOS_MS;
@@ -59,17 +59,17 @@ export async function runMixedWorld(seed: number): Promise<WorldReport> {
   return site.end(clients);
 }
 
-/** They begin at once, each with one call at a time. */
+/** They start when constructed, each with one call at a time. */
 export class MixedClients {
   readonly mix: Mix;
   operations = 0;
   completed = 0;
   running = CLIENTS;
-  readonly #site: SmallSite;
+  readonly #site: SmallCluster;
   readonly #callers;
   #isStopping = false;
 
-  constructor(site: SmallSite) {
+  constructor(site: SmallCluster) {
     const { queue, random, net, pd } = site;
     const { clock, scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     this.#site = site;

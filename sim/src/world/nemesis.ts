@@ -1,13 +1,13 @@
-/** Does the harm in store worlds: one fault at a time or several, each undone after a while, so that the world always can heal. */
+/** The fault injector (Jepsen's nemesis) of store simulations. Faults may overlap, and each is undone after a while, so the cluster can always recover. */
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import { FigureEight } from "./figure-eight.js";
 import { pinOrRemove } from "./learners.js";
 import type { SimStore } from "./sim-store.js";
-import { SITE_FAULTS } from "./site-faults.js";
-import { drawLeader, mayTakeDown, type Site } from "./site.js";
+import { WHOLE_CLUSTER_FAULTS } from "./cluster-faults.js";
+import { drawLeader, mayTakeDown, type SimCluster } from "./sim-cluster.js";
 import { STORE_FAULTS } from "./store-faults.js";
 
-const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, ...SITE_FAULTS };
+const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, ...WHOLE_CLUSTER_FAULTS };
 
 /** Every run does each of these at least once. */
 const ALWAYS = ["crash", "partition", "move", "transfer"] as const;
@@ -21,7 +21,7 @@ const OFTEN = [
 const GENTLE = ["crash", "move", "transfer", "pdDown", "split"] as const;
 
 export class Nemesis {
-  readonly #site: Site;
+  readonly #site: SimCluster;
   readonly #isStormy: boolean;
   readonly #isSplitting: boolean;
   readonly #figureEight: FigureEight;
@@ -30,8 +30,8 @@ export class Nemesis {
   #isActive = false;
   #stormUntilMs = 0;
 
-  /** `isStormy`: storms come again and again. */
-  constructor(site: Site, isStormy: boolean) {
+  /** `isStormy`: storms come repeatedly. */
+  constructor(site: SimCluster, isStormy: boolean) {
     this.#site = site;
     this.#isStormy = isStormy;
     this.#isSplitting = site.focus === "splits" || site.random.chance(0.4);
@@ -48,7 +48,7 @@ export class Nemesis {
     const often = focus === "oldDisks" || focus === "copiedDisks" || focus === "emptyPd" ? GENTLE : OFTEN;
     this.#isActive = true;
     this.#repeat(100, 900, () => {
-      // A scene is not disturbed, most of the time.
+      // A scenario is not disturbed, most of the time.
       if (this.#figureEight.isRunning && !random.chance(0.05)) return;
       this.#do(random.pick(this.owed.length > 0 && random.chance(0.5) ? this.owed : often));
     });
@@ -63,7 +63,7 @@ export class Nemesis {
     if (focus === "copiedDisks") this.#repeat(300, 3_000, () => this.#do("copiedDisk"));
   }
 
-  /** Ends all harm: starts what is down, heals the network, waits for nothing. */
+  /** Ends all faults: starts what is down, heals the network, waits for nothing. */
   stop(): void {
     const { net, walls, stores, members, later } = this.#site;
     this.#isActive = false;
@@ -110,11 +110,11 @@ export class Nemesis {
 
   #do(fault: (typeof OFTEN)[number]): void {
     if (fault === "storm") this.#beginStorm();
-    else if (fault === "figureEight") this.#beginScene();
+    else if (fault === "figureEight") this.#beginScenario();
     else FAULTS[fault](this.#site);
   }
 
-  /** New leaders lose their followers within milliseconds, again and again, and come back with entries that nobody else has. */
+  /** New leaders lose their followers within milliseconds, repeatedly, and come back with entries that nobody else has. */
   #beginStorm(): void {
     const { queue, random, net, count } = this.#site;
     this.#stormUntilMs = queue.nowMs + random.between(1_500, 3_000);
@@ -123,7 +123,7 @@ export class Nemesis {
     queue.plan(this.#stormUntilMs - queue.nowMs, () => Object.assign(net.faults, { lossRatio: 0, tailRatio: 0.01 }));
   }
 
-  #beginScene(): void {
+  #beginScenario(): void {
     const at = drawLeader(this.#site);
     if (at === undefined || !mayTakeDown(this.#site) || !this.#site.walls.isClear) return;
     this.#site.count("figureEight");

@@ -1,13 +1,13 @@
-/** One PD member of a world: the real process logic on a virtual disk, network and clock. */
+/** One PD member of a simulation: the real process logic on a virtual disk, network and clock. */
 import { RheaError } from "@rhea/common";
 import { DEFAULT_SETTINGS, startMember, type ClusterSettings, type Pd, type RunningPd } from "@rhea/pd";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openMemoryKv } from "@rhea/store";
-import { isPlannedFault, SimProcess, type Life } from "./sim-process.js";
-import type { Stage } from "./stage.js";
+import { isPlannedFault, SimProcess, type Incarnation } from "./sim-process.js";
+import type { SimContext } from "./context.js";
 
 /** What all members of a cluster share. */
-export interface PdSetting extends Stage {
+export interface PdSetting extends SimContext {
   readonly settings: Partial<ClusterSettings>;
   /** Undefined: drawn by the first member. */
   readonly clusterId: number | undefined;
@@ -31,7 +31,7 @@ export class SimPd extends SimProcess<RunningPd> {
     return this.running === undefined ? undefined : this.#member?.()?.leading;
   }
 
-  protected async open({ env, isOver, onFatal }: Life): Promise<void> {
+  protected async open({ env, isOver, onFatal }: Incarnation): Promise<void> {
     const { node, address } = this;
     const running = await startMember(
       {

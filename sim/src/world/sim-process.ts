@@ -1,18 +1,18 @@
-/** One process of a raft world or store world: its disk and its name stay, its lives come and go. */
+/** A simulated process. Its disk and name survive restarts; each start is a new incarnation. */
 import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "@rhea/store";
 import { createProcessTime, createSimDisk, pickPace, type ProcessTime, type SimDisk } from "@rhea/testkit";
-import type { Stage } from "./stage.js";
+import type { SimContext } from "./context.js";
 
-/** One life, as what runs in it sees it. */
-export interface Life {
+/** One incarnation, as what runs in it sees it. */
+export interface Incarnation {
   readonly env: StoreEnvironment;
   readonly isOver: () => boolean;
-  /** Stops the process, unless this life is over already. */
+  /** Stops the process, unless this incarnation is over already. */
   readonly onFatal: (error: unknown) => void;
 }
 
-/** A fault of the simulated disk stops the process, as it should; anything else is a finding. */
+/** A fault of the simulated disk stops the process, as it should; anything else is a violation. */
 export function isPlannedFault(error: unknown): boolean {
   for (let at = error; at instanceof Error; at = at.cause) {
     if ("code" in at && (at.code === "EIO" || at.code === "ENOSPC")) return true;
@@ -27,28 +27,28 @@ export const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "CORRUPTION"]);
 export abstract class SimProcess<Running> {
   readonly node: string;
   readonly disk: SimDisk;
-  /** What its present life has opened; undefined while down or starting. */
+  /** What its present incarnation has opened; undefined while down or starting. */
   running: Running | undefined;
   /** Counts starts. */
   life = 0;
-  /** It has ended for good: somebody replaces it. */
+  /** It has ended permanently: somebody replaces it. */
   isLost = false;
-  readonly #stage: Stage;
+  readonly #sim: SimContext;
   readonly #driftRatio: number;
   #present: { readonly time: ProcessTime; readonly network: { kill(): void } } | undefined;
 
   /** Its clock runs at 1 - `driftRatio` to 1 + `driftRatio`. */
-  constructor(stage: Stage, node: string, driftRatio: number) {
-    this.#stage = stage;
+  constructor(sim: SimContext, node: string, driftRatio: number) {
+    this.#sim = sim;
     this.#driftRatio = driftRatio;
     this.node = node;
-    this.disk = createSimDisk(stage.queue, stage.random);
+    this.disk = createSimDisk(sim.queue, sim.random);
   }
 
   /** Runs at each start, and sets `running`. */
-  protected abstract open(life: Life): Promise<void>;
+  protected abstract open(life: Incarnation): Promise<void>;
 
-  /** Judges why the process is about to stop. */
+  /** Checks why the process is about to stop. */
   protected abstract onFailure(error: RheaError): void;
 
   get isUp(): boolean {
@@ -57,7 +57,7 @@ export abstract class SimProcess<Running> {
 
   start(): void {
     if (this.isUp || this.isLost) return;
-    const { queue, random, net, logger } = this.#stage;
+    const { queue, random, net, logger } = this.#sim;
     const time = createProcessTime(queue, random, {
       rate: 1 - this.#driftRatio + random.fraction() * 2 * this.#driftRatio,
       wallOffsetMs: random.between(-5_000, 5_000),
@@ -85,7 +85,7 @@ export abstract class SimProcess<Running> {
 
   /** Starts it at a moment drawn from this range. */
   startLater(fromMs: number, toMs: number): void {
-    this.#stage.later(fromMs, toMs, () => this.start());
+    this.#sim.later(fromMs, toMs, () => this.start());
   }
 
   /** kill -9: what was written stays. */

@@ -1,20 +1,20 @@
-/** One store of a world: the real store process, registration and PD client included, on a virtual disk, network and clock. */
+/** One store of a simulation: the real store process, registration and PD client included, on a virtual disk, network and clock. */
 import { loadConfig, RheaError } from "@rhea/common";
 import type { HostLimits, RaftObserver } from "@rhea/raft";
 import { openMemoryKv, startStore, STORE_CONFIG, type Procedure, type RunningStore } from "@rhea/store";
 import type { ConsensusChecker } from "./consensus-checker.js";
 import { checkEntryRanges } from "./entry-ranges.js";
-import { FINAL, isPlannedFault, SimProcess, type Life } from "./sim-process.js";
-import type { Stage } from "./stage.js";
+import { FINAL, isPlannedFault, SimProcess, type Incarnation } from "./sim-process.js";
+import type { SimContext } from "./context.js";
 
 export type Entry = Parameters<NonNullable<RaftObserver["onCommitted"]>>[3][number];
 
-/** What all stores of a world share. */
-export interface StoreSetting extends Stage {
+/** What all stores of a simulation share. */
+export interface StoreSetting extends SimContext {
   readonly safety: ConsensusChecker;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
-  /** Raft's times and limits in this world. */
+  /** Raft's times and limits in this simulation. */
   readonly raft: Pick<HostLimits, "tickMs" | "electionTicks" | "heartbeatTicks" | "maxMessageBytes"> &
     Partial<Pick<HostLimits, "maxLogEntries">>;
   /** Ms in which stores compare the replicas of every region; 0: never. */
@@ -24,7 +24,7 @@ export interface StoreSetting extends Stage {
   /** Further flags of the stores, without their dashes. */
   readonly flags?: Readonly<Record<string, number | string>> | undefined;
   /** What a store gets at this start beside the usual, or in its place. */
-  readonly equip?: ((store: SimStore, life: Life) => Partial<Parameters<typeof startStore>[1]>) | undefined;
+  readonly overrides?: ((store: SimStore, life: Incarnation) => Partial<Parameters<typeof startStore>[1]>) | undefined;
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
@@ -36,16 +36,16 @@ export interface StoreSetting extends Stage {
 export class SimStore extends SimProcess<RunningStore> {
   /** Given by PD; 0 before. */
   storeId = 0;
-  /** Its disk was lost or set back, or its cluster let it go: it may end for good. */
+  /** Its disk was lost or set back, or its cluster let it go: it may end permanently. */
   mayEnd = false;
   /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
   hasStrayDrain = false;
-  /** Why it has ended for good. */
+  /** Why it has ended permanently. */
   refusal: RheaError | undefined;
   /** It runs from an older image of its disk, which somebody must know for older, or which may be too young for that. */
   setBack: "known" | "maybeUnknown" | undefined;
   /** Regions in which it has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
-  readonly vouchedIn = new Set<number>();
+  readonly acknowledgedIn = new Set<number>();
   readonly #setting: StoreSetting;
 
   constructor(setting: StoreSetting, node: string) {
@@ -58,7 +58,7 @@ export class SimStore extends SimProcess<RunningStore> {
     return this.running?.engine;
   }
 
-  protected async open(life: Life): Promise<void> {
+  protected async open(life: Incarnation): Promise<void> {
     const { env, isOver, onFatal } = life;
     const running = await startStore(configOf(this.#setting, this.node), {
       env,
@@ -68,7 +68,7 @@ export class SimStore extends SimProcess<RunningStore> {
       statusAddress: `${this.node}:7411`,
       onFatal,
       engine: { raft: this.#setting.raft, observer: this.#observer() },
-      ...this.#setting.equip?.(this, life),
+      ...this.#setting.overrides?.(this, life),
     });
     this.storeId = running.storeId;
     if (!isOver()) this.running = running;

@@ -1,5 +1,5 @@
 /**
- * One seed, one run: PD, stores, clients and a nemesis on virtual time. First chaos, then everything heals and the world must
+ * A simulation in which PD, stores, clients and a nemesis on virtual time. First chaos, then everything heals and the simulation must
  * elect, answer, replace what is lost, and converge; at the end the clients' history must be linearizable.
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
@@ -13,9 +13,9 @@ import { Nemesis } from "./nemesis.js";
 import { createUntil, type Until } from "./progress.js";
 import { SimPd } from "./sim-pd.js";
 import { SimStore, type StoreSetting } from "./sim-store.js";
-import type { Site } from "./site.js";
-import { createStage, outcomeOf, type Outcome } from "./stage.js";
-import { vouchesIn } from "./vouches.js";
+import type { SimCluster } from "./sim-cluster.js";
+import { createSimContext, outcomeOf, type Outcome } from "./context.js";
+import { acknowledgementsIn } from "./acknowledgements.js";
 import { checkWorld, compareReplicas, compareWithPd, isConverged } from "./world-checks.js";
 
 export interface WorldOptions {
@@ -36,11 +36,11 @@ const BIRTH_LIMIT_MS = 30_000;
 /** Chaos lasts at least so long, and until the clients have begun so many operations. */
 const CHAOS_MS = 10_000;
 const OPERATIONS = 1_000;
-/** Slow worlds and unlucky nemeses need longer. */
+/** Slow simulations and unlucky nemeses need longer. */
 const CHAOS_LIMIT_MS = 70_000;
 const HEAL_LIMIT_MS = 90_000;
 
-/** Runs one world to its end. Never throws for a finding: the report has it. */
+/** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runWorld(seed: number, options: WorldOptions = {}): Promise<WorldReport> {
   const world = new StoreWorld(seed, options);
   await world.chaos();
@@ -49,7 +49,7 @@ export async function runWorld(seed: number, options: WorldOptions = {}): Promis
 }
 
 class StoreWorld {
-  readonly #site: Site;
+  readonly #site: SimCluster;
   readonly #setting: StoreSetting;
   readonly #nemesis: Nemesis;
   readonly #until: Until;
@@ -58,17 +58,17 @@ class StoreWorld {
   #checkedSecond = 0;
 
   constructor(seed: number, { focus, logger }: WorldOptions) {
-    const stage = createStage(seed, logger);
-    const { queue, random, net, violations } = stage;
+    const sim = createSimContext(seed, logger);
+    const { queue, random, net, violations } = sim;
     net.faults.unreliable = [RaftMethods.Messages.path];
-    // A third of the worlds are stormy: leaders last for milliseconds.
+    // A third of the simulations are stormy: leaders last for milliseconds.
     const isStormy = random.chance(0.33);
     const learners = focus === "learners" ? 1 : 0;
-    const pdSetting = { ...stage, settings: { ...drawSettings(random), learners }, clusterId: 1 };
+    const pdSetting = { ...sim, settings: { ...drawSettings(random), learners }, clusterId: 1 };
     const members = Array.from({ length: random.pick([1, 1, 3]) }, (_, i) => new SimPd(pdSetting, i + 1));
     const pd = members.map(({ address }) => address);
     this.#setting = {
-      ...stage,
+      ...sim,
       safety: new ConsensusChecker(),
       pd,
       raft: isStormy ? QUICK : drawLimits(random),
@@ -77,15 +77,15 @@ class StoreWorld {
       onCommitted: (store, groupId, term) => this.#nemesis.onCommitted(store, groupId, term),
     };
     this.#stores = Array.from({ length: STORES + learners }, () => this.#addStore());
-    const admin = createSimAdmin(stage, pd);
+    const admin = createSimAdmin(sim, pd);
     const clients = new Clients({
-      ...stage,
+      ...sim,
       pd,
       wanted: OPERATIONS,
       pauseMs: isStormy ? 15 : 50,
       readsAnywhere: learners > 0,
     });
-    this.#site = { ...stage, focus, copies: { learners }, members, stores: () => this.#stores, admin, clients };
+    this.#site = { ...sim, focus, copies: { learners }, members, stores: () => this.#stores, admin, clients };
     this.#nemesis = new Nemesis(this.#site, isStormy);
     this.#until = createUntil(queue, violations, () => this.#afterEach());
     const countReads = learners > 0 ? createLearnerReads(this.#site) : undefined;
@@ -111,7 +111,7 @@ class StoreWorld {
     );
   }
 
-  /** Ends all harm and waits for the world to converge. */
+  /** Ends all faults and waits for the simulation to converge. */
   async heal(): Promise<void> {
     const { stores, admin, clients, onViolation, copies } = this.#site;
     this.#nemesis.stop();
@@ -135,7 +135,7 @@ class StoreWorld {
     });
   }
 
-  /** Judges the history and stops everything. */
+  /** Checks the history and stops everything. */
   async end(): Promise<WorldReport> {
     const { members, stores, admin, clients, violations, counts } = this.#site;
     const wrong = violations.length === 0 ? clients.judge() : undefined;
@@ -152,13 +152,13 @@ class StoreWorld {
     return new SimStore(this.#setting, `s${++this.#lastStore}`);
   }
 
-  /** An older disk that lived on since has forgotten votes and entries that it vouched for: whatever it says in those regions may be wrong. */
+  /** An older disk that lived on since has forgotten votes and entries that it acknowledged: whatever it says in those regions may be wrong. */
   #tap(from: string, batch: unknown): void {
     const store = this.#stores.find(({ node }) => node === from);
     if (store?.mayEnd !== true) return;
-    for (const { isVote, groupId, term } of vouchesIn(batch)) {
-      if (store.setBack !== "known") store.vouchedIn.add(groupId);
-      else if (store.vouchedIn.has(groupId)) {
+    for (const { isVote, groupId, term } of acknowledgementsIn(batch)) {
+      if (store.setBack !== "known") store.acknowledgedIn.add(groupId);
+      else if (store.acknowledgedIn.has(groupId)) {
         const what = `${isVote ? "votes" : "acknowledges"} in region ${groupId}, term ${term}`;
         this.#site.onViolation(new InvariantError(`${from} runs from an older disk and ${what}`));
       }
@@ -177,7 +177,7 @@ class StoreWorld {
     }
   }
 
-  /** Does what an operator does for a store that has ended for good: says so to PD, and starts another one. */
+  /** Does what an operator does for a store that has ended permanently: says so to PD, and starts another one. */
   #replaceLost(): void {
     const { queue, admin, count } = this.#site;
     for (const lost of this.#stores) {
@@ -206,7 +206,7 @@ function drawLimits(random: SimRandom): StoreSetting["raft"] {
 function drawSettings(random: SimRandom) {
   return {
     maxDownTimeMs: random.chance(0.3) ? 8_000 : 30 * 60_000,
-    // A store at rest reports every 5 s.
+    // An idle store reports every 5 s.
     disconnectedAfterMs: 6_000,
     regionMaxKeys: random.chance(0.3) ? 8 : 960_000,
     mergeAfterMs: random.chance(0.3) ? 1_000 : 30 * 60_000,

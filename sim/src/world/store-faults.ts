@@ -1,5 +1,5 @@
-/** What happens to single stores, their disks and the links between them. */
-import { drawLeader, mayTakeDown, type Fault } from "./site.js";
+/** Faults of single stores, their disks and the links between them. */
+import { drawLeader, mayTakeDown, type Fault } from "./sim-cluster.js";
 
 export const STORE_FAULTS = {
   crash(site) {

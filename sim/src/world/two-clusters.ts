@@ -9,7 +9,7 @@ import { createUntil } from "./progress.js";
 import { SimPd } from "./sim-pd.js";
 import { SimStore } from "./sim-store.js";
 import type { WorldReport } from "./sim-world.js";
-import { createStage, outcomeOf, type Stage } from "./stage.js";
+import { createSimContext, outcomeOf, type SimContext } from "./context.js";
 import { compareReplicas, compareWithPd, isConverged } from "./world-checks.js";
 
 interface Cluster {
@@ -24,13 +24,13 @@ const STORES = 3;
 const ROUNDS = 8;
 const LIMIT_MS = 60_000;
 
-/** Runs one world of this kind to its end. Never throws for a finding: the report has it. */
+/** Runs one simulation of this kind to its end. A violation is returned in the report, not thrown. */
 export async function runTwoClusters(seed: number, logger?: Logger): Promise<WorldReport> {
-  const stage = createStage(seed, logger);
-  const { queue, random, violations } = stage;
+  const sim = createSimContext(seed, logger);
+  const { queue, random, violations } = sim;
   const until = createUntil(queue, violations);
   const memberCount = random.pick([1, 3]);
-  const [a, b] = [createCluster(stage, "a", memberCount), createCluster(stage, "b", memberCount)];
+  const [a, b] = [createCluster(sim, "a", memberCount), createCluster(sim, "b", memberCount)];
   const stopAll = (): void => {
     for (const one of [...a.processes, ...b.processes]) one.kill();
   };
@@ -47,14 +47,14 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
     await queue.runUntil(queue.nowMs + 1_000);
   }
   for (let round = 0; round < ROUNDS && violations.length === 0; round++) {
-    exchange(stage, a, b);
+    exchange(sim, a, b);
     await queue.runUntil(queue.nowMs + random.between(400, 2_500));
   }
   for (const { clients } of [a, b]) clients.stop();
   for (const cluster of [a, b]) {
     const { pd, stores, clients } = cluster;
     await runAlone(cluster);
-    const admin = createSimAdmin(stage, pd);
+    const admin = createSimAdmin(sim, pd);
     await until(LIMIT_MS, "PD's map is not that of the stores", async () => {
       await admin.setClusterConfig({ schedulingPaused: true });
       return isConverged(stores) || compareWithPd(stores, await admin.regions(), await admin.operations());
@@ -72,22 +72,22 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
   for (const { clients } of [a, b]) await clients.close();
   const operations = a.clients.operations + b.clients.operations;
   const completed = a.clients.completed + b.clients.completed;
-  return { ...outcomeOf(stage, { operations, completed }), faults: stage.counts };
+  return { ...outcomeOf(sim, { operations, completed }), faults: sim.counts };
 }
 
-function createCluster(stage: Stage, prefix: string, memberCount: number): Cluster {
-  const pdSetting = { ...stage, settings: {}, clusterId: undefined };
+function createCluster(sim: SimContext, prefix: string, memberCount: number): Cluster {
+  const pdSetting = { ...sim, settings: {}, clusterId: undefined };
   const members = Array.from({ length: memberCount }, (_, i) => new SimPd(pdSetting, i + 1));
   const pd = members.map(({ address }) => address);
   const raft = { tickMs: 50, electionTicks: 8, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
-  const storeSetting = { ...stage, safety: new ConsensusChecker(), pd, raft, compareMs: 500 };
+  const storeSetting = { ...sim, safety: new ConsensusChecker(), pd, raft, compareMs: 500 };
   const stores = Array.from({ length: STORES }, (_, i) => new SimStore(storeSetting, `s${i + 1}`));
-  const clients = new Clients({ ...stage, pd, prefix, pauseMs: 100, wanted: 200 });
+  const clients = new Clients({ ...sim, pd, prefix, pauseMs: 100, wanted: 200 });
   return { pd, stores, processes: [...members, ...stores], clients };
 }
 
 /** Decides anew whose process each machine runs: mostly those of one cluster, or any. */
-function exchange({ queue, random, count }: Stage, a: Cluster, b: Cluster): void {
+function exchange({ queue, random, count }: SimContext, a: Cluster, b: Cluster): void {
   const favourite = random.pick([a, b, "any"]);
   for (const [i, ofA] of a.processes.entries()) {
     const ofB = b.processes[i];

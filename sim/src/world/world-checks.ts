@@ -1,4 +1,4 @@
-/** Checks over all stores at once: ranges, epochs, convergence. */
+/** Checks over all stores of a simulation: ranges, epochs, convergence. */
 import type { Operation, ScanRegionsResponse } from "@rhea/client";
 import { crc32, fromLatin1, InvariantError } from "@rhea/common";
 import type { Row } from "@rhea/etcd";

@@ -1,13 +1,13 @@
-/** A client that talks straight to three stores, and a count of all that the four of them ask of their environment. */
+/** A simulation of one client and three stores that counts their messages, timers and disk calls. */
 import { promiseHooks } from "node:v8";
 import { createClient } from "@rhea/client";
 import type { DiskFile, Scheduler } from "@rhea/common";
 import { createRandom, settle, TestDisk, TestNet, VirtualTime } from "@rhea/testkit";
-import { Front, PD } from "./front.js";
+import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, engineAddressOf, Stores } from "./stores.js";
 
 const DELAY_MS = 0.1;
-/** What follows an answer so soon belongs to its operation: the slower follower's part, and word of the commit. */
+/** Work this soon after a response still belongs to its operation: the slower follower's append, and the commit notification. */
 const AFTERMATH_MS = 1;
 
 const NO_WORK = {
@@ -94,7 +94,7 @@ export async function makeCountedWorld(borders: readonly string[]) {
   const network = new TestNet(time, DELAY_MS);
   const stores = new Stores(time, network, 3);
   stores.makeDisk = () => new CountedDisk(work);
-  await new Front(time, network, stores).start(PD);
+  await new FaultProxy(time, network, stores).start(PD);
   await stores.start(borders);
   network.sim.intercept = (_path, _from, _to, bytes) => {
     work.messages++;

@@ -1,10 +1,10 @@
 import { createClient, type RheaClient } from "@rhea/client";
 import type { Procedure } from "@rhea/store";
 import { createRandom, createSimDisk, TestNet, VirtualTime } from "@rhea/testkit";
-import { Front, PD } from "./front.js";
+import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, Stores } from "./stores.js";
 
-/** Three real stores on virtual time, without faults, for any number of clients. `borders`: between the regions. */
+/** A simulation of three real stores without faults, for any number of clients. `borders`: the split keys. */
 export async function openClientWorld(
   borders: readonly string[],
   procedures: readonly Procedure[],
@@ -15,7 +15,7 @@ export async function openClientWorld(
   // The default disk copies a whole file at each write, which is slow after one large value.
   stores.makeDisk = () => createSimDisk(time, createRandom(1));
   stores.proceduresOf = () => procedures;
-  await new Front(time, network, stores).start(PD, ...stores.ids);
+  await new FaultProxy(time, network, stores).start(PD, ...stores.ids);
   await stores.start(borders);
   let clients = 0;
   const connect = (): RheaClient => {

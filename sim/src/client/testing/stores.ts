@@ -14,7 +14,7 @@ import {
 } from "@rhea/store";
 import { createRandom, TestDisk, type TestNet, type VirtualTime } from "@rhea/testkit";
 
-/** Where clients reach a store: at its front. */
+/** Where clients reach a store: at its proxy. */
 export const addressOf = (storeId: number): string => `store-${storeId}:7410`;
 /** Where the store itself listens. */
 export const engineAddressOf = (storeId: number): string => `engine-${storeId}:7410`;

@@ -1,8 +1,8 @@
-/** A client, real stores, and a front between them, in virtual time. */
+/** The simulation for client tests: a client, real stores, and a fault-injecting proxy between them. */
 import { createClient, type ConnectOptions } from "@rhea/client";
 import type { Net, RpcChannel } from "@rhea/common";
 import { createRandom, TestNet, VirtualTime } from "@rhea/testkit";
-import { Front, PD } from "./front.js";
+import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, Stores } from "./stores.js";
 
 /** The client's end of its connections, with what a socket would say of them. */
@@ -51,8 +51,8 @@ export async function makeWorld(
   const network = new TestNet(time, 0);
   const stores = new Stores(time, network, count);
   Object.assign(stores, setting);
-  const front = new Front(time, network, stores);
-  await front.start(PD, ...stores.ids);
+  const proxy = new FaultProxy(time, network, stores);
+  await proxy.start(PD, ...stores.ids);
   await stores.start(borders);
   const sockets = new Sockets(network.of("client"));
   const net = { ...network.of("client"), connect: (address: string) => sockets.connect(address) };
@@ -71,10 +71,10 @@ export async function makeWorld(
   };
   const environment = { net, clock: time.clock, scheduler: { ...time.scheduler, setTimer }, rng: createRandom(7) };
   const makeClient = () => createClient({ pd: [addressOf(PD)], ...options }, environment);
-  return { time, stores, front, sockets, timers, client: makeClient(), makeClient };
+  return { time, stores, proxy, sockets, timers, client: makeClient(), makeClient };
 }
 
-/** A world whose client has written "0" to "a", so it has a session, a route and a stream. */
+/** A simulation whose client has written "0" to "a", so it has a session, a route and a stream. */
 export async function makeWarmWorld(...how: Parameters<typeof makeWorld>) {
   const world = await makeWorld(...how);
   await world.time.finish(world.client.put("a", "0"));

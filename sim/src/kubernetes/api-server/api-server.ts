@@ -235,7 +235,7 @@ export class ApiServer {
     return "deleting";
   }
 
-  /** Takes an object away for good. */
+  /** Takes an object away permanently. */
   remove(resource: AnyResource, key: ObjectKey, manager: string): void {
     const entry = this.#entryOf(resource, key);
     if (entry === undefined) return;

@@ -1,4 +1,4 @@
-/** The parts of requests and of objects that the API server goes by: what is asked, what is refused, what can be owned. */
+/** Request options, preconditions and error responses of the simulated API server. */
 import { errorOfResponse, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
 import { asFields, copy, type Fields, type StoredObject } from "./json.js";
 

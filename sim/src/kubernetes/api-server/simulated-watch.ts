@@ -117,7 +117,7 @@ class Line<T extends KubeObject> {
     else this.arrive(new RheaError("UNAVAILABLE", `${this.#what}: the connection broke`));
   }
 
-  /** Overtakes whatever is on its way. */
+  /** Overtakes whatever is in flight. */
   arrive(arrival: Arrival<T>): void {
     this.#arrived.push(arrival);
     this.#wake?.();

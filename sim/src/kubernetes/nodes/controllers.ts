@@ -39,7 +39,7 @@ export interface ControllerSetting {
   readonly misplacedRatio: () => number;
 }
 
-/** Starts the controllers. They run for as long as the world does. */
+/** Starts the controllers. They run for as long as the simulation does. */
 export function startControllers(setting: ControllerSetting): void {
   const { server, queue, random } = setting;
   let isPlanned = false;

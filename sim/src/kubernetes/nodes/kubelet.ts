@@ -1,6 +1,6 @@
 /**
  * The kubelets: pods that are bound to a node become containers, containers become processes; what ends is started again with a growing
- * back-off; what is deleted is stopped. A node that is cut off or dark does none of this until it is back.
+ * back-off; what is deleted is stopped. A node that is cut off or powered off does none of this until it is back.
  */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "../api-server/api-server.js";
@@ -38,7 +38,7 @@ export interface Run {
   lastExit: { readonly code: number; readonly atMs: number } | undefined;
 }
 
-/** What the world sets and hears. */
+/** What the simulation sets and hears. */
 export interface KubeletSetting extends ContainerSetting {
   readonly server: ApiServer;
   readonly machines: Machines;
@@ -85,7 +85,7 @@ export class Kubelets {
     for (const run of this.runs.values()) if (run.node === node) this.#exited(run, 255, "powerLoss");
   }
 
-  /** A node is gone for good, and all that ran on it. */
+  /** A node is gone permanently, and all that ran on it. */
   nodeRemoved(node: string): void {
     for (const run of [...this.runs.values()].filter((each) => each.node === node)) {
       this.#killProcess(run);
@@ -114,7 +114,7 @@ export class Kubelets {
     }
   }
 
-  /** Ends a pod for good, as a kubelet does under memory pressure. Returns false if it does not run. */
+  /** Ends a pod permanently, as a kubelet does under memory pressure. Returns false if it does not run. */
   fail(name: string): boolean {
     const run = this.running(name);
     if (run === undefined || run.isStopping || !this.#world.machines.isReachable(run.node)) return false;

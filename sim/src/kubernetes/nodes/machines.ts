@@ -1,4 +1,4 @@
-/** The nodes and their controller: a node that is not heard of is marked, tainted, and its pods are marked for deletion; they are gone when it is back, or for good. */
+/** The nodes and their controller: a node that is not heard of is marked, tainted, and its pods are marked for deletion; they are gone when it is back, or permanently. */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
@@ -87,7 +87,7 @@ export class Machines {
     return true;
   }
 
-  /** Takes a node away for good. */
+  /** Takes a node away permanently. */
   remove(name: string): void {
     const machine = this.#machines.get(name);
     if (machine === undefined || machine.state === "removed") return;

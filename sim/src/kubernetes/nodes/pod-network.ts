@@ -9,7 +9,7 @@ type Cut = (from: string, to: string) => boolean;
 
 const ANY = "0.0.0.0";
 
-/** A pod's IP address; no two pods of a world share one. */
+/** A pod's IP address; no two pods of a simulation share one. */
 export function addressOf({ metadata }: Pod): string {
   const serial = Number(metadata?.uid?.slice(-12));
   return `10.0.${serial >> 8}.${serial & 255}`;

@@ -17,7 +17,7 @@ export interface Volume {
   readonly disk: SimDisk;
   /** The process that has it open, and so holds the lock on its directory. */
   user: object | undefined;
-  /** What it held is gone for good. */
+  /** What it held is gone permanently. */
   isDestroyed: boolean;
 }
 

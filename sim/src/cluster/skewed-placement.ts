@@ -1,0 +1,54 @@
+/** Creates and detects a skewed placement: two stores on one node while another node has none. */
+import { RESOURCES } from "@rhea/operator/kube";
+import { LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
+import { keyOf, KUBECTL } from "./names.js";
+import type { World } from "./world.js";
+
+/** The operator moves a store to a node that has been back for five minutes. */
+export const NODE_BACK_MS = 320_000;
+
+function storeNodes({ pods }: World): string[] {
+  return pods.flatMap(({ metadata, spec }) => (metadata?.name?.includes("-store-") ? (spec?.nodeName ?? []) : []));
+}
+
+export function isSkewed(world: World): boolean {
+  const nodes = storeNodes(world);
+  return new Set(nodes).size < Math.min(nodes.length, world.machines.names().length);
+}
+
+/** A store on each node, tied to it. */
+export function onePerNode({ machines }: World, spec: World["spec"]): World["spec"] {
+  const stores = { replicas: machines.names().length, storage: { size: "10Gi", className: LOCAL_CLASS } };
+  return { ...spec, pd: { ...spec.pd, replicas: 3 }, stores, regions: { replicas: 3 } };
+}
+
+/** Three stores and one PD member, whose node the scheduler therefore likes least. Every other cluster autoscales. */
+export function threeStores({ random }: World, spec: World["spec"]): World["spec"] {
+  const autoscale = random.chance(0.5)
+    ? { autoscale: { minReplicas: 3, maxReplicas: 6, targetRegionsPerStore: 50 } }
+    : {};
+  const stores = { ...spec.stores, replicas: 3, ...autoscale };
+  return { ...spec, pd: { ...spec.pd, replicas: 1 }, stores, regions: { ...spec.regions, replicas: 3 } };
+}
+
+/** `kubectl rhea drain` of the store on PD's node. */
+export function drainBesidePd({ pods, server }: World): { readonly name: string; readonly node: string } {
+  const node = pods.find(({ metadata }) => metadata?.name?.includes("-pd-"))?.spec?.nodeName ?? "";
+  const name = pods.find(({ metadata, spec }) => metadata?.name?.includes("-store-") && spec?.nodeName === node)
+    ?.metadata?.name;
+  if (name === undefined) throw new Error(`${node} has no store`);
+  server.patch(RESOURCES.rheaStores, keyOf(name), { spec: { drain: true } }, KUBECTL);
+  return { name, node };
+}
+
+/** Turns a node with a store off. Returns what turns it on again. */
+export function powerOffNode(world: World): () => void {
+  const { machines, kubelets, random } = world;
+  const node = random.pick(storeNodes(world));
+  machines.lose(node);
+  kubelets.powerOff(node);
+  return () => {
+    machines.restore(node);
+    kubelets.nodeReturns(node);
+  };
+}

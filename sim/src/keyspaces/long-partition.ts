@@ -1,0 +1,74 @@
+/** A store is cut off, perhaps one way, until every watch at the others has heard of a new write. None may end, though its last event is compacted. */
+import { InvariantError, fromLatin1 } from "@rhea/common";
+import { toBytes } from "@rhea/proto";
+import { CompactionRequest, PutRequest, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
+import { leaderOf } from "../merges/merge-context.js";
+import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
+import { CODE, type Port } from "./ports.js";
+
+const KEY = fromLatin1("quiet");
+/** For a bookmark to arrive. */
+const SETTLE_MS = 1_500;
+
+/** Begins in a healed cluster, and leaves one. */
+export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
+  const { queue, random, until, walls, admin } = site;
+  const { name } = random.pick(site.histories);
+  const region = regionOf(site, name);
+  const leader = region && random.chance(0.7) ? leaderOf(site, region.descriptor) : undefined;
+  const { node } = leader ?? random.pick(site.stores());
+  const ports = site.ports.filter(({ isOpen }) => isOpen);
+  const others = ports.filter((port) => port.node !== node);
+  const write = (method: string, request: Uint8Array) =>
+    until(`${method} fails`, () => failureOf(random.pick(others), name, method, request));
+  const reachable = others.flatMap((port) => [false, true].map((isStrict) => watch(site, port, name, isStrict)));
+  const all = [
+    ...reachable,
+    ...ports.filter((port) => port.node === node).map((port) => watch(site, port, name, false)),
+  ];
+  const awaitResponses = (what: string, watches: typeof all, count: number) =>
+    until(what, () => watches.find(({ responses }) => responses < count)?.node ?? "");
+
+  await awaitResponses("a watcher is not created", all, 1);
+  for (const key of ["x", "y", "z"]) await write("KV/Put", toBytes(PutRequest, { key: fromLatin1(key) }));
+  await until("the compaction fails", async () => {
+    const revision = (await admin.keyspaces.describe(name))?.revision;
+    return failureOf(random.pick(others), name, "KV/Compact", toBytes(CompactionRequest, { revision }));
+  });
+  await queue.runUntil(queue.nowMs + SETTLE_MS);
+  const outwards = others.map((other): [string, string] => [node, other.node]);
+  const inwards = others.map((other): [string, string] => [other.node, node]);
+  const heal = walls.raise(random.pick([outwards, inwards, [...outwards, ...inwards]]));
+  site.count("longCut");
+  await write("KV/Put", toBytes(PutRequest, { key: KEY }));
+  await awaitResponses(`a watch is silent while ${node} is cut off`, reachable, 2);
+  heal();
+  await awaitResponses("a watch is silent after a cut", all, 2);
+  for (const { close } of all) close();
+}
+
+/** Empty if it was done, also by an earlier try. */
+function failureOf(port: Port, keyspace: string, method: string, request: Uint8Array): Promise<string> {
+  return new Promise((resolve) => {
+    const line = port.call(keyspace, method, {
+      onMessage: () => undefined,
+      onEnd: ({ code, message }) => resolve(code === CODE.outOfRange ? "" : message),
+    });
+    line.send(request);
+  });
+}
+
+function watch({ onViolation }: KeyspaceCluster, port: Port, keyspace: string, requiresLeader: boolean) {
+  const fail = (how: string) => onViolation(new InvariantError(`a watch of ${keyspace} at ${port.node} ends: ${how}`));
+  const line = port.call(keyspace, "Watch/Watch", {
+    requiresLeader,
+    onMessage(bytes) {
+      if (WatchResponse.decode(bytes).canceled) fail("it is compacted");
+      seen.responses++;
+    },
+    onEnd: ({ code, message }) => code === CODE.ok || fail(message),
+  });
+  const seen = { node: port.node, responses: 0, close: () => line.cancel({ code: CODE.ok, message: "" }) };
+  line.send(toBytes(WatchRequest, { createRequest: { key: KEY } }));
+  return seen;
+}

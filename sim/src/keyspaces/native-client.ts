@@ -1,0 +1,72 @@
+/** A client of Rhea's own API that writes and deletes where the keyspaces lie, and watches all keys. It must never meet a keyspace's rows. */
+import { createClient, type RheaClient } from "@rhea/client";
+import { InvariantError, RheaError, fromLatin1, sleep, toLatin1 } from "@rhea/common";
+import { keyspaceRange } from "@rhea/proto";
+import { createProcessTime } from "@rhea/testkit";
+import type { KeyspaceCluster } from "./keyspace-cluster.js";
+
+/** Above the keys of the ordinary clients, whose history knows no range deletions. */
+const FROM = "r";
+const LAST = "last";
+
+export class NativeClient {
+  readonly #site: KeyspaceCluster;
+  readonly #client: RheaClient;
+  /** In each keyspace's range: the key that its record has among the keyspaces' rows. */
+  readonly #keys: readonly string[];
+  /** What the watch has shown of them. */
+  readonly #watched = new Map<string, string>();
+  #isClosed = false;
+
+  constructor(site: KeyspaceCluster) {
+    const { queue, random, net, pd, histories } = site;
+    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    this.#site = site;
+    this.#keys = histories.map(({ name }) => `${keyspaceRange(name).start}m`);
+    const env = { ...time, net: net.processNet("native", time).net, rng: random };
+    this.#client = createClient({ pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
+    this.#watch().catch((error: unknown) => this.#isClosed || site.onViolation(RheaError.from(error)));
+  }
+
+  /** Writes one of its keys, and then deletes all from below the keyspaces on. */
+  disturb(): void {
+    const { random, count } = this.#site;
+    this.#client
+      .put(fromLatin1(random.pick(this.#keys)), "native")
+      .then(() => this.#client.deleteRange(FROM, undefined))
+      .then(
+        () => count("nativeDeleteRange"),
+        () => count("nativeDeleteRangeRefused"),
+      );
+  }
+
+  /** Writes its keys until its watch has shown them. Says what is missing. */
+  async finish(): Promise<string> {
+    const unseen = this.#keys.filter((key) => this.#watched.get(key) !== LAST);
+    for (const key of unseen) await this.#client.put(fromLatin1(key), LAST);
+    for (const { key } of await this.#client.scan({ start: FROM })) this.#requireOwn(toLatin1(key));
+    return unseen.length === 0 ? "" : `the watch of all keys lacks ${unseen.length} writes`;
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#client.close();
+  }
+
+  async #watch(): Promise<void> {
+    const open = () => this.#client.watch({ prefix: "" }).catch(() => undefined);
+    let watch = await open();
+    for (; watch === undefined && !this.#isClosed; watch = await open()) await sleep(this.#site.scheduler, 100);
+    for await (const { key, value } of watch ?? []) {
+      const name = toLatin1(key);
+      if (name < FROM) continue;
+      this.#requireOwn(name);
+      this.#watched.set(name, String(value));
+    }
+  }
+
+  #requireOwn(key: string): void {
+    if (this.#keys.includes(key)) return;
+    this.#site.onViolation(new InvariantError(`a native client sees the key ${JSON.stringify(key)}`));
+  }
+}

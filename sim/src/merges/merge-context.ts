@@ -1,0 +1,128 @@
+/** Building blocks of merge scenarios: current region descriptors, the phases of a merge, and operation steps sent to a leader without PD. */
+import type { Pd } from "@rhea/pd";
+import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } from "@rhea/proto";
+import { descriptorToProto, type RegionDescriptor } from "@rhea/store";
+import type { Entry, SimStore } from "../world/sim-store.js";
+import type { SmallCluster } from "../world/small-cluster.js";
+import { leaders } from "../world/world-checks.js";
+
+/** `asked`: PD has accepted it. The others: a first store is about to apply that command. */
+export const MOMENTS = ["asked", "reserved", "prepared", "committed"] as const;
+export type Moment = (typeof MOMENTS)[number] | "takenBack";
+
+const KINDS: Partial<Record<number, Moment>> = {
+  [CommandKind.CMD_MERGE_RESERVE]: "reserved",
+  [CommandKind.CMD_MERGE_PREPARE]: "prepared",
+  [CommandKind.CMD_MERGE_COMMIT]: "committed",
+  [CommandKind.CMD_MERGE_REFUSE]: "takenBack",
+  [CommandKind.CMD_MERGE_ROLLBACK]: "takenBack",
+};
+const POLL_MS = 20;
+
+/** Hears of the commands of merges as stores apply them. */
+export class Moments {
+  /** `node/region`, where a store has applied a commit from its log. */
+  readonly commits = new Set<string>();
+  listener: ((moment: Moment, store: SimStore) => void) | undefined;
+
+  readonly onEntries = (store: SimStore, regionId: number, entries: readonly Entry[]): void => {
+    for (const { type, data } of entries) {
+      if (type !== "normal" || data.length === 0) continue;
+      for (const bytes of EntryPayload.decode(data.subarray(1)).commands) {
+        const moment = KINDS[Command.decode(bytes).kind];
+        if (moment === "committed") this.commits.add(`${store.node}/${regionId}`);
+        if (moment !== undefined) this.listener?.(moment, store);
+      }
+    }
+  };
+}
+
+export interface MergeContext extends SmallCluster {
+  readonly moments: Moments;
+}
+
+/** Two neighbours, as they were when the scenario began. */
+export interface Pair {
+  readonly source: RegionDescriptor;
+  readonly target: RegionDescriptor;
+}
+
+/** Regions that have a leader, in key order. */
+export const regionsOf = ({ stores }: SmallCluster): RegionDescriptor[] =>
+  leaders(stores()).map(({ descriptor }) => descriptor);
+
+export const areNeighbours = (a: RegionDescriptor, b: RegionDescriptor): boolean =>
+  (a.end !== "" && a.end === b.start) || (b.end !== "" && b.end === a.start);
+
+export function leaderOf({ stores }: SmallCluster, { regionId }: RegionDescriptor): SimStore | undefined {
+  return stores().find(({ engine }) => engine?.region(regionId)?.isLeader === true);
+}
+
+/** The region as its leader has it now, or as it was. */
+export function asItIs(site: SmallCluster, region: RegionDescriptor): RegionDescriptor {
+  return leaderOf(site, region)?.engine?.region(region.regionId)?.descriptor ?? region;
+}
+
+export const pdOf = ({ members }: SmallCluster): Pd["leading"] => members[0]?.leading;
+
+/** Advances virtual time until it is so, `limitMs` at most. Says whether it is. */
+export async function waitFor(
+  { queue, violations }: SmallCluster,
+  limitMs: number,
+  isSo: () => boolean,
+): Promise<boolean> {
+  for (const endMs = queue.nowMs + limitMs; !isSo();) {
+    if (queue.nowMs >= endMs || violations.length > 0) return false;
+    await queue.runUntil(queue.nowMs + POLL_MS);
+  }
+  return true;
+}
+
+/** Whether, on this store, the target has the source's keys. */
+export function hasMerged(store: SimStore | undefined, { source, target }: Pair): boolean {
+  const now = store?.engine?.region(target.regionId)?.descriptor;
+  return now !== undefined && now.start <= source.start && (now.end === "" || source.start < now.end);
+}
+
+/** Asks PD until it accepts; `onAccepted` runs then. False if it did not within two seconds. */
+export async function ask(site: SmallCluster, call: () => Promise<unknown>, onAccepted?: () => void): Promise<boolean> {
+  let state = "refused" as "asking" | "refused" | "accepted";
+  return waitFor(site, 2_000, () => {
+    if (state !== "refused") return state === "accepted";
+    state = "asking";
+    call().then(
+      () => {
+        state = "accepted";
+        onAccepted?.();
+      },
+      () => site.later(100, 100, () => (state = "refused")),
+    );
+    return false;
+  });
+}
+
+/** Has PD make a border at the key. Says whether it is there. */
+export async function splitAt(site: SmallCluster, splitKey: string): Promise<boolean> {
+  const isDone = () => regionsOf(site).some(({ start }) => start === splitKey);
+  const holder = () => regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 0;
+  await ask(site, () => site.admin.addOperation({ kind: "split", regionId: holder(), splitKey }));
+  return waitFor(site, 2_000, isDone);
+}
+
+/** A step that PD's present leader knows nothing of, as one of an earlier leader that comes late. It has the right epoch: the stores are on their own. */
+export function sendStray(site: SmallCluster, region: RegionDescriptor, step: OperationStepInit): boolean {
+  const [pd, leader] = [pdOf(site), leaderOf(site, region)];
+  const operationId = pd?.ids.take(1);
+  if (pd === undefined || leader === undefined || operationId === undefined) return false;
+  pd.sessions.sendStep(leader.storeId, {
+    ...step,
+    operationId,
+    regionId: region.regionId,
+    epoch: asItIs(site, region).epoch,
+  });
+  return true;
+}
+
+export function strayMerge(site: SmallCluster, { source, target }: Pair): boolean {
+  return sendStray(site, target, { kind: StepKind.MERGE, source: descriptorToProto(asItIs(site, source)) });
+}

@@ -1,0 +1,15 @@
+/** Extracts granted votes and append acknowledgements from raft messages on the simulated network. */
+import type { RaftBatchInit } from "@rhea/proto";
+
+/** On the wire: see the host's message codec. */
+const APPEND_RESPONSE = 4;
+const VOTE_RESPONSE = 6;
+
+/** The votes that a batch grants and the entries that it acknowledges. */
+export function acknowledgementsIn(batch: unknown) {
+  return ((batch as RaftBatchInit).messages ?? [])
+    .filter(({ type, reject }) => reject !== true && (type === VOTE_RESPONSE || type === APPEND_RESPONSE))
+    .map(({ type, groupId = 0, fromPeer = 0, toPeer = 0, term = 0, index = 0 }) => {
+      return { isVote: type === VOTE_RESPONSE, groupId, fromPeer, toPeer, term, index };
+    });
+}

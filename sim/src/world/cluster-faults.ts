@@ -1,0 +1,128 @@
+/** What happens to machines and whole clusters: restarts of everything, disks that come back older, PD that is away. */
+import type { SimRandom } from "@rhea/testkit";
+import type { SimProcess } from "./sim-process.js";
+import type { Fault, SimCluster } from "./sim-cluster.js";
+import { isConverged } from "./world-checks.js";
+
+export const WHOLE_CLUSTER_FAULTS = {
+  /** Everything stops at one moment. */
+  siteRestart({ random, stores, members, count }) {
+    stop(random, stores());
+    const isPdAway = random.chance(0.5);
+    if (isPdAway) stop(random, members);
+    for (const store of stores()) store.startLater(10, 500);
+    if (isPdAway) {
+      count("siteRestartWithoutPd");
+      for (const member of members) member.startLater(10, 6_000);
+    }
+    count("siteRestart");
+  },
+  /**
+   * A disk comes back as it was one incarnation ago, as from a copy: while another store missed what was acknowledged since, with the whole cluster
+   * or alone, with PD or without.
+   */
+  oldDisk(site) {
+    if (!isWhole(site)) return;
+    const { random, stores, members, later, count } = site;
+    const [old, behind, ...rest] = shuffled(random, stores());
+    if (old === undefined || behind === undefined) return;
+    old.mayEnd = true;
+    old.kill();
+    const restore = old.disk.image();
+    old.acknowledgedIn.clear();
+    old.start();
+    later(300, 1_500, () => behind.kill());
+    later(1_600, 3_000, () => {
+      const withSite = random.chance(0.7);
+      const isPdAway = random.chance(0.5);
+      old.kill();
+      restore();
+      old.setBack = "known";
+      if (withSite) stop(random, rest);
+      if (isPdAway) stop(random, members);
+      for (const store of [old, behind]) store.start();
+      for (const one of [...rest, ...members]) one.startLater(10, 4_000);
+      count(`oldDisk${withSite ? "AtSiteRestart" : ""}${isPdAway ? "WithoutPd" : ""}`);
+      count("oldDisk");
+    });
+  },
+  /** The files of a running store are copied after PD and another store have died, and come back a moment or seconds later, with those two first. */
+  copiedDisk(site) {
+    if (!isWhole(site)) return;
+    const { random, stores, members, later, count } = site;
+    const [copied, behind, ...rest] = shuffled(random, stores());
+    if (copied === undefined || behind === undefined) return;
+    copied.mayEnd = true;
+    stop(random, [behind, ...members]);
+    const restore = copied.disk.image("files");
+    later(50, 4_000, () => {
+      stop(random, [copied, ...rest]);
+      restore();
+      copied.setBack = "maybeUnknown";
+      for (const one of [copied, behind, ...members]) one.start();
+      for (const store of rest) store.startLater(10, 4_000);
+      count("copiedDisk");
+    });
+  },
+  /** All members lose their disks; an administrator has PD learn everything from the stores again. */
+  emptyPd(site) {
+    if (!isWhole(site)) return;
+    const { stores, members, admin, later, count } = site;
+    for (const member of members) {
+      member.kill();
+      member.disk.wipe();
+      member.startLater(10, 1_000);
+    }
+    count("emptyPd");
+    const before = stores();
+    const rebuild = (): void => {
+      // The person does not wait for a store that has ended permanently meanwhile.
+      const incomplete = before.some(({ isLost }) => isLost) && stores().every(({ mayEnd }) => !mayEnd);
+      // Also after a success: one that came before any store had spoken is followed by the next loss.
+      admin.rebuildRecords({ preview: false, incomplete, timeoutMs: 1_000 }).then(
+        () => {
+          count("rebuilt");
+          if (incomplete) later(500, 500, rebuild);
+        },
+        () => later(500, 500, rebuild),
+      );
+    };
+    later(1_000, 4_000, rebuild);
+  },
+  pdDown({ queue, random, members, count }) {
+    const downMs = random.between(50, 4_000);
+    for (const member of random.chance(0.3) ? members : [random.pick(members)]) {
+      stop(random, [member]);
+      queue.plan(downMs, () => member.start());
+    }
+    count("pdDown");
+  },
+  pdPause({ random, members, count }) {
+    random.pick(members).pause(random.between(100, 3_000));
+    count("pdPause");
+  },
+  pdCut({ random, stores, members, walls, later, count }) {
+    const { node } = random.pick(members);
+    const nodes = [...stores(), ...members].map((other) => other.node);
+    later(300, 3_000, walls.raiseAround(node, nodes));
+    count("pdCut");
+  },
+} satisfies Record<string, Fault>;
+
+/** Nothing is lost or damaged, and nobody is being replaced. */
+function isWhole({ stores, copies }: SimCluster): boolean {
+  return stores().every((store) => store.isUp && !store.mayEnd) && isConverged(stores(), "members", copies) === "";
+}
+
+/** Each with power or without. */
+function stop(random: SimRandom, processes: readonly SimProcess<unknown>[]): void {
+  for (const one of processes) {
+    if (random.chance(0.5)) one.kill();
+    else one.crash();
+  }
+}
+
+function shuffled<T>(random: SimRandom, items: readonly T[]): T[] {
+  const rest = [...items];
+  return items.flatMap(() => rest.splice(random.int(rest.length), 1));
+}

@@ -1,0 +1,93 @@
+/** The cluster of most feature simulations: one PD and a few stores. The caller adds clients. */
+import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
+import { Clients, createSimAdmin } from "./clients.js";
+import { ConsensusChecker } from "./consensus-checker.js";
+import { createUntil } from "./progress.js";
+import { SimPd, type PdSetting } from "./sim-pd.js";
+import { SimStore, type StoreSetting } from "./sim-store.js";
+import type { WorldReport } from "./sim-world.js";
+import type { SimCluster } from "./sim-cluster.js";
+import { outcomeOf, type Outcome, type SimContext } from "./context.js";
+import { isConverged } from "./world-checks.js";
+
+interface SmallClusterOptions {
+  /** With a fourth store regions move, and travel in snapshots. */
+  readonly storeCount: number;
+  readonly raft: StoreSetting["raft"];
+  readonly flags?: StoreSetting["flags"];
+  readonly overrides?: StoreSetting["overrides"];
+  readonly procedures?: StoreSetting["procedures"];
+  readonly settings?: PdSetting["settings"];
+  readonly awaitRestore?: PdSetting["awaitRestore"];
+  readonly onEntries?: StoreSetting["onEntries"];
+  /** Default 0: replicas are compared only when somebody asks. */
+  readonly compareMs?: number;
+  /** For each wait; default 90,000. */
+  readonly limitMs?: number;
+}
+
+export interface SmallCluster extends SimCluster {
+  /** PD's address. */
+  readonly pd: readonly string[];
+  /** Advances virtual time until `missing` answers "". If it never does, `what` is the simulation's violation. */
+  readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
+  /** Ends all faults. */
+  readonly heal: () => void;
+  /** Closes the clients, kills all processes and reports. */
+  readonly end: (
+    clients: Pick<Outcome, "operations" | "completed"> & { close(): Promise<void> },
+  ) => Promise<WorldReport>;
+}
+
+/** Resolves when the first region has its replicas, and every command may be used. */
+export async function startSmallCluster(sim: SimContext, options: SmallClusterOptions): Promise<SmallCluster> {
+  const {
+    storeCount,
+    raft,
+    flags,
+    procedures = () => [],
+    settings = {},
+    limitMs = 90_000,
+    onEntries,
+    overrides,
+    compareMs = 0,
+  } = options;
+  const { net, walls } = sim;
+  net.faults.unreliable = [RaftMethods.Messages.path];
+  const member = new SimPd({ ...sim, settings, clusterId: 1, awaitRestore: options.awaitRestore }, 1);
+  const pd = [member.address];
+  const safety = new ConsensusChecker();
+  const setting = { ...sim, safety, pd, raft, flags, procedures, compareMs, onEntries, overrides };
+  const stores = Array.from({ length: storeCount }, (_, i) => new SimStore(setting, `s${i + 1}`));
+  const nobody = new Clients({ ...sim, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
+  const admin = createSimAdmin(sim, pd);
+  const until = createUntil(sim.queue, sim.violations).bind(undefined, limitMs);
+  for (const one of [member, ...stores]) one.start();
+  await until("no first region with all its replicas", () =>
+    stores.every(({ engine }) => engine?.featureLevel === FEATURE_LEVEL)
+      ? isConverged(stores, "members")
+      : "the feature level is not in force",
+  );
+  return {
+    ...sim,
+    focus: undefined,
+    members: [member],
+    stores: () => stores,
+    admin,
+    clients: nobody,
+    pd,
+    until,
+    heal() {
+      Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
+      walls.raze();
+      for (const store of stores) store.heal();
+    },
+    async end(clients) {
+      const report = { ...outcomeOf(sim, clients, setting.safety.checked), faults: { ...sim.counts } };
+      await clients.close();
+      admin.close();
+      for (const one of [...stores, member]) one.kill();
+      return report;
+    },
+  };
+}

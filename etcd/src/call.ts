@@ -1,25 +1,28 @@
-/** The border between a port and what serves it: one gRPC call as bytes. HTTP/2 streams are calls, and so are those that another store hands over. */
+/**
+ * The interface between the etcd port and the keyspaces behind it: a gRPC call as bytes. HTTP/2 streams, gateway requests and internal calls implement
+ * it.
+ */
 import type { Tenant } from "@rhea/common/admission";
 import type { StatusResponse } from "@rhea/proto/etcd";
 import type { KeyspaceRoute } from "@rhea/proto";
 
 export const WATCH_PATH = "/etcdserverpb.Watch/Watch";
-/** The store that has the connection makes a call of each renewal. */
+/** The store with the client's connection routes each renewal of this stream as a separate call. */
 export const KEEP_ALIVE_PATH = "/etcdserverpb.Lease/LeaseKeepAlive";
 
-/** How a call ends: gRPC's code, 0 for success, and its text. */
+/** A gRPC status. Code 0 is success. */
 export interface Status {
   readonly code: number;
   readonly message: string;
 }
 
-/** The call has done nothing, and no other on its connection will. The port has the client connect again: it may have a new certificate by now. */
+/** The call had no effect, and later calls on its connection would fail too. The port makes the client reconnect, as it may have a new certificate. */
 export const DISTRUSTED: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
 const RESOURCE_EXHAUSTED = 8;
 const NO_ROOM: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };
 
-/** Go's client gives a watch up for good if that, or the login before it, ends with RESOURCE_EXHAUSTED. After UNAVAILABLE it goes on. */
+/** Maps RESOURCE_EXHAUSTED to UNAVAILABLE for a watch and the login before it. Go's client retries only the latter. */
 export const resumable = (path: string, status: Status): Status =>
   status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? NO_ROOM : status;
 
@@ -42,34 +45,34 @@ export interface Call {
   readonly token: string;
   /** The header `hasleader` is `true`. */
   readonly requiresLeader: boolean;
-  /** From `grpc-timeout`; Infinity without it. The server keeps to it, the port does not. */
+  /** From `grpc-timeout`; Infinity without it. The handler enforces it, not the port. */
   readonly timeoutMs: number;
   /**
-   * Sends the next bytes of the answers, in which the writer has put gRPC's five bytes before each message. They must not be changed afterwards. False: enough
-   * is queued, wait for `onDrain`; they are taken all the same. Ignored once the call is over.
+   * Queues the next bytes of the length-prefixed responses, which must not be modified afterwards. False signals backpressure: the bytes were accepted,
+   * but wait for `onDrain`. Ignored once the call is over.
    */
   write(bytes: Uint8Array): boolean;
   /** Ends the call after what was written, which may stop in the middle of a message unless it is a success (the default). Later calls are ignored. */
   end(status?: Status): void;
-  /** While held, the caller gets no more room to send. Requests that are on their way still come. */
+  /** Pauses or resumes the client through flow control. Requests in flight are still delivered. */
   hold(isHeld: boolean): void;
 }
 
-/** What the server hears of a call: never from within `write` or `end`, and nothing after `end` or `onCancel`. */
+/** The events of a call's handler. None fires from within `write` or `end`, or after `end` or `onCancel`. */
 export interface CallListener {
   /** One whole request, which may be kept. It shares little memory with anything else. */
   onMessage(request: Uint8Array): void;
   /** No more requests will come. */
   onEnd(): void;
-  /** After `write` has returned false: there is room again. */
+  /** Writing may resume after `write` returned false. */
   onDrain(): void;
   /** The caller is gone. */
   onCancel(): void;
-  /** A call that would go on for ever is to end with this status, and to go on elsewhere. */
+  /** The store is draining. A long-lived stream should end with this status, so that it resumes on another store. */
   onLeave?(status: Status): void;
 }
 
-/** The answer to a plain GET. */
+/** The response to a GET of a health, version or metrics endpoint. */
 export interface Page {
   readonly httpStatus: number;
   /** Its `content-type`. */
@@ -77,10 +80,10 @@ export interface Page {
   readonly body: string;
 }
 
-/** Makes the page for a path with its query, perhaps at once. Returns what cancels that. */
+/** Renders the page for a path with its query, possibly synchronously. Returns a function that cancels it. */
 export type Pages = (target: string, onPage: (page: Page) => void) => () => void;
 
-/** The memory that a port holds for a keyspace's connections. It outlasts their calls if the answers are not read. */
+/** The memory that a port holds for a keyspace's connections. Unread responses count even after their calls have ended. */
 export interface PortLoad {
   readonly bytes: number;
   /** Ends connections, the largest first. */
@@ -98,7 +101,7 @@ export interface ClientCertificate {
   isSignedBy(authority: Uint8Array): boolean;
 }
 
-/** One connection's way into its keyspace. */
+/** A connection's binding to its keyspace and identity. */
 export interface Session {
   /** Lets the store measure and close the keyspace's connections under memory pressure. */
   onConnected?(load: PortLoad): void;
@@ -107,13 +110,13 @@ export interface Session {
   /** The keyspace's metrics in Prometheus' text format. Never rejects. */
   scrape?(status: StatusResponse, residentBytes: number): Promise<string>;
   readonly keyspace: string;
-  /** Of the store that has the connection. */
+  /** The store that has the connection. */
   readonly storeId: number;
   /** The size limit for one gRPC message, which can change while the connection is open. */
   maxMessageBytes(): number;
-  /** All that the port does for the connection runs on it. */
+  /** Runs the port's work for this connection in the keyspace's CPU share. */
   readonly tenant: Pick<Tenant, "run">;
-  /** Takes a call whose headers have come. May end it at once. Never throws. */
+  /** Starts a call whose headers have arrived. May end it synchronously. Never throws. */
   serve(call: Call): CallListener;
 }
 
@@ -139,8 +142,8 @@ export interface Authenticator {
   refuse(status: Status): Session;
 }
 
-/** Of a call with its token, beside its messages. A job that waits keeps as much, also when its call was cancelled. */
+/** Estimated memory of a call and its token, without messages. A queued job retains as much even after its call is cancelled. */
 export const CALL_BYTES = 8 << 10;
 
-/** Of a request that is kept as it came. */
+/** Estimated memory of a buffered, undecoded request. */
 export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;

@@ -4,20 +4,20 @@ interface Claim {
   giveBackAbove: (() => void) | undefined;
 }
 
-/** So many bytes, lent in the order in which they are asked for. A claim is granted whole or not at all, so claims never wait for each other in a circle. */
+/** A FIFO semaphore of bytes, which bounds the large requests being received. Each acquisition is all or nothing, so waiters cannot deadlock. */
 export class Allowance {
   readonly #totalBytes: number;
   #freeBytes: number;
   readonly #above: Allowance | undefined;
   readonly #waiting = new Set<Claim>();
 
-  /** What this one lends must be granted by `above` too. */
+  /** Each acquisition must also be granted by `parent`. */
   constructor(bytes: number, above?: Allowance) {
     this.#totalBytes = this.#freeBytes = bytes;
     this.#above = above;
   }
 
-  /** `onGranted` may be called at once, and must not use the allowance. Call the result once, to give the bytes back or to stop waiting. */
+  /** `onGranted` may run synchronously, and must not use the semaphore. Call the result once, to release the bytes or stop waiting. */
   claim(bytes: number, onGranted: () => void): () => void {
     const claim: Claim = { bytes, onGranted, giveBackAbove: undefined };
     this.#waiting.add(claim);

@@ -1,4 +1,7 @@
-/** One HTTP/2 connection after its preface: when it reads, writes and tells listeners, which calls it takes, and how it ends. */
+/**
+ * One HTTP/2 connection of the etcd port, after its preface. It schedules parsing, writes and listener events in the keyspace's CPU share, and enforces
+ * timeouts.
+ */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
 import { Allowance } from "./allowance.js";
@@ -19,7 +22,7 @@ export interface Link {
   readonly remote: string;
   /** The most that is written at once. */
   readonly writeBytes: number;
-  /** The last write was not taken within its turn. */
+  /** The socket did not accept the last write within one event-loop iteration. */
   readonly isBackedUp: boolean;
   /** Calls `onWritten` when the bytes are taken and the next write may follow. */
   write(bytes: Buffer, onWritten: () => void): void;
@@ -33,11 +36,11 @@ export interface Link {
 
 type State =
   | "open"
-  /** The peer was asked to begin no more calls. Those on their way are still taken. */
+  /** The first GOAWAY was sent. Calls in flight are still accepted. */
   | "warned"
-  /** It was told which call is the last. */
+  /** The final GOAWAY has named the last stream. */
   | "finishing"
-  /** It has no calls and parses nothing. Its last frames leave. */
+  /** No calls remain and input is discarded. The last frames are being flushed. */
   | "ended"
   /** Our side is closed. */
   | "lingering"
@@ -51,9 +54,9 @@ const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.l
 
 export interface ConnectionDependencies {
   readonly pages: Pages;
-  /** Of the session's keyspace. */
+  /** The memory and calls of all connections of this keyspace. */
   readonly load: KeyspaceLoad;
-  /** Gets a line for each connection that is ended for a reason. */
+  /** Logs why the server closed a connection. */
   readonly logger: Logger;
   readonly time: Time;
 }
@@ -73,7 +76,7 @@ export class Connection implements StreamHost {
   readonly #receiver: Receiver;
   #state: State = "open";
   #lastTakenId = 0;
-  /** Streams whose listeners have yet to be told. */
+  /** Streams whose listeners have yet to be notified. */
   readonly #cancelled: Stream[] = [];
   readonly #drained = new Set<Stream>();
   /** Its step is queued or running. */
@@ -82,9 +85,9 @@ export class Connection implements StreamHost {
   #isFlushDue = false;
   #hasInput = false;
   #isPaused = false;
-  /** Of the write that is under way. */
+  /** The size of the write in flight. */
   #writingBytes = 0;
-  /** Since the last look. */
+  /** Since the last tick. */
   #hasWritten = false;
   #cancels = 0;
   readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
@@ -116,7 +119,7 @@ export class Connection implements StreamHost {
     this.#pauseWhileInputWaits();
   }
 
-  /** Asks the peer to go elsewhere, and ends when its calls have. The answer to the ping shows that no more are on their way (RFC 9113, section 6.8). */
+  /** Starts a graceful shutdown. The ping's acknowledgement proves that no more calls are in flight (RFC 9113, section 6.8). */
   drain(): void {
     if (this.#state !== "open") return;
     this.#state = "warned";
@@ -141,7 +144,7 @@ export class Connection implements StreamHost {
     this.#link.destroy();
   }
 
-  /** Call it every LOOK_MS. */
+  /** Enforces the timeouts. Call it every LOOK_MS. */
   look(): void {
     const looks = this.#looks;
     const { sender } = this;
@@ -312,7 +315,7 @@ export class Connection implements StreamHost {
       this.#receiver.frame.clear();
       return (this.#hasInput = false);
     }
-    // Pings, settings and refused calls are answered without flow control. Who does not read the answers is not read.
+    // Acknowledgements and refusals bypass flow control, so stop reading from a peer that does not read them.
     if (this.#frames.length > this.#link.writeBytes + PER_CONNECTION.replyBytes) return false;
     return (this.#hasInput = this.#receiver.step());
   }

@@ -1,4 +1,4 @@
-/** Cuts what a socket delivers into frames. Only a frame that spans chunks is copied. */
+/** Splits a socket's chunks into HTTP/2 frames for the Receiver. Only a frame that spans chunks is copied. */
 import { EMPTY_BYTES } from "@rhea/common";
 import { FAULT, FLAG, FRAME_HEADER_BYTES, MAX_31_BITS, MAX_PAYLOAD_BYTES, Violation } from "./protocol.js";
 

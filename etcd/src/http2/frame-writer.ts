@@ -1,4 +1,4 @@
-/** Puts frames one after the other into the bytes of a connection's next write. Headers use no table, so they are the same bytes everywhere. */
+/** Serializes frames into a Connection's next write. Headers use no dynamic table, so common blocks are constants. */
 import { EMPTY_BYTES, fromLatin1 } from "@rhea/common";
 import type { Status } from "../call.js";
 import { FLAG, FRAME, FRAME_HEADER_BYTES, GRPC } from "./protocol.js";
@@ -8,7 +8,7 @@ const MAX_STATUS_CHARS = 800;
 /** Sets the table's size to 0. A peer that has lowered its limit insists on being told so, and it may be said in every block. */
 const NO_TABLE = "\x20";
 
-/** A text of HPACK, in Latin-1. */
+/** An HPACK string literal, in Latin-1. */
 function literal(text: string): string {
   const over = text.length - 127;
   if (over < 0) return String.fromCharCode(text.length) + text;
@@ -78,7 +78,7 @@ export class FrameWriter {
     this.append(payload);
   }
 
-  /** The headers before a call's first answer. */
+  /** The headers before a call's first response. */
   head(streamId: number): void {
     this.frame(FRAME.headers, FLAG.endHeaders, streamId, HEAD);
   }
@@ -87,14 +87,14 @@ export class FrameWriter {
     this.frame(FRAME.headers, FLAG.endHeaders, streamId, fromLatin1(NO_TABLE + headFields(httpStatus, type)));
   }
 
-  /** Ends a call after its head. */
+  /** Ends a call whose headers were sent. */
   trailers(streamId: number, status: Status): void {
     const isPlain = status.code === GRPC.ok && status.message === "";
     const block = isPlain ? SUCCESS : fromLatin1(NO_TABLE + statusFields(status));
     this.frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, streamId, block);
   }
 
-  /** Ends a call that has had no head. */
+  /** Ends a call with gRPC's Trailers-Only response. */
   trailersOnly(streamId: number, status: Status, httpStatus = 200): void {
     const block = fromLatin1(NO_TABLE + headFields(httpStatus) + statusFields(status));
     this.frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, streamId, block);

@@ -1,4 +1,4 @@
-/** Reads the headers of one connection (RFC 7541). */
+/** The HPACK decoder (RFC 7541). Each connection's Receiver has one. */
 import { EMPTY_BYTES } from "@rhea/common";
 import { decodeHuffman } from "./huffman.js";
 import { PER_CALL } from "./limits.js";
@@ -8,7 +8,7 @@ import { FAULT, Violation } from "./protocol.js";
 export interface Field {
   readonly name: string;
   readonly value: string;
-  /** For what the reader has made of it, so that it is judged once. */
+  /** Caches how request-head.ts classified it. */
   note: string | undefined;
 }
 

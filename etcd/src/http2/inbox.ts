@@ -1,6 +1,6 @@
 /**
- * Puts the requests of one call together, and decides how much its caller may send. A request that fits the call's window just comes. A longer one gets
- * room for all of its length at once, when the allowance has it: whoever has room can finish, however many others wait.
+ * Reassembles a Stream's gRPC requests and manages its receive window. A request longer than the window first reserves its whole length from the
+ * connection's semaphore, so it can always finish, however many others wait.
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { PREFIX_BYTES, messageTooLarge, type Status } from "../call.js";
@@ -29,16 +29,16 @@ export class Inbox {
   readonly #streamId: number;
   readonly #frames: FrameWriter;
   readonly #host: InboxHost;
-  /** Of the next request: how much of its prefix has come, its length as far as that says, and its first bytes. */
+  /** The next request: prefix bytes received, the length read from them, and the payload so far. */
   #prefixBytes = 0;
   #length = 0;
   #gathered = EMPTY_BYTES;
   #gatheredBytes = 0;
-  /** Set while the next request has room, or waits for it. */
+  /** Set while the next request has a reservation or waits for one. */
   #giveBack: (() => void) | undefined;
   #hasRoom = false;
   #stalledLooks = 0;
-  /** The last long request keeps its room until it is answered: the server still holds it. */
+  /** The last large request keeps its reservation until the response, because the handler still holds it. */
   #giveBackLast: (() => void) | undefined;
   #isHeld = false;
   #isCompressed = false;
@@ -83,7 +83,7 @@ export class Inbox {
     return inflated;
   }
 
-  /** Lets the caller send more, if it should. */
+  /** Sends a WINDOW_UPDATE if one is due, after reserving memory for a large request. */
   offerRoom(): void {
     if (this.#isHeld) return;
     if (this.#hasRoom || this.#prefixBytes < PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
@@ -108,12 +108,12 @@ export class Inbox {
     this.#giveBackLast = undefined;
   }
 
-  /** Returns for how many looks a request has had room and not used it. */
+  /** Returns the number of ticks for which a request with a reservation has made no progress. */
   look(): number {
     return this.#hasRoom ? ++this.#stalledLooks : 0;
   }
 
-  /** Gives back all that it holds. */
+  /** Releases its buffer and reservations. */
   close(): void {
     this.#forgetRequest();
     this.onAnswer();

@@ -1,14 +1,14 @@
-/** What a peer can make the port hold or do. docs/internals/keyspaces.md says what happens at each bound. */
+/** The etcd port's resource limits. docs/internals/keyspaces.md says what happens at each. */
 
-/** How often connections are looked at. Time is counted in looks, so that a process which stood still blames nobody. */
+/** The interval of timeout checks. Timeouts count ticks, so that a pause of this process disconnects no client. */
 export const LOOK_MS = 5_000;
 
 export const PER_CALL = {
-  /** About what an open call takes, beside its messages and headers. */
+  /** Estimated memory of an open call, without messages and headers. */
   ownBytes: 2 << 10,
-  /** What a caller may send unasked. A longer request waits for room in `requestBytes`, which costs a round trip. */
+  /** The initial stream window. A longer request waits for a reservation from `requestBytes`, which costs a round trip. */
   windowBytes: 16 << 10,
-  /** As HTTP/2 counts a list of headers, and also as they are sent. */
+  /** Applies to both the decoded header list and the encoded block. */
   headerBytes: 16 << 10,
   /** Path and token, which are kept for as long as the call. */
   keptHeaderBytes: 4 << 10,
@@ -18,17 +18,17 @@ export const PER_CALL = {
 
 export const PER_CONNECTION = {
   calls: 4_096,
-  /** Given back as soon as bytes are parsed: it bounds no memory, so calls that wait for room cannot block those that have it. */
+  /** The connection window. It is replenished as bytes are parsed, so calls that wait for a reservation cannot block those that have one. */
   windowBytes: 4 << 20,
-  /** Requests that are longer than a call's window, from their first bytes until they are answered. */
+  /** Requests longer than a stream window, from their first bytes until their response. */
   requestBytes: 8 << 20,
   /** Frames beyond one write that wait for the socket. With more, nothing is read. */
   replyBytes: 64 << 10,
-  /** A cancelled call frees its place at once, though its work may go on. */
+  /** Limits rapid resets: a cancelled call frees its stream at once, though its work may continue. */
   cancelsPerLook: 8_192,
-  /** For a peer that takes none of its answers, or sends nothing of a request for which it has room. */
+  /** The timeout for a peer that reads no responses, or stops sending a request that has a reservation. */
   stalledLooks: 12,
-  /** A silent peer is pinged after so many, and given up after twice as many. */
+  /** A silent peer is pinged after this many ticks, and disconnected after twice as many. */
   silentLooks: 12,
   /** For the peer to close its side after ours. */
   lingerLooks: 2,

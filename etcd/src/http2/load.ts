@@ -1,12 +1,12 @@
-/** What connections hold, summed for each keyspace and for the port. */
+/** Memory accounting for the etcd port's connections, per keyspace and in total. */
 import type { PortLoad } from "../call.js";
 import { Allowance } from "./allowance.js";
 import { PER_KEYSPACE } from "./limits.js";
 
-/** Several connections, or one, which must note 0 bytes when it is destroyed. */
+/** A group of connections, or a single one, which must report 0 bytes when it is destroyed. */
 type Holder = Load | { destroy(why: string): void };
 
-/** Memory under one bound. Above it, whoever has the most gives some up. */
+/** A memory total with a limit. Above it, the largest connection of the largest group is closed. */
 export class Load implements PortLoad {
   readonly #whose: string;
   readonly #maxBytes: number;
@@ -25,7 +25,7 @@ export class Load implements PortLoad {
     return this.#bytes;
   }
 
-  /** Says what one of them holds now. */
+  /** Records a holder's current usage, and enforces the limit. */
   note(holder: Holder, bytes: number): void {
     const added = bytes - (this.#holders.get(holder) ?? 0);
     if (added === 0) return;
@@ -50,7 +50,7 @@ export class Load implements PortLoad {
   }
 }
 
-/** Of all connections of one keyspace. */
+/** The resources that all connections of one keyspace use. */
 export class KeyspaceLoad extends Load {
   connections = 0;
   calls = 0;

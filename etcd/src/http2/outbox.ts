@@ -1,4 +1,4 @@
-/** The answers of a connection's calls on their way into frames. Calls that have something to send take turns, one frame each. */
+/** Send-side flow control: frames the responses of a Connection's streams, round-robin and one DATA frame at a time. */
 import { PREFIX_BYTES } from "../call.js";
 import { unpooled } from "../unpooled.js";
 import type { FrameWriter } from "./frame-writer.js";
@@ -12,7 +12,7 @@ import {
   Violation,
 } from "./protocol.js";
 
-/** About what a queued piece takes beside its bytes. */
+/** Estimated overhead of a queued piece. */
 const PIECE_BYTES = 256;
 
 /** Throws a Violation if the window would become too large. */
@@ -24,7 +24,7 @@ export function widened(window: number, bytes: number): number {
 /** What the outboxes of one connection share. */
 export class Sender {
   readonly frames: FrameWriter;
-  /** What the peer takes on the connection, and on a new call. */
+  /** The peer's connection window, and its initial stream window. */
   window = FIRST_WINDOW_BYTES;
   firstCallWindow = FIRST_WINDOW_BYTES;
   /** Invariant: the sum over the outboxes. */
@@ -63,14 +63,14 @@ export class Outbox {
   readonly #owner: { onSent(): void };
   #window: number;
   readonly #pieces: Uint8Array[] = [];
-  /** Of the pieces, and what is sent of the first. */
+  /** The unsent bytes of all pieces, and the offset into the first. */
   #bytes = 0;
   #offset = 0;
-  /** Of the last message that was pushed: how much of its prefix has come, and how much is missing of the rest. */
+  /** The last message pushed: prefix bytes seen, and payload bytes still missing. */
   #prefixBytes = 0;
   #missingBytes = 0;
 
-  /** `owner` hears when queued bytes have been framed. */
+  /** `owner` is notified when queued bytes have been framed. */
   constructor(streamId: number, sender: Sender, owner: { onSent(): void }) {
     this.#streamId = streamId;
     this.#sender = sender;
@@ -103,14 +103,14 @@ export class Outbox {
     this.#lineUp();
   }
 
-  /** `bytes` is negative where the peer's settings take room away. */
+  /** `bytes` is negative if the peer's SETTINGS shrink the window. */
   widen(bytes: number): void {
     this.#window = widened(this.#window, bytes);
     if (this.#window <= 0) this.#sender.line.delete(this);
     this.#lineUp();
   }
 
-  /** Its turn has come. */
+  /** Writes one DATA frame, and requeues itself if more remains. */
   sendFrame(): void {
     const before = this.queuedBytes;
     let left = Math.min(this.#bytes, this.#window, this.#sender.room);

@@ -28,13 +28,13 @@ export const FAULT = {
 export const GRPC = { ok: 0, resourceExhausted: 8, unimplemented: 12, internal: 13, unavailable: 14 } as const;
 
 export const FRAME_HEADER_BYTES = 9;
-/** Every peer must take so much, and neither side is offered more. */
+/** The default SETTINGS_MAX_FRAME_SIZE, which this server uses in both directions. */
 export const MAX_PAYLOAD_BYTES = 16_384;
 export const FIRST_WINDOW_BYTES = 65_535;
 /** The largest window, and the highest stream id. */
 export const MAX_31_BITS = 2 ** 31 - 1;
 
-/** The peer has broken the protocol or a bound. It ends the connection, and never leaves this folder. */
+/** A connection error (RFC 9113, section 5.4.1): the peer broke the protocol or a limit. Connection catches it and sends GOAWAY. */
 export class Violation extends Error {
   readonly fault: number;
 

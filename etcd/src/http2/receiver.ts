@@ -1,4 +1,7 @@
-/** Acts on the frames of a client, one small step at a time (RFC 9113, section 6). Nearly every breach ends the connection: no gRPC client commits one. */
+/**
+ * Handles a Connection's incoming frames in small steps (RFC 9113, section 6). Nearly every protocol error closes the connection, as no gRPC client
+ * makes one.
+ */
 import { EMPTY_BYTES } from "@rhea/common";
 import { FrameReader } from "./frame-reader.js";
 import { HeaderDecoder, type Field } from "./hpack.js";
@@ -27,7 +30,7 @@ interface ReceiverHost {
   onPingAnswer(payload: Buffer): void;
 }
 
-/** Headers that go on in further frames. */
+/** A header block that awaits CONTINUATION frames. */
 interface OpenBlock {
   readonly streamId: number;
   readonly isLast: boolean;
@@ -45,7 +48,7 @@ export class Receiver {
   readonly #decoder = new HeaderDecoder();
   #highestId = 0;
   #hasSettings = false;
-  /** Until then the peer may believe that calls have HTTP/2's first window. So the connection gets no more than that either. */
+  /** Until the SETTINGS are acknowledged, the peer may assume the default stream window, so the connection window stays at its default too. */
   #knowsOurSettings = false;
   #window = FIRST_WINDOW_BYTES;
   #block: OpenBlock | undefined;

@@ -1,4 +1,4 @@
-/** What the headers of a request say. */
+/** Validates a request's decoded headers, and extracts what Connection needs to start a call. */
 import type { Call, Status } from "../call.js";
 import type { Field } from "./hpack.js";
 import { PER_CALL } from "./limits.js";
@@ -13,7 +13,7 @@ export interface RequestHead extends Pick<Call, "path" | "token" | "requiresLead
   readonly encoding: string;
 }
 
-/** A request that is good HTTP/2, and no call that could be served. */
+/** The response to a request that is valid HTTP but cannot be served. */
 export interface Refusal extends Status {
   readonly httpStatus: number;
 }
@@ -71,7 +71,7 @@ export function timeoutMsOf(text: string): number {
   return /^\d{1,8}.$/.test(text) ? parseInt(text, 10) * (UNIT_MS[text.charAt(text.length - 1)] ?? NaN) : NaN;
 }
 
-/** Undefined: HTTP/2 calls the request malformed. */
+/** Returns undefined if the request is malformed by HTTP/2's rules. */
 export function readHead(fields: readonly Field[]): RequestHead | Refusal | undefined {
   const head = {
     path: "",

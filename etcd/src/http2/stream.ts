@@ -1,4 +1,4 @@
-/** One HTTP/2 stream as a call: when its listener hears what, and how it ends. */
+/** One stream of a Connection, presented to its handler as a gRPC call or a plain HTTP exchange. */
 import { DISTRUSTED, type CallListener, type Session, type Pages, type Status } from "../call.js";
 import type { HttpExchange } from "../gateway/http-exchange.js";
 import { serveHttp } from "../gateway/serve-http.js";
@@ -19,9 +19,9 @@ const REPEATABLE = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive
 export interface StreamHost extends InboxHost {
   readonly sender: Sender;
   isBackedUp(): boolean;
-  /** Asks for `tellDrain`, once the socket is not backed up. */
+  /** Schedules `tellDrain` for when the socket is not backed up. */
   onRoom(stream: Stream): void;
-  /** Asks for `tellCancel`. */
+  /** Schedules `tellCancel`. */
   onCancel(stream: Stream): void;
   /** Nothing more is sent or read on the stream. */
   onClose(stream: Stream): void;
@@ -48,7 +48,7 @@ export class Stream implements HttpExchange {
   readonly hasOrigin: boolean;
   readonly inbox: Inbox;
   readonly outbox: Outbox;
-  /** The caller has sent all. */
+  /** The client has sent END_STREAM. */
   hasAllRequests = false;
   readonly #host: StreamHost;
   readonly #isGrpc: boolean;
@@ -118,7 +118,7 @@ export class Stream implements HttpExchange {
     this.#listener = this.#isGrpc ? session.serve(this) : serveHttp(this, session, pages);
   }
 
-  /** Hands on one request of a frame at most. */
+  /** Delivers at most one request from the frame. */
   read(frame: FrameReader): void {
     if (this.#state !== "open") {
       frame.at = frame.end;
@@ -193,7 +193,7 @@ export class Stream implements HttpExchange {
       if (REPEATABLE.test(this.path)) frames.reset(this.id, FAULT.refusedStream);
       else this.#host.breakOff(`an answer was cut short: ${this.#status.message.slice(0, 200)}`);
     } else {
-      // Who has asked for a page reads no status of gRPC, and would take 200 for health.
+      // A plain HTTP client ignores the gRPC status, and would read 200 as success.
       if (!this.outbox.hasHead) frames.trailersOnly(this.id, this.#status, this.#isGrpc ? 200 : 503);
       else if (!this.#isGrpc) frames.begin(FRAME.data, FLAG.endStream, this.id, 0);
       else frames.trailers(this.id, this.#status);

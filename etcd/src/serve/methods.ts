@@ -1,4 +1,4 @@
-/** Every call that a keyspace takes, with where it has to go and whether it may be sent twice. */
+/** The table of gRPC methods that a replica serves, with their routing and retry rules. `Keyspaces` dispatches through it. */
 import { KeyspaceMethods } from "@rhea/proto";
 import { CALL_BYTES, KEEP_ALIVE_PATH, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
@@ -16,9 +16,9 @@ export interface Method {
   readonly needsLeader: boolean;
   /** An overloaded keyspace may reject it. Never set for renewals, revocations, watches or compactions. */
   readonly isSheddable?: true;
-  /** Another replica may be asked when one has failed without a word. */
+  /** It may be retried on another replica when the outcome is unknown. */
   readonly isRepeatable: boolean;
-  /** Once a replica has it, only the caller's own deadline counts. */
+  /** Once a replica has accepted it, only the client's deadline applies, not the server's request timeout. */
   readonly isPatient: boolean;
   /** Undefined: a watch stream. */
   readonly service: Service | undefined;
@@ -35,7 +35,7 @@ const repeats = (service: Service): Method => ({ ...writes(service), isRepeatabl
 const sheddable = (method: Method): Method => ({ ...method, isSheddable: true });
 const changesAuth = (action: Action): Method => writes((context, request) => auth.change(context, action, request));
 
-/** The paths of the calls that pages are made of. */
+/** The internal calls behind the health and metrics endpoints. */
 export const PROBE = {
   member: "/rhea.Probe/Member",
   serializable: "/rhea.Probe/Serializable",
@@ -104,7 +104,7 @@ export function unknownMethod(path: string): EtcdError {
 const hasMemoryFor = ({ path }: ReplicaCall, { tenant }: Replica): boolean =>
   path === KEEP_ALIVE_PATH || tenant.budgets.requests.canReserve(CALL_BYTES * tenant.jobCount);
 
-/** Lets this store's replica take a call, or says that it cannot. */
+/** Starts a call on this store's replica, or ends it as misdirected or overloaded. */
 export function serveHere(replica: Replica | undefined, call: ReplicaCall, pressure: MemoryPressure): CallListener {
   const method = call.path === KeyspaceMethods.Manage.path ? MANAGE : METHODS.get(call.path);
   if (method === undefined) call.end(outcomeOf(unknownMethod(call.path)));

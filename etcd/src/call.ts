@@ -20,11 +20,11 @@ export interface Status {
 export const DISTRUSTED: Status = { code: 14, message: "rhea: the keyspace no longer trusts this certificate's CA" };
 
 const RESOURCE_EXHAUSTED = 8;
-const NO_ROOM: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };
+const OVERLOADED: Status = { code: 14, message: "rhea: the keyspace has no room for this call now: try again" };
 
 /** Maps RESOURCE_EXHAUSTED to UNAVAILABLE for a watch and the login before it. Go's client retries only the latter. */
 export const resumable = (path: string, status: Status): Status =>
-  status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? NO_ROOM : status;
+  status.code === RESOURCE_EXHAUSTED && /\/(?:Watch|Authenticate)$/.test(path) ? OVERLOADED : status;
 
 /** Before each gRPC message: whether it is compressed, and its length. */
 export const PREFIX_BYTES = 5;
@@ -84,7 +84,7 @@ export interface Page {
 export type Pages = (target: string, onPage: (page: Page) => void) => () => void;
 
 /** The memory that a port holds for a keyspace's connections. Unread responses count even after their calls have ended. */
-export interface PortLoad {
+export interface PortMemory {
   readonly bytes: number;
   /** Ends connections, the largest first. */
   shrinkTo(maxBytes: number): void;
@@ -104,7 +104,7 @@ export interface ClientCertificate {
 /** A connection's binding to its keyspace and identity. */
 export interface Session {
   /** Lets the store measure and close the keyspace's connections under memory pressure. */
-  onConnected?(load: PortLoad): void;
+  onConnected?(load: PortMemory): void;
   /** For metrics: the port has refused a call instead of serving it. */
   onRefused?(path: string, status: Status): void;
   /** The keyspace's metrics in Prometheus' text format. Never rejects. */
@@ -146,4 +146,4 @@ export interface Authenticator {
 export const CALL_BYTES = 8 << 10;
 
 /** Estimated memory of a buffered, undecoded request. */
-export const weightOfRequest = ({ length }: Uint8Array): number => 512 + length;
+export const requestMemoryBytes = ({ length }: Uint8Array): number => 512 + length;

@@ -13,7 +13,7 @@ import {
   type LocateKeyspaceResponseInit,
   type QueueDelay,
 } from "@rhea/proto";
-import { KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, WATCH_PATH, type PortLoad } from "./call.js";
+import { KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, WATCH_PATH, type PortMemory } from "./call.js";
 import type {
   Call,
   CallListener,
@@ -286,7 +286,7 @@ export class Keyspaces implements Authenticator, Front {
         token === "" && route === null ? withoutToken : { keyspace, tenant, caller: { ...identity, token, route } };
       return isStream ? this.#openStream(call, origin, method) : new RoutedCall(this, call, origin, method);
     };
-    const onConnected = (load: PortLoad): void => void this.#pressure.portLoads.set(tenant, load);
+    const onConnected = (load: PortMemory): void => void this.#pressure.portMemory.set(tenant, load);
     const metrics = this.#metrics.get(tenant) ?? new KeyspaceMetrics(this, keyspace);
     this.#metrics.set(tenant, metrics);
     return {

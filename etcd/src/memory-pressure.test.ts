@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { AdmissionController } from "@rhea/common/admission";
 import { KeyspaceAction } from "@rhea/proto";
-import { Load } from "./http2/load.js";
+import { MemoryAccount } from "./http2/memory-account.js";
 import { MemoryPressure, SUSPENSION_MS, type LiveMemory } from "./memory-pressure.js";
 import { ERRORS } from "./status.js";
 import { Rig } from "./testing/test-cluster.js";
@@ -36,17 +36,17 @@ describe("a store that measures its memory", () => {
   }
 
   it("blames a keyspace for the unread answers of calls that have ended, and closes their connections", async () => {
-    const [rig, load] = [await Rig.start(), new Load("it", Infinity)];
+    const [rig, load] = [await Rig.start(), new MemoryAccount("it", Infinity)];
     const session = rig.store(4).enter("b");
-    const connection = { destroy: () => load.note(connection, 0) };
+    const connection = { destroy: () => load.report(connection, 0) };
     session.onConnected?.(load);
-    load.note(connection, 4 << 20);
+    load.report(connection, 4 << 20);
     const neighbours = Array.from({ length: 50 }, () => rig.at(4).begin("Watch", { createRequest: { key: "k" } }));
     Object.assign(rig.store(4).host, { heapLimitBytes: 32 << 20 });
     for (let twice = 0; twice < 2; twice++) rig.store(4).onMeasured({ ...NOTHING, heapBytes: 24 << 20 });
     assert.equal(load.bytes, 0);
     assert.equal(rig.store(4).heapStats().actions["shed_calls"], 2);
-    load.note(connection, 4 << 20);
+    load.report(connection, 4 << 20);
     await rig.time.advance(500);
     assert.deepEqual([load.bytes, neighbours[0]?.status], [0, undefined]);
   });

@@ -1,6 +1,6 @@
 /** The last defence against running out of memory. Budgets rely on estimates, so a store also acts on the usage that it measures. */
 import type { Tenant } from "@rhea/common/admission";
-import { CALL_BYTES, type PortLoad } from "./call.js";
+import { CALL_BYTES, type PortMemory } from "./call.js";
 import type { Host } from "./host.js";
 
 /** The heap usage at which the largest tenant is chosen, and at which all large ones are. Few collections are left by then. */
@@ -25,7 +25,7 @@ export interface LiveMemory {
 }
 
 export class MemoryPressure {
-  readonly portLoads = new WeakMap<Tenant, PortLoad>();
+  readonly portMemory = new WeakMap<Tenant, PortMemory>();
   readonly #suspended = new Set<Tenant>();
   readonly #host: Host;
 
@@ -54,7 +54,7 @@ export class MemoryPressure {
         "memory is short, so a keyspace loses its calls here for 5 s: lower its load, or give the stores more memory",
         { keyspace: tenant.name, countedBytes: bytes, ...live, heapLimitBytes },
       );
-      if (this.isSuspended(tenant)) this.portLoads.get(tenant)?.shrinkTo(0);
+      if (this.isSuspended(tenant)) this.portMemory.get(tenant)?.shrinkTo(0);
       else this.#suspend(tenant);
     }
     return chosen.map(({ tenant }) => tenant);
@@ -62,7 +62,7 @@ export class MemoryPressure {
 
   #reclaimableBytes(tenant: Tenant, calls: number): number {
     const callBytes = this.isSuspended(tenant) ? 0 : tenant.memory.usedBytes + CALL_BYTES * (tenant.jobCount + calls);
-    return callBytes + (this.portLoads.get(tenant)?.bytes ?? 0);
+    return callBytes + (this.portMemory.get(tenant)?.bytes ?? 0);
   }
 
   #suspend(tenant: Tenant): void {
@@ -71,6 +71,6 @@ export class MemoryPressure {
     this.#suspended.add(tenant);
     scheduler.setTimer(SUSPENSION_MS, () => this.#suspended.delete(tenant));
     for (let ms: number = intervalMs; ms < SUSPENSION_MS; ms += intervalMs)
-      scheduler.setTimer(ms, () => this.portLoads.get(tenant)?.shrinkTo(bytes));
+      scheduler.setTimer(ms, () => this.portMemory.get(tenant)?.shrinkTo(bytes));
   }
 }

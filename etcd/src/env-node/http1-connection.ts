@@ -89,17 +89,17 @@ export class Http1Connection {
     const fields = { keyspace: this.#session.keyspace, remote: this.#link.remote, why };
     if (why !== undefined) logger.log("warn", "ended a connection of an etcd client", fields);
     load.calls -= this.#exchanges.length;
-    load.note(this, 0);
+    load.report(this, 0);
     for (const exchange of this.#exchanges.splice(0)) this.#link.soon(() => exchange.cancel());
     this.#stream.destroy();
     this.#link.destroy();
   }
 
-  /** Enforces the timeouts. Call it every LOOK_MS. */
-  look(): void {
+  /** Enforces the timeouts. Call it every TICK_MS. */
+  tick(): void {
     const ticks = ++this.#idleTicks;
     if (this.#stream.writableLength > 0) {
-      if (ticks > PER_CONNECTION.stalledLooks) this.destroy("it does not read its response");
+      if (ticks > PER_CONNECTION.stalledTicks) this.destroy("it does not read its response");
     } else if (this.#exchanges.length === 0 && ticks > PER_CONNECTION.http1IdleTicks) this.destroy();
   }
 
@@ -166,6 +166,6 @@ export class Http1Connection {
   readonly #reportMemory = (): void => {
     if (this.#state === "destroyed") return;
     const callBytes = CALL_BYTES * this.#exchanges.length + (this.#exchanges[0]?.bufferedBytes ?? 0);
-    this.#dependencies.load.note(this, callBytes + this.#input.length + this.#stream.writableLength);
+    this.#dependencies.load.report(this, callBytes + this.#input.length + this.#stream.writableLength);
   };
 }

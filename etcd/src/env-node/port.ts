@@ -10,10 +10,10 @@ import type { Authenticator, Pages, Session, Status } from "../call.js";
 import type { KeyspaceRoutes } from "../front/keyspace-routes.js";
 import { pagesOf } from "../front/pages.js";
 import { Connection } from "../http2/connection.js";
-import { http1Answer, readGreeting } from "../http2/greeting.js";
-import { KeyspaceLoad, Load } from "../http2/load.js";
-import { LOOK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
-import type { Time } from "../http2/ping-answers.js";
+import { http1Response, detectProtocol } from "../http2/detect-protocol.js";
+import { KeyspaceUsage, MemoryAccount } from "../http2/memory-account.js";
+import { TICK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
+import type { Time } from "../http2/ping-acks.js";
 import { GRPC } from "../http2/protocol.js";
 import { CODE } from "../status.js";
 import { Signatures, readClientCertificate } from "./client-certificate.js";
@@ -84,8 +84,8 @@ class Port {
   /** By their TCP socket, with the timer that ends them. */
   readonly #strangers = new Map<Socket, TimerHandle>();
   readonly #connections = new Map<Connection | Http1Connection, Pass | undefined>();
-  readonly #keyspaces = new Map<string, KeyspaceLoad>();
-  readonly #load = new Load("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
+  readonly #keyspaces = new Map<string, KeyspaceUsage>();
+  readonly #load = new MemoryAccount("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
   readonly #signatures = new Signatures();
   #lookTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
@@ -206,13 +206,13 @@ class Port {
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
       bytes = Buffer.concat([bytes, chunk]);
-      const greeting = readGreeting(bytes, socket === tcp);
+      const greeting = detectProtocol(bytes, socket === tcp);
       if (greeting.kind === "unfinished") return;
       bytes = EMPTY_BYTES;
       socket.off("data", onData);
       // It is closed when the peer has read its answer. One that goes on talking is not read, and runs out of time.
       try {
-        if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Answer(greeting.page));
+        if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Response(greeting.page));
         else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace)).receive(greeting.rest);
       } catch (error) {
         this.#refuse(tcp, RheaError.from(error).message);
@@ -228,7 +228,7 @@ class Port {
     { session, pass, refusal }: Client,
   ): Connection | Http1Connection {
     const name = session.keyspace;
-    const keyspace = this.#keyspaces.get(name) ?? new KeyspaceLoad(this.#load);
+    const keyspace = this.#keyspaces.get(name) ?? new KeyspaceUsage(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
     const pages = refusal === undefined ? pagesOf(session, residentBytes) : forbidden(refusal);
@@ -268,9 +268,9 @@ class Port {
     const nowMs = this.#time.clock.wallMs();
     for (const [connection, pass] of this.#connections) {
       if (pass !== undefined) void checkPass(connection, pass, nowMs);
-      connection.look();
+      connection.tick();
     }
-    this.#lookTimer = this.#time.scheduler.setTimer(LOOK_MS, () => this.#look());
+    this.#lookTimer = this.#time.scheduler.setTimer(TICK_MS, () => this.#look());
   }
 
   #forgetStranger(tcp: Socket): void {
@@ -291,8 +291,8 @@ class Port {
 /** The client may have a new certificate by now. Its calls get a moment to finish. */
 async function checkPass(connection: Connection | Http1Connection, pass: Pass, nowMs: number): Promise<void> {
   if (nowMs < pass.endsMs && (await pass.isLockedOut())) pass.endsMs = nowMs;
-  if (nowMs >= pass.endsMs + 2 * LOOK_MS) connection.destroy();
-  else if (nowMs >= pass.endsMs + LOOK_MS) connection.stop(EXPIRED);
+  if (nowMs >= pass.endsMs + 2 * TICK_MS) connection.destroy();
+  else if (nowMs >= pass.endsMs + TICK_MS) connection.stop(EXPIRED);
   else if (nowMs >= pass.endsMs) connection.drain();
 }
 

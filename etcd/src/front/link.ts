@@ -1,7 +1,7 @@
 /** Client side of the relay stream, over which this store forwards etcd calls to replicas on another store. */
 import type { Clock, RpcChannel, RpcStream, TimerHandle } from "@rhea/common";
 import { KeyspaceMethods, type QueueDelay, type RelayFrame, type RelayFrames, type RelayFramesInit } from "@rhea/proto";
-import { WATCH_PATH, weightOfRequest, type CallListener } from "../call.js";
+import { WATCH_PATH, requestMemoryBytes, type CallListener } from "../call.js";
 import { NOOP_LISTENER, outcomeOf, type ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { ERRORS } from "../status.js";
@@ -97,7 +97,7 @@ class Link {
   /** Watch requests need no response, so the port's limit on unanswered requests does not bound them. */
   #admitsWatchRequest(keyspace: string, request: Uint8Array): boolean {
     if (this.#stream.queuedBytes < CONGESTION.fromBytes) this.#congestedBytes.clear();
-    const bytes = (this.#congestedBytes.get(keyspace) ?? 0) + weightOfRequest(request);
+    const bytes = (this.#congestedBytes.get(keyspace) ?? 0) + requestMemoryBytes(request);
     this.#congestedBytes.set(keyspace, bytes);
     return bytes <= CONGESTION.watchBytes;
   }

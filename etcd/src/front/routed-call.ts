@@ -160,7 +160,7 @@ export class RoutedCall implements CallListener {
     if (ageMs >= this.call.timeoutMs) this.end(ERRORS.deadline);
     else if (ageMs < REQUEST_TIMEOUT_MS || this.#request === undefined) return;
     else if (this.#attempt === undefined) this.end(this.#withoutLeader());
-    else if (!this.method.isPatient) {
+    else if (!this.method.hasNoServerTimeout) {
       this.#front.locator.setHint(this.origin.keyspace, 0);
       this.end(ERRORS.timeout);
     }
@@ -185,7 +185,7 @@ export class RoutedCall implements CallListener {
       if (this.method.needsLeader || code === 0) this.#front.replicaOf(keyspace)?.health.onServedElsewhere();
     }
     const mayRetry =
-      isMisdirected || (code === CODE.unavailable && this.method.isRepeatable && message !== DISTRUSTED.message);
+      isMisdirected || (code === CODE.unavailable && this.method.isIdempotent && message !== DISTRUSTED.message);
     if (this.#request === undefined || !(mayRetry || isAbsent)) this.end(outcome);
     else if (isAbsent) this.#onAbsent();
     else this.#tryLater();

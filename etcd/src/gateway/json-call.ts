@@ -1,5 +1,5 @@
 import { Queue } from "@rhea/common/admission";
-import { weightOfRequest, type CallListener, type Session, type Status } from "../call.js";
+import { requestMemoryBytes, type CallListener, type Session, type Status } from "../call.js";
 import { SUCCESS } from "../replica-call.js";
 import { CODE, ERRORS, EtcdError } from "../status.js";
 import { fromJson } from "./from-json.js";
@@ -72,7 +72,7 @@ export class JsonCall implements CallListener {
 
   onMessage(piece: Uint8Array): void {
     this.#input.push(piece);
-    this.#inputBytes += weightOfRequest(piece);
+    this.#inputBytes += requestMemoryBytes(piece);
     this.#exchange.hold(true);
     this.#schedule();
   }
@@ -121,7 +121,7 @@ export class JsonCall implements CallListener {
     const { text, consumed } = this.#splitter.read(piece.subarray(this.#offset));
     if ((this.#offset += consumed) === piece.length) {
       this.#input.shift();
-      this.#inputBytes -= weightOfRequest(piece);
+      this.#inputBytes -= requestMemoryBytes(piece);
       this.#offset = 0;
       if (this.#input.length === 0) this.#exchange.hold(false);
     }

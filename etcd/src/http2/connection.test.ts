@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { DISTRUSTED } from "../call.js";
 import { HeaderDecoder } from "./hpack.js";
-import { KeyspaceLoad, Load } from "./load.js";
-import { Peer, frame, headers, loneLoad, message, uint32 } from "./testing/peer.js";
+import { KeyspaceUsage, MemoryAccount } from "./memory-account.js";
+import { Peer, frame, headers, standaloneUsage, message, uint32 } from "./testing/peer.js";
 
 const ids = (count: number) => Array.from({ length: count }, (_, i) => 2 * i + 1);
 const ofType = (peer: Peer, type: number) => peer.frames.filter((each) => each.type === type);
@@ -28,7 +28,7 @@ describe("an HTTP/2 connection", () => {
     );
   });
 
-  it("hears the same wherever the bytes are cut, and survives any damage", () => {
+  it("delivers the same requests however the bytes are split, and survives any damage", () => {
     const data = Buffer.concat(["ab", "", "cde"].map((text) => message(Buffer.from(text))));
     const bytes = Buffer.concat([headers(1), frame(0, 0, 1, data.subarray(0, 9)), frame(0, 1, 1, data.subarray(9))]);
     const place = fc.nat(bytes.length - 1);
@@ -36,7 +36,7 @@ describe("an HTTP/2 connection", () => {
       fc.property(fc.array(place), place, fc.nat(255), (cuts, at, byte) => {
         const [whole, damaged] = [new Peer(), new Peer()];
         whole.send(...[0, ...cuts].sort((a, b) => a - b).map((cut, i, all) => bytes.subarray(cut, all[i + 1])));
-        assert.deepEqual(whole.calls[0]!.heard, ["6162", "", "636465", "end"]);
+        assert.deepEqual(whole.calls[0]!.events, ["6162", "", "636465", "end"]);
         damaged.send(Buffer.from(bytes).fill(byte, at, at + 1));
         assert.equal(damaged.socket.errors, 0);
       }),
@@ -68,15 +68,15 @@ describe("an HTTP/2 connection", () => {
     assert.deepEqual([peer.socket.writes, peer.frames.length], [1, 768]);
   });
 
-  it("lets a small answer pass a large one, and drains that as the windows open", () => {
+  it("lets a small response pass a large one, and drains that as the windows open", () => {
     const peer = new Peer();
     peer.send(headers(1), headers(3), frame(8, 0, 1, uint32(2 << 20)));
     assert.equal(peer.calls[0]!.call.write(message(Buffer.alloc(1 << 20))), false);
     peer.calls[1]!.call.write(message(Buffer.of(1)));
     peer.send();
-    assert.deepEqual([ofType(peer, 0)[1]!.id, peer.calls[0]!.heard], [3, []]);
+    assert.deepEqual([ofType(peer, 0)[1]!.id, peer.calls[0]!.events], [3, []]);
     peer.send(frame(8, 0, 0, uint32(2 << 20)));
-    assert.deepEqual(peer.calls[0]!.heard, ["drain"]);
+    assert.deepEqual(peer.calls[0]!.events, ["drain"]);
   });
 
   it("refuses the stream of a read that is cut short, and never that of a write", () => {
@@ -94,7 +94,7 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("gives long requests 8 MiB on a connection and 32 MiB in a keyspace", () => {
-    const load = loneLoad();
+    const load = standaloneUsage();
     const peers = ids(5).map(() => new Peer(load));
     for (const peer of peers) peer.send(...ids(6).flatMap(longRequest));
     assert.deepEqual(
@@ -107,7 +107,7 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("bounds the calls of a connection and of a keyspace", () => {
-    const load = loneLoad();
+    const load = standaloneUsage();
     const peers = ids(5).map(() => new Peer(load));
     for (const peer of peers) peer.send(...ids(4_097).map((id) => headers(id)));
     assert.deepEqual(
@@ -117,12 +117,12 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("ends the connection with the most unsent bytes when its keyspace has too many", () => {
-    const load = loneLoad();
-    const answer = message(Buffer.alloc(1 << 20));
+    const load = standaloneUsage();
+    const response = message(Buffer.alloc(1 << 20));
     const peers = [200, 100].map((count) => {
       const peer = new Peer(load);
       peer.send(headers(1));
-      for (let i = 0; i < count; i++) peer.calls[0]!.call.write(answer);
+      for (let i = 0; i < count; i++) peer.calls[0]!.call.write(response);
       peer.send();
       return peer;
     });
@@ -144,7 +144,7 @@ describe("an HTTP/2 connection", () => {
     });
   }
 
-  it("gives a held call no room, and ends a connection that sends all the same", () => {
+  it("gives a paused call no window, and ends a connection that sends all the same", () => {
     const peer = new Peer();
     const request = frame(0, 0, 1, message(Buffer.alloc(10_000)));
     peer.send(headers(1));
@@ -177,8 +177,8 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("ends if the port is full, its keyspace holds the most, and it the most of that", () => {
-    const port = new Load("the port", 1 << 20);
-    const [greedy, modest] = [new KeyspaceLoad(port), new KeyspaceLoad(port)];
+    const port = new MemoryAccount("the port", 1 << 20);
+    const [greedy, modest] = [new KeyspaceUsage(port), new KeyspaceUsage(port)];
     const unfinished = (id: number) => [headers(id), frame(0, 0, id, message(Buffer.alloc(14_000)).subarray(0, 6))];
     const peers = [greedy, greedy, modest].map((load) => new Peer(load));
     for (const [at, count] of [20, 22, 30].entries()) peers[at]!.send(...ids(count).flatMap(unfinished));
@@ -190,33 +190,33 @@ describe("an HTTP/2 connection", () => {
     assert.equal(peers[0]!.connection.heldBytes, 0);
   });
 
-  it("stops reading pings whose answers are not read", () => {
+  it("stops reading pings whose responses are not read", () => {
     const peer = new Peer();
     peer.socket.isReading = false;
     peer.send(...ids(20_000).map(() => frame(6, 0, 0, Buffer.alloc(8))));
     assert.ok(peer.socket.isPaused && peer.connection.sender.frames.length < 128 << 10);
   });
 
-  for (const [what, looks, chunks, answerBytes] of [
-    ["takes no answers", 14, [headers(1)], 1 << 20],
+  for (const [what, ticks, chunks, answerBytes] of [
+    ["reads no responses", 14, [headers(1)], 1 << 20],
     ["does not finish a long request", 13, longRequest(1), 0],
     ["is silent", 25, [headers(1)], 0],
   ] as const) {
-    it(`gives up a peer that ${what}`, () => {
+    it(`disconnects a peer that ${what}`, () => {
       const peer = new Peer();
       peer.send(...chunks);
       peer.calls[0]!.call.write(message(Buffer.alloc(answerBytes)));
       let count = 0;
       peer.send();
       for (; !peer.socket.isEnded && count < 99; count++) {
-        peer.connection.look();
+        peer.connection.tick();
         peer.send();
       }
-      assert.deepEqual([count, peer.calls[0]!.heard], [looks, ["cancel"]]);
+      assert.deepEqual([count, peer.calls[0]!.events], [ticks, ["cancel"]]);
     });
   }
 
-  it("takes calls until its goodbye is answered, and ends after them", () => {
+  it("takes calls until the ping after GOAWAY is acknowledged, and ends after them", () => {
     const peer = new Peer();
     peer.connection.drain();
     peer.send();
@@ -231,7 +231,7 @@ describe("an HTTP/2 connection", () => {
     assert.ok(peer.socket.isEnded);
   });
 
-  it("counts all of an answer of which a hostile peer leaves the last byte", () => {
+  it("counts all of a response of which a hostile peer leaves the last byte", () => {
     const peer = new Peer();
     peer.send(headers(1));
     peer.calls[0]!.call.write(message(Buffer.alloc(65_531)));
@@ -247,7 +247,7 @@ describe("a GET over HTTP/2", () => {
   const headOf = (peer: Peer) => String(peer.frames.find(({ type }) => type === 1)?.payload);
 
   it("counts as a call, and is cancelled with 503 when the port stops", () => {
-    const load = loneLoad();
+    const load = standaloneUsage();
     const peer = new Peer(load);
     peer.send(get);
     assert.deepEqual([load.calls, peer.pages.size], [1, 1]);
@@ -258,7 +258,7 @@ describe("a GET over HTTP/2", () => {
   });
 
   it("gets 503 where the keyspace has too many calls", () => {
-    const peer = new Peer(Object.assign(loneLoad(), { calls: Infinity }));
+    const peer = new Peer(Object.assign(standaloneUsage(), { calls: Infinity }));
     peer.send(get);
     assert.match(headOf(peer), /503/);
   });

@@ -4,14 +4,14 @@
  */
 import { InvariantError, RheaError, type Logger } from "@rhea/common";
 import { resumable, type Session, type Pages, type Status } from "../call.js";
-import { Allowance } from "./allowance.js";
+import { ByteSemaphore } from "./byte-semaphore.js";
 import { FrameWriter } from "./frame-writer.js";
 import type { Field } from "./hpack.js";
-import type { KeyspaceLoad } from "./load.js";
-import { LOOK_MS, PER_CALL, PER_CONNECTION, PER_KEYSPACE } from "./limits.js";
-import { Sender } from "./outbox.js";
-import { PingAnswers, type Time } from "./ping-answers.js";
-import { FAULT, FRAME, GRPC, MAX_31_BITS, Violation } from "./protocol.js";
+import type { KeyspaceUsage } from "./memory-account.js";
+import { TICK_MS, PER_CALL, PER_CONNECTION, PER_KEYSPACE } from "./limits.js";
+import { Sender } from "./send-queue.js";
+import { PingAcks, type Time } from "./ping-acks.js";
+import { ERROR_CODE, FRAME, GRPC, MAX_31_BITS, ConnectionError } from "./protocol.js";
 import { Receiver } from "./receiver.js";
 import { readHead } from "./request-head.js";
 import { Stream, type StreamHost } from "./stream.js";
@@ -37,7 +37,7 @@ export interface Link {
 type State =
   | "open"
   /** The first GOAWAY was sent. Calls in flight are still accepted. */
-  | "warned"
+  | "draining"
   /** The final GOAWAY has named the last stream. */
   | "finishing"
   /** No calls remain and input is discarded. The last frames are being flushed. */
@@ -46,16 +46,16 @@ type State =
   | "lingering"
   | "destroyed";
 
-const PING = { alive: Buffer.from("alive?  "), warned: Buffer.from("goodbye?") } as const;
+const PING = { alive: Buffer.from("alive?  "), draining: Buffer.from("goodbye?") } as const;
 const TOO_MANY: Status = { code: GRPC.resourceExhausted, message: "etcdserver: too many requests" };
-const STALLED_SECONDS = (PER_CONNECTION.stalledLooks * LOOK_MS) / 1_000;
+const STALLED_SECONDS = (PER_CONNECTION.stalledTicks * TICK_MS) / 1_000;
 
-const weightOf = ({ path, token }: Stream): number => PER_CALL.ownBytes + path.length + token.length;
+const memoryOf = ({ path, token }: Stream): number => PER_CALL.overheadBytes + path.length + token.length;
 
 export interface ConnectionDependencies {
   readonly pages: Pages;
   /** The memory and calls of all connections of this keyspace. */
-  readonly load: KeyspaceLoad;
+  readonly load: KeyspaceUsage;
   /** Logs why the server closed a connection. */
   readonly logger: Logger;
   readonly time: Time;
@@ -63,19 +63,19 @@ export interface ConnectionDependencies {
 
 export class Connection implements StreamHost {
   readonly sender: Sender;
-  readonly allowance: Allowance;
-  readonly pings: PingAnswers;
+  readonly semaphore: ByteSemaphore;
+  readonly pings: PingAcks;
   heldBytes = 0;
   readonly streams = new Map<number, Stream>();
   readonly #link: Link;
   readonly #session: Session;
   readonly #pages: Pages;
-  readonly #load: KeyspaceLoad;
+  readonly #load: KeyspaceUsage;
   readonly #logger: Logger;
   readonly #frames = new FrameWriter(() => this.wake());
   readonly #receiver: Receiver;
   #state: State = "open";
-  #lastTakenId = 0;
+  #lastAcceptedId = 0;
   /** Streams whose listeners have yet to be notified. */
   readonly #cancelled: Stream[] = [];
   readonly #drained = new Set<Stream>();
@@ -90,7 +90,7 @@ export class Connection implements StreamHost {
   /** Since the last tick. */
   #hasWritten = false;
   #cancels = 0;
-  readonly #looks = { stalled: 0, silent: 0, lingering: 0 };
+  readonly #ticks = { stalled: 0, silent: 0, lingering: 0 };
 
   constructor(link: Link, session: Session, { pages, load, logger, time }: ConnectionDependencies) {
     this.#link = link;
@@ -100,8 +100,8 @@ export class Connection implements StreamHost {
     session.onConnected?.(load);
     this.#logger = logger;
     this.sender = new Sender(this.#frames, link.writeBytes);
-    this.allowance = new Allowance(PER_CONNECTION.requestBytes, load.requests);
-    this.pings = new PingAnswers(this.#frames, time);
+    this.semaphore = new ByteSemaphore(PER_CONNECTION.requestBytes, load.requests);
+    this.pings = new PingAcks(this.#frames, time);
     this.#receiver = new Receiver(this);
   }
 
@@ -113,7 +113,7 @@ export class Connection implements StreamHost {
   receive(chunk: Buffer): void {
     if (this.#isOver()) return;
     this.#receiver.frame.push(chunk);
-    this.#looks.silent = 0;
+    this.#ticks.silent = 0;
     this.#hasInput = true;
     this.#run();
     this.#pauseWhileInputWaits();
@@ -122,14 +122,14 @@ export class Connection implements StreamHost {
   /** Starts a graceful shutdown. The ping's acknowledgement proves that no more calls are in flight (RFC 9113, section 6.8). */
   drain(): void {
     if (this.#state !== "open") return;
-    this.#state = "warned";
-    this.#frames.goAway(MAX_31_BITS, FAULT.none, "");
-    this.#frames.frame(FRAME.ping, 0, 0, PING.warned);
+    this.#state = "draining";
+    this.#frames.goAway(MAX_31_BITS, ERROR_CODE.none, "");
+    this.#frames.frame(FRAME.ping, 0, 0, PING.draining);
   }
 
   /** Takes no more calls, and ends the open ones with this status. */
   stop(status: Status): void {
-    this.takeNoMore();
+    this.refuseNewStreams();
     for (const stream of this.streams.values()) stream.fail(status);
   }
 
@@ -140,64 +140,68 @@ export class Connection implements StreamHost {
     this.#state = "destroyed";
     this.#dropCalls();
     this.#frames.take(Infinity);
-    this.#load.note(this, 0);
+    this.#load.report(this, 0);
     this.#link.destroy();
   }
 
-  /** Enforces the timeouts. Call it every LOOK_MS. */
-  look(): void {
-    const looks = this.#looks;
+  /** Enforces the timeouts. Call it every TICK_MS. */
+  tick(): void {
+    const ticks = this.#ticks;
     const { sender } = this;
-    const isStalled = (this.#writingBytes > 0 && !this.#hasWritten) || (sender.queuedBytes > 0 && !sender.hasMoved);
-    looks.stalled = isStalled ? looks.stalled + 1 : 0;
-    this.#hasWritten = sender.hasMoved = false;
+    const isStalled =
+      (this.#writingBytes > 0 && !this.#hasWritten) || (sender.queuedBytes > 0 && !sender.hasProgressed);
+    ticks.stalled = isStalled ? ticks.stalled + 1 : 0;
+    this.#hasWritten = sender.hasProgressed = false;
     this.#cancels = 0;
-    let requestLooks = 0;
-    for (const stream of this.streams.values()) requestLooks = Math.max(requestLooks, stream.inbox.look());
+    let requestTicks = 0;
+    for (const stream of this.streams.values()) requestTicks = Math.max(requestTicks, stream.requests.tick());
     if (this.#state === "lingering") {
-      if (++looks.lingering > PER_CONNECTION.lingerLooks) this.destroy();
-    } else if (looks.stalled > PER_CONNECTION.stalledLooks) {
-      this.destroy(`it has taken none of its answers for ${STALLED_SECONDS} s`);
-    } else if (requestLooks > PER_CONNECTION.stalledLooks) {
+      if (++ticks.lingering > PER_CONNECTION.lingerTicks) this.destroy();
+    } else if (ticks.stalled > PER_CONNECTION.stalledTicks) {
+      this.destroy(`it has read none of its responses for ${STALLED_SECONDS} s`);
+    } else if (requestTicks > PER_CONNECTION.stalledTicks) {
       this.destroy(`it has sent nothing of a long request for ${STALLED_SECONDS} s`);
-    } else if (++looks.silent > 2 * PER_CONNECTION.silentLooks) {
+    } else if (++ticks.silent > 2 * PER_CONNECTION.silentTicks) {
       this.destroy("it does not answer a ping");
-    } else if (looks.silent === PER_CONNECTION.silentLooks && !this.#isOver()) {
+    } else if (ticks.silent === PER_CONNECTION.silentTicks && !this.#isOver()) {
       this.#frames.frame(FRAME.ping, 0, 0, PING.alive);
     }
   }
 
   onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void {
-    if (this.#cancels > PER_CONNECTION.cancelsPerLook)
-      throw new Violation(FAULT.excess, `over ${PER_CONNECTION.cancelsPerLook} cancelled calls in ${LOOK_MS} ms`);
+    if (this.#cancels > PER_CONNECTION.cancelsPerTick)
+      throw new ConnectionError(
+        ERROR_CODE.enhanceYourCalm,
+        `over ${PER_CONNECTION.cancelsPerTick} cancelled calls in ${TICK_MS} ms`,
+      );
     if (this.#state === "finishing" || this.streams.size >= PER_CONNECTION.calls) {
-      this.#frames.reset(streamId, FAULT.refusedStream);
+      this.#frames.reset(streamId, ERROR_CODE.refusedStream);
       return;
     }
-    this.#lastTakenId = streamId;
+    this.#lastAcceptedId = streamId;
     let head = readHead(fields);
     if (this.#load.calls >= PER_KEYSPACE.calls && head !== undefined && "isGrpc" in head) {
       this.#session.onRefused?.(head.path, TOO_MANY);
       head = { ...resumable(head.path, TOO_MANY), httpStatus: head.isGrpc ? 200 : 503 };
     }
     if (head === undefined) {
-      this.#frames.reset(streamId, FAULT.protocol);
+      this.#frames.reset(streamId, ERROR_CODE.protocol);
     } else if ("httpStatus" in head) {
       this.#frames.trailersOnly(streamId, head, head.httpStatus);
-      if (!isLast) this.#frames.reset(streamId, FAULT.none);
+      if (!isLast) this.#frames.reset(streamId, ERROR_CODE.none);
     } else {
       const stream = new Stream(streamId, head, this);
       this.streams.set(streamId, stream);
       this.#load.calls++;
-      this.heldBytes += weightOf(stream);
+      this.heldBytes += memoryOf(stream);
       stream.hasAllRequests = isLast;
       stream.serve(this.#session, this.#pages);
       if (isLast) stream.afterFrame();
     }
   }
 
-  onPingAnswer(payload: Buffer): void {
-    if (this.#state === "warned" && payload.equals(PING.warned)) this.takeNoMore();
+  onPingAck(payload: Buffer): void {
+    if (this.#state === "draining" && payload.equals(PING.draining)) this.refuseNewStreams();
   }
 
   isBackedUp(): boolean {
@@ -210,7 +214,7 @@ export class Connection implements StreamHost {
     this.#link.soon(this.#onWoken);
   }
 
-  onRoom(stream: Stream): void {
+  onWritable(stream: Stream): void {
     this.#drained.add(stream);
   }
 
@@ -224,27 +228,27 @@ export class Connection implements StreamHost {
     this.streams.delete(stream.id);
     if (this.#drained.size > 0) this.#drained.delete(stream);
     this.#load.calls--;
-    this.heldBytes -= weightOf(stream);
+    this.heldBytes -= memoryOf(stream);
     this.wake();
   }
 
-  takeNoMore(): void {
-    if (this.#state !== "open" && this.#state !== "warned") return;
+  refuseNewStreams(): void {
+    if (this.#state !== "open" && this.#state !== "draining") return;
     this.#state = "finishing";
-    this.#frames.goAway(this.#lastTakenId, FAULT.none, "");
+    this.#frames.goAway(this.#lastAcceptedId, ERROR_CODE.none, "");
   }
 
-  breakOff(why: string, fault: number = FAULT.none): void {
+  abort(why: string, errorCode: number = ERROR_CODE.none): void {
     if (this.#isOver()) return;
     this.#logEnd(why);
     this.#state = "ended";
     this.#dropCalls();
-    this.#frames.goAway(this.#lastTakenId, fault, why);
+    this.#frames.goAway(this.#lastAcceptedId, errorCode, why);
   }
 
   readonly #onWoken = (): void => {
     this.#isWoken = false;
-    this.#noteLoad();
+    this.#reportMemory();
     this.#isFlushDue = true;
     this.#run();
   };
@@ -255,9 +259,9 @@ export class Connection implements StreamHost {
     this.#onWoken();
   };
 
-  #noteLoad(): void {
+  #reportMemory(): void {
     if (this.#state !== "destroyed")
-      this.#load.note(this, this.heldBytes + this.sender.queuedBytes + this.#frames.length + this.#writingBytes);
+      this.#load.report(this, this.heldBytes + this.sender.queuedBytes + this.#frames.length + this.#writingBytes);
   }
 
   #run(): void {
@@ -268,13 +272,13 @@ export class Connection implements StreamHost {
 
   readonly #step = (): boolean => {
     try {
-      if (this.#flush() || this.#tell() || this.#parse()) return true;
+      if (this.#flush() || this.#notifyListener() || this.#parse()) return true;
     } catch (error) {
       this.#onError(error);
       return true;
     }
     this.#isRunning = false;
-    this.#noteLoad();
+    this.#reportMemory();
     this.#pauseWhileInputWaits();
     return false;
   };
@@ -299,13 +303,13 @@ export class Connection implements StreamHost {
     return false;
   }
 
-  #tell(): boolean {
+  #notifyListener(): boolean {
     const cancelled = this.#cancelled.pop();
-    cancelled?.tellCancel();
+    cancelled?.notifyCancel();
     if (cancelled !== undefined) return true;
     if (this.#drained.size === 0 || this.#link.isBackedUp) return false;
     const [drained] = this.#drained;
-    if (drained !== undefined && this.#drained.delete(drained)) drained.tellDrain();
+    if (drained !== undefined && this.#drained.delete(drained)) drained.notifyDrain();
     return true;
   }
 
@@ -321,13 +325,13 @@ export class Connection implements StreamHost {
   }
 
   #onError(error: unknown): void {
-    if (error instanceof Violation) {
-      this.breakOff(error.message, error.fault);
+    if (error instanceof ConnectionError) {
+      this.abort(error.message, error.errorCode);
       return;
     }
     const { message, stack } = error instanceof Error ? error : RheaError.from(error);
     this.#logger.log("error", "a call of an etcd client failed", { keyspace: this.#session.keyspace, message, stack });
-    this.breakOff("an internal error", FAULT.internal);
+    this.abort("an internal error", ERROR_CODE.internal);
     // It must stop the process, and a step must not throw.
     if (error instanceof InvariantError) {
       this.#link.soon(() => {

@@ -1,11 +1,14 @@
 /** Splits a socket's chunks into HTTP/2 frames for the Receiver. Only a frame that spans chunks is copied. */
 import { EMPTY_BYTES } from "@rhea/common";
-import { FAULT, FLAG, FRAME_HEADER_BYTES, MAX_31_BITS, MAX_PAYLOAD_BYTES, Violation } from "./protocol.js";
+import { ERROR_CODE, FLAG, FRAME_HEADER_BYTES, MAX_31_BITS, MAX_PAYLOAD_BYTES, ConnectionError } from "./protocol.js";
 
 function frameBytesAt(bytes: Buffer, at: number): number {
   const length = bytes.readUInt32BE(at) >>> 8;
   if (length > MAX_PAYLOAD_BYTES)
-    throw new Violation(FAULT.frameSize, `a frame of ${length} bytes; at most ${MAX_PAYLOAD_BYTES} are allowed`);
+    throw new ConnectionError(
+      ERROR_CODE.frameSize,
+      `a frame of ${length} bytes; at most ${MAX_PAYLOAD_BYTES} are allowed`,
+    );
   return FRAME_HEADER_BYTES + length;
 }
 
@@ -38,7 +41,7 @@ export class FrameReader {
     this.bytes = EMPTY_BYTES;
   }
 
-  /** Moves to the next frame; false if it is not whole yet. Throws a Violation for one that is too long. */
+  /** Moves to the next frame; false if it is not whole yet. Throws a ConnectionError for one that is too long. */
   next(): boolean {
     for (let chunk = this.#chunks[0]; chunk !== undefined; chunk = this.#chunks[0]) {
       const start = this.#offset;
@@ -51,7 +54,7 @@ export class FrameReader {
       const size = this.#gatheredBytes === 0 && left >= FRAME_HEADER_BYTES ? frameBytesAt(chunk, start) : Infinity;
       if (size <= left) {
         this.#offset += size;
-        this.#show(chunk, start, size);
+        this.#setCurrent(chunk, start, size);
         return true;
       }
       if (this.#gather(chunk)) return true;
@@ -70,18 +73,19 @@ export class FrameReader {
   unpad(): void {
     if (!this.has(FLAG.padded)) return;
     this.end -= this.bytes[this.at++] ?? 0;
-    if (this.at > this.end) throw new Violation(FAULT.protocol, "more padding than payload");
+    if (this.at > this.end) throw new ConnectionError(ERROR_CODE.protocol, "more padding than payload");
   }
 
-  /** Throws a Violation unless the payload is exactly so long. */
+  /** Throws a ConnectionError unless the payload is exactly so long. */
   requireLength(bytes: number): void {
     if (this.unreadBytes !== bytes)
-      throw new Violation(FAULT.frameSize, `a frame of type ${this.type} with ${this.unreadBytes} bytes`);
+      throw new ConnectionError(ERROR_CODE.frameSize, `a frame of type ${this.type} with ${this.unreadBytes} bytes`);
   }
 
   /** Reads a stream id or an increment. */
   read31Bits(): number {
-    if (this.unreadBytes < 4) throw new Violation(FAULT.frameSize, `a frame of type ${this.type} that ends early`);
+    if (this.unreadBytes < 4)
+      throw new ConnectionError(ERROR_CODE.frameSize, `a frame of type ${this.type} that ends early`);
     this.at += 4;
     return this.bytes.readUInt32BE(this.at - 4) & MAX_31_BITS;
   }
@@ -94,12 +98,12 @@ export class FrameReader {
     this.#offset += copied;
     this.#gatheredBytes += copied;
     if (this.#gatheredBytes < FRAME_HEADER_BYTES || this.#gatheredBytes < frameBytesAt(frame, 0)) return false;
-    this.#show(frame, 0, this.#gatheredBytes);
+    this.#setCurrent(frame, 0, this.#gatheredBytes);
     this.#gatheredBytes = 0;
     return true;
   }
 
-  #show(bytes: Buffer, start: number, size: number): void {
+  #setCurrent(bytes: Buffer, start: number, size: number): void {
     this.type = bytes[start + 3] ?? 0;
     this.flags = bytes[start + 4] ?? 0;
     this.streamId = bytes.readUInt32BE(start + 5) & MAX_31_BITS;

@@ -100,9 +100,9 @@ export class FrameWriter {
     this.frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, streamId, block);
   }
 
-  reset(streamId: number, fault: number): void {
+  reset(streamId: number, errorCode: number): void {
     this.begin(FRAME.reset, 0, streamId, 4);
-    this.#number(fault);
+    this.#number(errorCode);
   }
 
   windowUpdate(streamId: number, bytes: number): void {
@@ -118,11 +118,11 @@ export class FrameWriter {
     }
   }
 
-  goAway(lastStreamId: number, fault: number, why: string): void {
+  goAway(lastStreamId: number, errorCode: number, why: string): void {
     const text = Buffer.from(why);
     this.begin(FRAME.goAway, 0, 0, 8 + text.length);
     this.#number(lastStreamId);
-    this.#number(fault);
+    this.#number(errorCode);
     this.append(text);
   }
 

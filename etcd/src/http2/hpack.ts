@@ -2,14 +2,14 @@
 import { EMPTY_BYTES } from "@rhea/common";
 import { decodeHuffman } from "./huffman.js";
 import { PER_CALL } from "./limits.js";
-import { FAULT, Violation } from "./protocol.js";
+import { ERROR_CODE, ConnectionError } from "./protocol.js";
 
 /** A header, in Latin-1. One that is sent by its index is the same object each time. */
 export interface Field {
   readonly name: string;
   readonly value: string;
   /** Caches how request-head.ts classified it. */
-  note: string | undefined;
+  kind: string | undefined;
 }
 
 const MAX_TABLE_BYTES = 4_096;
@@ -23,11 +23,11 @@ refresh|retry-after|server|set-cookie|strict-transport-security|transfer-encodin
   .split(/[|\n]/)
   .map((entry): Field => {
     const [name = "", value = ""] = entry.split("=");
-    return { name, value, note: undefined };
+    return { name, value, kind: undefined };
   });
 
 const sizeOf = ({ name, value }: Field): number => name.length + value.length + 32;
-const damaged = (what: string): Violation => new Violation(FAULT.compression, `headers with ${what}`);
+const damaged = (what: string): ConnectionError => new ConnectionError(ERROR_CODE.compression, `headers with ${what}`);
 
 export class HeaderDecoder {
   /** The newest first. */
@@ -38,7 +38,7 @@ export class HeaderDecoder {
   #at = 0;
   #end = 0;
 
-  /** Decodes a whole block. Throws a Violation, after which the decoder is of no use. */
+  /** Decodes a whole block. Throws a ConnectionError, after which the decoder is of no use. */
   decode(bytes: Buffer, start: number, end: number): Field[] {
     this.#bytes = bytes;
     this.#at = start;
@@ -55,7 +55,7 @@ export class HeaderDecoder {
       const field = first >= 0x80 ? this.#entry(this.#integer(0x7f)) : this.#literal(first >= 0x40);
       listBytes += sizeOf(field);
       if (listBytes > PER_CALL.headerBytes)
-        throw new Violation(FAULT.excess, `headers of over ${PER_CALL.headerBytes} bytes`);
+        throw new ConnectionError(ERROR_CODE.enhanceYourCalm, `headers of over ${PER_CALL.headerBytes} bytes`);
       fields.push(field);
     }
     this.#bytes = EMPTY_BYTES;
@@ -71,7 +71,7 @@ export class HeaderDecoder {
   #literal(isIndexed: boolean): Field {
     const index = this.#integer(isIndexed ? 0x3f : 0x0f);
     const name = index === 0 ? this.#text() : this.#entry(index).name;
-    const field = { name, value: this.#text(), note: undefined };
+    const field = { name, value: this.#text(), kind: undefined };
     if (isIndexed) {
       this.#table.unshift(field);
       this.#tableBytes += sizeOf(field);

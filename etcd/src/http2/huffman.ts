@@ -1,5 +1,5 @@
 /** HPACK's Huffman code (RFC 7541, appendix B). It is canonical, so the lengths of its codes say all. */
-import { FAULT, Violation } from "./protocol.js";
+import { ERROR_CODE, ConnectionError } from "./protocol.js";
 
 const END = 256;
 /** In bits, for each byte and for END. */
@@ -19,7 +19,7 @@ const SYMBOLS = Uint16Array.from([...LENGTHS.keys()].sort((a, b) => (LENGTHS[a] 
 const CODES_OF_LENGTH = Uint8Array.from({ length: 31 }, (_, bits) => LENGTHS.filter((each) => each === bits).length);
 const SHORT_TEXT = Buffer.alloc(256);
 
-/** Decodes the bytes from `start` to `end`, as Latin-1. Throws a Violation. */
+/** Decodes the bytes from `start` to `end`, as Latin-1. Throws a ConnectionError. */
 export function decodeHuffman(bytes: Buffer, start: number, end: number): string {
   const most = 2 * (end - start);
   const text = most <= SHORT_TEXT.length ? SHORT_TEXT : Buffer.allocUnsafe(most);
@@ -40,11 +40,13 @@ export function decodeHuffman(bytes: Buffer, start: number, end: number): string
         continue;
       }
       const symbol = SYMBOLS[shorter + code - first] ?? END;
-      if (symbol === END) throw new Violation(FAULT.compression, "a header holds the Huffman code's end mark");
+      if (symbol === END)
+        throw new ConnectionError(ERROR_CODE.compression, "a header holds the Huffman code's end mark");
       text[length++] = symbol;
       code = bits = first = shorter = 0;
     }
   }
-  if (bits > 7 || code !== (1 << bits) - 1) throw new Violation(FAULT.compression, "a header is wrongly padded");
+  if (bits > 7 || code !== (1 << bits) - 1)
+    throw new ConnectionError(ERROR_CODE.compression, "a header is wrongly padded");
   return text.toString("latin1", 0, length);
 }

@@ -1,17 +1,17 @@
 /** The etcd port's resource limits. docs/internals/keyspaces.md says what happens at each. */
 
 /** The interval of timeout checks. Timeouts count ticks, so that a pause of this process disconnects no client. */
-export const LOOK_MS = 5_000;
+export const TICK_MS = 5_000;
 
 export const PER_CALL = {
   /** Estimated memory of an open call, without messages and headers. */
-  ownBytes: 2 << 10,
+  overheadBytes: 2 << 10,
   /** The initial stream window. A longer request waits for a reservation from `requestBytes`, which costs a round trip. */
   windowBytes: 16 << 10,
   /** Applies to both the decoded header list and the encoded block. */
   headerBytes: 16 << 10,
   /** Path and token, which are kept for as long as the call. */
-  keptHeaderBytes: 4 << 10,
+  retainedHeaderBytes: 4 << 10,
   /** From here on `write` returns false. */
   unsentBytes: 64 << 10,
 } as const;
@@ -25,13 +25,13 @@ export const PER_CONNECTION = {
   /** Frames beyond one write that wait for the socket. With more, nothing is read. */
   replyBytes: 64 << 10,
   /** Limits rapid resets: a cancelled call frees its stream at once, though its work may continue. */
-  cancelsPerLook: 8_192,
+  cancelsPerTick: 8_192,
   /** The timeout for a peer that reads no responses, or stops sending a request that has a reservation. */
-  stalledLooks: 12,
+  stalledTicks: 12,
   /** A silent peer is pinged after this many ticks, and disconnected after twice as many. */
-  silentLooks: 12,
+  silentTicks: 12,
   /** For the peer to close its side after ours. */
-  lingerLooks: 2,
+  lingerTicks: 2,
   /** An HTTP/1.1 connection without a request is closed after this many ticks. */
   http1IdleTicks: 120,
 } as const;
@@ -41,7 +41,7 @@ export const PER_KEYSPACE = {
   connections: 2_048,
   calls: 16_384,
   requestBytes: 32 << 20,
-  /** Open calls, unfinished requests and unsent answers. */
+  /** Open calls, unfinished requests and unsent responses. */
   heldBytes: 256 << 20,
 } as const;
 

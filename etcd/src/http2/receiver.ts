@@ -6,17 +6,17 @@ import { EMPTY_BYTES } from "@rhea/common";
 import { FrameReader } from "./frame-reader.js";
 import { HeaderDecoder, type Field } from "./hpack.js";
 import { PER_CALL, PER_CONNECTION } from "./limits.js";
-import type { PingAnswers } from "./ping-answers.js";
-import { widened, type Sender } from "./outbox.js";
+import type { PingAcks } from "./ping-acks.js";
+import { addToWindow, type Sender } from "./send-queue.js";
 import {
-  FAULT,
-  FIRST_WINDOW_BYTES,
+  ERROR_CODE,
+  DEFAULT_WINDOW_BYTES,
   FLAG,
   FRAME,
   FRAME_HEADER_BYTES,
   MAX_PAYLOAD_BYTES,
   SETTING,
-  Violation,
+  ConnectionError,
 } from "./protocol.js";
 import type { Stream } from "./stream.js";
 
@@ -26,8 +26,8 @@ interface ReceiverHost {
   wake(): void;
   /** `isLast`: no requests follow the headers. */
   onRequest(streamId: number, fields: readonly Field[], isLast: boolean): void;
-  readonly pings: PingAnswers;
-  onPingAnswer(payload: Buffer): void;
+  readonly pings: PingAcks;
+  onPingAck(payload: Buffer): void;
 }
 
 /** A header block that awaits CONTINUATION frames. */
@@ -40,7 +40,7 @@ interface OpenBlock {
   sentBytes: number;
 }
 
-const breach = (what: string): Violation => new Violation(FAULT.protocol, what);
+const protocolError = (what: string): ConnectionError => new ConnectionError(ERROR_CODE.protocol, what);
 
 export class Receiver {
   readonly frame = new FrameReader();
@@ -49,8 +49,8 @@ export class Receiver {
   #highestId = 0;
   #hasSettings = false;
   /** Until the SETTINGS are acknowledged, the peer may assume the default stream window, so the connection window stays at its default too. */
-  #knowsOurSettings = false;
-  #window = FIRST_WINDOW_BYTES;
+  #hasSettingsAck = false;
+  #window = DEFAULT_WINDOW_BYTES;
   #block: OpenBlock | undefined;
   /** The stream of the present frame, while that has more requests. */
   #reading: Stream | undefined;
@@ -65,9 +65,9 @@ export class Receiver {
     ]);
   }
 
-  /** Handles one frame, or one request of a frame. False: more bytes are needed. Throws a Violation. */
+  /** Handles one frame, or one request of a frame. False: more bytes are needed. Throws a ConnectionError. */
   step(): boolean {
-    if (this.#reading !== undefined) this.#readOn(this.#reading);
+    if (this.#reading !== undefined) this.#readData(this.#reading);
     else if (this.frame.next()) this.#onFrame(this.frame);
     else return false;
     return true;
@@ -75,16 +75,17 @@ export class Receiver {
 
   #onFrame(frame: FrameReader): void {
     const { type } = frame;
-    if (!this.#hasSettings && type !== FRAME.settings) throw breach("the first frame is not SETTINGS");
+    if (!this.#hasSettings && type !== FRAME.settings) throw protocolError("the first frame is not SETTINGS");
     if (this.#block !== undefined) this.#onContinuation(frame, this.#block);
     else if (type === FRAME.data) this.#onData(frame);
     else if (type === FRAME.headers) this.#onHeaders(frame);
     else if (type === FRAME.windowUpdate) this.#onWindowUpdate(frame);
     else if (type === FRAME.reset) this.#onReset(frame);
     else if (type === FRAME.priority) this.#onPriority(frame);
-    else if (type === FRAME.pushPromise || type === FRAME.continuation) throw breach(`a stray frame of type ${type}`);
+    else if (type === FRAME.pushPromise || type === FRAME.continuation)
+      throw protocolError(`a stray frame of type ${type}`);
     else if (type === FRAME.ping || type === FRAME.settings || type === FRAME.goAway) {
-      if (frame.streamId !== 0) throw breach(`a frame of type ${type} on stream ${frame.streamId}`);
+      if (frame.streamId !== 0) throw protocolError(`a frame of type ${type} on stream ${frame.streamId}`);
       if (type === FRAME.ping) this.#onPing(frame);
       if (type === FRAME.settings) this.#onSettings(frame);
     }
@@ -93,7 +94,7 @@ export class Receiver {
   /** Undefined for one that is closed: the peer may not have known that yet. */
   #streamOf({ type, streamId }: FrameReader): Stream | undefined {
     if (streamId % 2 === 0 || streamId > this.#highestId)
-      throw breach(`a frame of type ${type} on stream ${streamId}, which was never opened`);
+      throw protocolError(`a frame of type ${type} on stream ${streamId}, which was never opened`);
     return this.#host.streams.get(streamId);
   }
 
@@ -102,32 +103,34 @@ export class Receiver {
     const bytes = frame.unreadBytes;
     frame.unpad();
     this.#window -= bytes;
-    if (this.#window < 0) throw new Violation(FAULT.flowControl, "more data than the connection has room for");
-    this.#offerRoom();
+    if (this.#window < 0)
+      throw new ConnectionError(ERROR_CODE.flowControl, "more data than the connection's window allows");
+    this.#replenishWindow();
     if (stream === undefined) return;
-    if (stream.hasAllRequests) throw new Violation(FAULT.streamClosed, `data after the end of stream ${stream.id}`);
-    stream.inbox.window -= bytes;
-    if (bytes > 0 && stream.inbox.window < 0 && this.#knowsOurSettings)
-      throw new Violation(FAULT.flowControl, `more data than stream ${stream.id} has room for`);
+    if (stream.hasAllRequests)
+      throw new ConnectionError(ERROR_CODE.streamClosed, `data after the end of stream ${stream.id}`);
+    stream.requests.window -= bytes;
+    if (bytes > 0 && stream.requests.window < 0 && this.#hasSettingsAck)
+      throw new ConnectionError(ERROR_CODE.flowControl, `more data than stream ${stream.id}'s window allows`);
     stream.hasAllRequests = frame.has(FLAG.endStream);
-    this.#readOn(stream);
+    this.#readData(stream);
   }
 
-  #readOn(stream: Stream): void {
+  #readData(stream: Stream): void {
     stream.read(this.frame);
     this.#reading = this.frame.unreadBytes > 0 ? stream : undefined;
     if (this.#reading === undefined) stream.afterFrame();
   }
 
-  #offerRoom(): void {
-    if (!this.#knowsOurSettings || this.#window > PER_CONNECTION.windowBytes / 2) return;
+  #replenishWindow(): void {
+    if (!this.#hasSettingsAck || this.#window > PER_CONNECTION.windowBytes / 2) return;
     this.#host.sender.frames.windowUpdate(0, PER_CONNECTION.windowBytes - this.#window);
     this.#window = PER_CONNECTION.windowBytes;
   }
 
   #onHeaders(frame: FrameReader): void {
     const { streamId } = frame;
-    if (streamId % 2 === 0) throw breach(`headers on stream ${streamId}`);
+    if (streamId % 2 === 0) throw protocolError(`headers on stream ${streamId}`);
     frame.unpad();
     if (frame.has(FLAG.priority)) this.#skipPriority(frame);
     const isLast = frame.has(FLAG.endStream);
@@ -142,10 +145,10 @@ export class Receiver {
 
   #onContinuation(frame: FrameReader, block: OpenBlock): void {
     if (frame.type !== FRAME.continuation || frame.streamId !== block.streamId)
-      throw breach(`a frame of type ${frame.type} in the middle of headers`);
+      throw protocolError(`a frame of type ${frame.type} in the middle of headers`);
     block.sentBytes += FRAME_HEADER_BYTES + frame.unreadBytes;
     if (block.sentBytes > PER_CALL.headerBytes)
-      throw new Violation(FAULT.excess, `headers of over ${PER_CALL.headerBytes} bytes`);
+      throw new ConnectionError(ERROR_CODE.enhanceYourCalm, `headers of over ${PER_CALL.headerBytes} bytes`);
     block.length += frame.bytes.copy(block.bytes, block.length, frame.at, frame.end);
     if (!frame.has(FLAG.endHeaders)) return;
     this.#block = undefined;
@@ -160,23 +163,23 @@ export class Receiver {
     }
     const stream = this.#host.streams.get(streamId);
     if (stream?.hasAllRequests === true)
-      throw new Violation(FAULT.streamClosed, `headers after the end of stream ${streamId}`);
+      throw new ConnectionError(ERROR_CODE.streamClosed, `headers after the end of stream ${streamId}`);
     const areTrailers = isLast && !fields.some(({ name }) => name.startsWith(":"));
-    if (!areTrailers) throw breach(`a request on stream ${streamId} after one on ${this.#highestId}`);
+    if (!areTrailers) throw protocolError(`a request on stream ${streamId} after one on ${this.#highestId}`);
     if (stream === undefined) return;
     stream.hasAllRequests = true;
     stream.afterFrame();
   }
 
   #onPriority(frame: FrameReader): void {
-    if (frame.streamId === 0) throw breach("a priority for stream 0");
+    if (frame.streamId === 0) throw protocolError("a priority for stream 0");
     frame.requireLength(5);
     this.#skipPriority(frame);
   }
 
   #skipPriority(frame: FrameReader): void {
-    if (frame.read31Bits() === frame.streamId) throw breach(`stream ${frame.streamId} depends on itself`);
-    if (++frame.at > frame.end) throw new Violation(FAULT.frameSize, "a priority without a weight");
+    if (frame.read31Bits() === frame.streamId) throw protocolError(`stream ${frame.streamId} depends on itself`);
+    if (++frame.at > frame.end) throw new ConnectionError(ERROR_CODE.frameSize, "a priority without a weight");
   }
 
   #onReset(frame: FrameReader): void {
@@ -187,40 +190,40 @@ export class Receiver {
   #onWindowUpdate(frame: FrameReader): void {
     frame.requireLength(4);
     const bytes = frame.read31Bits();
-    if (bytes === 0) throw breach("a window that grows by 0");
+    if (bytes === 0) throw protocolError("a window that grows by 0");
     const { sender } = this.#host;
-    if (frame.streamId === 0) sender.window = widened(sender.window, bytes);
-    else this.#streamOf(frame)?.outbox.widen(bytes);
-    if (sender.line.size > 0) this.#host.wake();
+    if (frame.streamId === 0) sender.window = addToWindow(sender.window, bytes);
+    else this.#streamOf(frame)?.sendQueue.growWindow(bytes);
+    if (sender.ready.size > 0) this.#host.wake();
   }
 
   #onPing(frame: FrameReader): void {
     frame.requireLength(8);
     const payload = frame.bytes.subarray(frame.at, frame.end);
-    if (frame.has(FLAG.ack)) this.#host.onPingAnswer(payload);
+    if (frame.has(FLAG.ack)) this.#host.onPingAck(payload);
     else this.#host.pings.onPing(payload);
   }
 
   #onSettings(frame: FrameReader): void {
     if (frame.has(FLAG.ack)) {
       frame.requireLength(0);
-      this.#knowsOurSettings = true;
-      this.#offerRoom();
+      this.#hasSettingsAck = true;
+      this.#replenishWindow();
       return;
     }
     frame.requireLength(frame.unreadBytes - (frame.unreadBytes % 6));
     const { sender, streams } = this.#host;
-    let window = sender.firstCallWindow;
+    let window = sender.initialStreamWindow;
     for (let at = frame.at; at < frame.end; at += 6) {
       const setting = frame.bytes.readUInt16BE(at);
       const value = frame.bytes.readUInt32BE(at + 2);
-      if (setting === SETTING.window) window = widened(0, value);
+      if (setting === SETTING.window) window = addToWindow(0, value);
       const isWrongSize = setting === SETTING.frameBytes && (value < MAX_PAYLOAD_BYTES || value >= 2 ** 24);
-      if (isWrongSize || (setting === SETTING.push && value > 1)) throw breach(`setting ${setting} is ${value}`);
+      if (isWrongSize || (setting === SETTING.push && value > 1)) throw protocolError(`setting ${setting} is ${value}`);
     }
-    const added = window - sender.firstCallWindow;
-    sender.firstCallWindow = window;
-    if (added !== 0) for (const stream of streams.values()) stream.outbox.widen(added);
+    const added = window - sender.initialStreamWindow;
+    sender.initialStreamWindow = window;
+    if (added !== 0) for (const stream of streams.values()) stream.sendQueue.growWindow(added);
     this.#hasSettings = true;
     sender.frames.frame(FRAME.settings, FLAG.ack, 0, EMPTY_BYTES);
   }

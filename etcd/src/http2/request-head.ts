@@ -24,7 +24,7 @@ const AUTHORITY = 8;
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
 
 /** RFC 9113, sections 8.2 and 8.3. Returns literals, which are compared faster than decoded names. */
-function meaningOf({ name, value }: Field): string {
+function classify({ name, value }: Field): string {
   switch (name) {
     case "grpc-timeout":
       return "timeout";
@@ -59,11 +59,11 @@ function meaningOf({ name, value }: Field): string {
   }
 }
 
-function pseudoBitOf(meaning: string): number {
-  if (meaning === "method") return REQUIRED.method;
-  if (meaning === "scheme") return REQUIRED.scheme;
-  if (meaning === "path") return REQUIRED.path;
-  return meaning === "authority" ? AUTHORITY : 0;
+function pseudoBitOf(kind: string): number {
+  if (kind === "method") return REQUIRED.method;
+  if (kind === "scheme") return REQUIRED.scheme;
+  if (kind === "path") return REQUIRED.path;
+  return kind === "authority" ? AUTHORITY : 0;
 }
 
 /** NaN if it is malformed. */
@@ -87,21 +87,21 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
   let pseudoBits = 0;
   let isPastPseudo = false;
   for (const field of fields) {
-    const meaning = (field.note ??= meaningOf(field));
-    const bit = pseudoBitOf(meaning);
+    const kind = (field.kind ??= classify(field));
+    const bit = pseudoBitOf(kind);
     if (bit === 0) isPastPseudo = true;
     else if (isPastPseudo || (pseudoBits & bit) !== 0) return undefined;
     pseudoBits |= bit;
-    if (meaning === "path") head.path = field.value;
-    else if (meaning === "method") head.method = field.value;
-    else if (meaning === "grpc") head.isGrpc = true;
-    else if (meaning === "timeout") head.timeoutMs = timeoutMsOf(field.value);
-    else if (meaning === "leader") head.requiresLeader = true;
-    else if (meaning === "token") head.token ||= field.value;
-    else if (meaning === "authorization") authorization ||= field.value;
-    else if (meaning === "encoding") head.encoding = field.value;
-    else if (meaning === "origin") head.hasOrigin = true;
-    else if (meaning === "malformed") return undefined;
+    if (kind === "path") head.path = field.value;
+    else if (kind === "method") head.method = field.value;
+    else if (kind === "grpc") head.isGrpc = true;
+    else if (kind === "timeout") head.timeoutMs = timeoutMsOf(field.value);
+    else if (kind === "leader") head.requiresLeader = true;
+    else if (kind === "token") head.token ||= field.value;
+    else if (kind === "authorization") authorization ||= field.value;
+    else if (kind === "encoding") head.encoding = field.value;
+    else if (kind === "origin") head.hasOrigin = true;
+    else if (kind === "malformed") return undefined;
   }
   head.token ||= authorization;
   if ((pseudoBits & REQUIRED.all) !== REQUIRED.all) return undefined;
@@ -114,8 +114,8 @@ export function readHead(fields: readonly Field[]): RequestHead | Refusal | unde
 /** The checks that HTTP/1.1 and HTTP/2 share. `otherBytes` counts further headers that the call retains. */
 export function checkHead(head: Pick<Call, "path" | "token" | "timeoutMs">, otherBytes = 0): Refusal | undefined {
   if (Number.isNaN(head.timeoutMs)) return { httpStatus: 400, code: GRPC.internal, message: "malformed grpc-timeout" };
-  const keptBytes = head.path.length + head.token.length + otherBytes;
-  if (keptBytes <= PER_CALL.keptHeaderBytes) return undefined;
-  const message = `path and token have ${keptBytes} bytes; at most ${PER_CALL.keptHeaderBytes} are allowed`;
+  const retainedBytes = head.path.length + head.token.length + otherBytes;
+  if (retainedBytes <= PER_CALL.retainedHeaderBytes) return undefined;
+  const message = `path and token have ${retainedBytes} bytes; at most ${PER_CALL.retainedHeaderBytes} are allowed`;
   return { httpStatus: 431, code: GRPC.resourceExhausted, message };
 }

@@ -3,32 +3,32 @@ import { DISTRUSTED, type CallListener, type Session, type Pages, type Status } 
 import type { HttpExchange } from "../gateway/http-exchange.js";
 import { serveHttp } from "../gateway/serve-http.js";
 import type { FrameReader } from "./frame-reader.js";
-import { Inbox, type InboxHost } from "./inbox.js";
+import { RequestReader, type RequestReaderHost } from "./request-reader.js";
 import { PER_CALL } from "./limits.js";
-import { Outbox, type Sender } from "./outbox.js";
-import { FAULT, FLAG, FRAME, GRPC } from "./protocol.js";
+import { SendQueue, type Sender } from "./send-queue.js";
+import { ERROR_CODE, FLAG, FRAME, GRPC } from "./protocol.js";
 import type { RequestHead } from "./request-head.js";
 
 const SUCCESS: Status = { code: GRPC.ok, message: "" };
-const CUT_REQUEST: Status = { code: GRPC.internal, message: "the request ends in the middle of a message" };
-const CUT_ANSWER: Status = { code: GRPC.internal, message: "the answer ends in the middle of a message" };
+const TRUNCATED_REQUEST: Status = { code: GRPC.internal, message: "the request ends in the middle of a message" };
+const TRUNCATED_RESPONSE: Status = { code: GRPC.internal, message: "the response ends in the middle of a message" };
 /** Calls that do no harm when they are made twice. */
-const REPEATABLE = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases)$/;
+const IDEMPOTENT = /^\/etcdserverpb\.\w+\/(?:Range|Watch|Snapshot|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases)$/;
 
 /** A stream's connection. None of these calls a listener before it returns. */
-export interface StreamHost extends InboxHost {
+export interface StreamHost extends RequestReaderHost {
   readonly sender: Sender;
   isBackedUp(): boolean;
-  /** Schedules `tellDrain` for when the socket is not backed up. */
-  onRoom(stream: Stream): void;
-  /** Schedules `tellCancel`. */
+  /** Schedules `notifyDrain` for when the socket is not backed up. */
+  onWritable(stream: Stream): void;
+  /** Schedules `notifyCancel`. */
   onCancel(stream: Stream): void;
   /** Nothing more is sent or read on the stream. */
   onClose(stream: Stream): void;
   /** The connection ends after its open calls. */
-  takeNoMore(): void;
+  refuseNewStreams(): void;
   /** Ends the whole connection. */
-  breakOff(why: string): void;
+  abort(why: string): void;
 }
 
 /** A copy, because a view would retain the socket's whole chunk. */
@@ -46,21 +46,21 @@ export class Stream implements HttpExchange {
   readonly timeoutMs: number;
   readonly method: string;
   readonly hasOrigin: boolean;
-  readonly inbox: Inbox;
-  readonly outbox: Outbox;
+  readonly requests: RequestReader;
+  readonly sendQueue: SendQueue;
   /** The client has sent END_STREAM. */
   hasAllRequests = false;
   readonly #host: StreamHost;
   readonly #isGrpc: boolean;
   readonly #encoding: string;
   #bufferedBytes = 0;
-  /** `ending`: its status waits behind queued answers. */
+  /** `ending`: its status waits behind queued responses. */
   #state: "open" | "ending" | "closed" = "open";
   #status = SUCCESS;
   #listener: CallListener | undefined;
   /** False once the server has ended the call, or was told that it is cancelled. */
   #isServed = true;
-  #owesDrain = false;
+  #needsDrain = false;
 
   constructor(id: number, head: RequestHead, host: StreamHost) {
     this.id = id;
@@ -73,38 +73,38 @@ export class Stream implements HttpExchange {
     this.#isGrpc = head.isGrpc;
     this.#encoding = head.encoding;
     this.#host = host;
-    this.inbox = new Inbox(id, host.sender.frames, host);
-    this.outbox = new Outbox(id, host.sender, this);
+    this.requests = new RequestReader(id, host.sender.frames, host);
+    this.sendQueue = new SendQueue(id, host.sender, this);
   }
 
   write(bytes: Uint8Array): boolean {
     if (this.#state !== "open") return false;
-    this.inbox.onAnswer();
-    this.outbox.push(bytes);
+    this.requests.onResponse();
+    this.sendQueue.push(bytes);
     this.#host.wake();
-    if (this.#hasRoom() && !this.#host.isBackedUp()) return true;
-    this.#owesDrain = true;
-    if (this.#hasRoom()) this.#host.onRoom(this);
+    if (this.#isWritable() && !this.#host.isBackedUp()) return true;
+    this.#needsDrain = true;
+    if (this.#isWritable()) this.#host.onWritable(this);
     return false;
   }
 
   end(status = SUCCESS): void {
     this.#isServed = false;
-    // Its answers may stay unread for long.
+    // Its responses may stay unread for long.
     this.#listener = undefined;
     this.#endWith(status);
   }
 
   hold(isHeld: boolean): void {
     if (this.#state !== "open" || this.hasAllRequests) return;
-    this.inbox.hold(isHeld);
-    this.inbox.offerRoom();
+    this.requests.hold(isHeld);
+    this.requests.replenishWindow();
   }
 
   respond(httpStatus: number, contentType: string): void {
     if (this.#state !== "open") return;
     this.#host.sender.frames.httpHead(this.id, httpStatus, contentType);
-    this.outbox.hasHead = true;
+    this.sendQueue.hasHead = true;
   }
 
   setBufferedBytes(bytes: number): void {
@@ -124,7 +124,7 @@ export class Stream implements HttpExchange {
       frame.at = frame.end;
       return;
     }
-    const request = this.#isGrpc ? this.inbox.read(frame, this.#encoding) : takePayload(frame);
+    const request = this.#isGrpc ? this.requests.read(frame, this.#encoding) : takePayload(frame);
     if (request instanceof Uint8Array) this.#listener?.onMessage(request);
     else if (request !== undefined) this.fail(request);
   }
@@ -132,8 +132,8 @@ export class Stream implements HttpExchange {
   /** A frame of the caller has been read to its end. */
   afterFrame(): void {
     if (this.#state !== "open") return;
-    if (!this.hasAllRequests) this.inbox.offerRoom();
-    else if (this.inbox.isInRequest) this.fail(CUT_REQUEST);
+    if (!this.hasAllRequests) this.requests.replenishWindow();
+    else if (this.requests.isInRequest) this.fail(TRUNCATED_REQUEST);
     else this.#listener?.onEnd();
   }
 
@@ -151,53 +151,53 @@ export class Stream implements HttpExchange {
   }
 
   onSent(): void {
-    if (this.#state === "ending" && this.outbox.queuedBytes === 0) this.#sendStatus();
-    else if (this.#owesDrain && this.#hasRoom()) this.#host.onRoom(this);
+    if (this.#state === "ending" && this.sendQueue.queuedBytes === 0) this.#sendStatus();
+    else if (this.#needsDrain && this.#isWritable()) this.#host.onWritable(this);
   }
 
-  tellDrain(): void {
-    if (this.#state !== "open" || !this.#hasRoom()) return;
-    this.#owesDrain = false;
+  notifyDrain(): void {
+    if (this.#state !== "open" || !this.#isWritable()) return;
+    this.#needsDrain = false;
     this.#listener?.onDrain();
   }
 
-  tellCancel(): void {
+  notifyCancel(): void {
     if (!this.#isServed) return;
     this.#isServed = false;
     this.#listener?.onCancel();
   }
 
-  #hasRoom(): boolean {
-    return this.outbox.queuedBytes < PER_CALL.unsentBytes;
+  #isWritable(): boolean {
+    return this.sendQueue.queuedBytes < PER_CALL.unsentBytes;
   }
 
   #endWith(status: Status): void {
     if (this.#state !== "open") return;
     this.#state = "ending";
-    this.#status = status.code === GRPC.ok && this.#isGrpc && this.outbox.isInMessage ? CUT_ANSWER : status;
-    this.inbox.close();
-    if (this.outbox.queuedBytes === 0) this.#sendStatus();
+    this.#status = status.code === GRPC.ok && this.#isGrpc && this.sendQueue.isInMessage ? TRUNCATED_RESPONSE : status;
+    this.requests.close();
+    if (this.sendQueue.queuedBytes === 0) this.#sendStatus();
   }
 
   #sendStatus(): void {
     const { frames } = this.#host.sender;
     const isDistrusted = this.#status.message === DISTRUSTED.message;
-    if (isDistrusted) this.#host.takeNoMore();
+    if (isDistrusted) this.#host.refuseNewStreams();
     // gRPC sends a refused call again by itself, also a write.
-    if (isDistrusted && !this.outbox.hasHead) frames.reset(this.id, FAULT.refusedStream);
-    else if (!this.#isGrpc && this.outbox.hasHead && this.#status.code !== GRPC.ok)
-      frames.reset(this.id, FAULT.internal);
-    else if (this.outbox.isInMessage && this.#status.code === GRPC.unavailable) {
+    if (isDistrusted && !this.sendQueue.hasHead) frames.reset(this.id, ERROR_CODE.refusedStream);
+    else if (!this.#isGrpc && this.sendQueue.hasHead && this.#status.code !== GRPC.ok)
+      frames.reset(this.id, ERROR_CODE.internal);
+    else if (this.sendQueue.isInMessage && this.#status.code === GRPC.unavailable) {
       // Go's client takes trailers in the middle of a message for INTERNAL, whatever they say. Only two things are UNAVAILABLE to it: a lost connection,
       // and a refused stream, which it believes to have had no effect and may send again by itself.
-      if (REPEATABLE.test(this.path)) frames.reset(this.id, FAULT.refusedStream);
-      else this.#host.breakOff(`an answer was cut short: ${this.#status.message.slice(0, 200)}`);
+      if (IDEMPOTENT.test(this.path)) frames.reset(this.id, ERROR_CODE.refusedStream);
+      else this.#host.abort(`a response was cut short: ${this.#status.message.slice(0, 200)}`);
     } else {
       // A plain HTTP client ignores the gRPC status, and would read 200 as success.
-      if (!this.outbox.hasHead) frames.trailersOnly(this.id, this.#status, this.#isGrpc ? 200 : 503);
+      if (!this.sendQueue.hasHead) frames.trailersOnly(this.id, this.#status, this.#isGrpc ? 200 : 503);
       else if (!this.#isGrpc) frames.begin(FRAME.data, FLAG.endStream, this.id, 0);
       else frames.trailers(this.id, this.#status);
-      if (!this.hasAllRequests) frames.reset(this.id, FAULT.none);
+      if (!this.hasAllRequests) frames.reset(this.id, ERROR_CODE.none);
     }
     this.#close();
   }
@@ -205,8 +205,8 @@ export class Stream implements HttpExchange {
   #close(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    this.inbox.close();
-    this.outbox.close();
+    this.requests.close();
+    this.sendQueue.close();
     this.#host.heldBytes -= this.#bufferedBytes;
     this.#host.onClose(this);
   }

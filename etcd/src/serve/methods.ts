@@ -17,21 +17,26 @@ export interface Method {
   /** An overloaded keyspace may reject it. Never set for renewals, revocations, watches or compactions. */
   readonly isSheddable?: true;
   /** It may be retried on another replica when the outcome is unknown. */
-  readonly isRepeatable: boolean;
+  readonly isIdempotent: boolean;
   /** Once a replica has accepted it, only the client's deadline applies, not the server's request timeout. */
-  readonly isPatient: boolean;
+  readonly hasNoServerTimeout: boolean;
   /** Undefined: a watch stream. */
   readonly service: Service | undefined;
 }
 
 const reads = (service: Service | undefined): Method => ({
   needsLeader: false,
-  isRepeatable: true,
-  isPatient: true,
+  isIdempotent: true,
+  hasNoServerTimeout: true,
   service,
 });
-const writes = (service: Service): Method => ({ needsLeader: true, isRepeatable: false, isPatient: false, service });
-const repeats = (service: Service): Method => ({ ...writes(service), isRepeatable: true });
+const writes = (service: Service): Method => ({
+  needsLeader: true,
+  isIdempotent: false,
+  hasNoServerTimeout: false,
+  service,
+});
+const idempotentOnLeader = (service: Service): Method => ({ ...writes(service), isIdempotent: true });
 const sheddable = (method: Method): Method => ({ ...method, isSheddable: true });
 const changesAuth = (action: Action): Method => writes((context, request) => auth.change(context, action, request));
 
@@ -42,21 +47,21 @@ export const PROBE = {
   linearizable: "/rhea.Probe/Linearizable",
 } as const;
 
-const OF_ETCD = {
+const ETCD_METHODS = {
   "KV/Range": sheddable(reads(kv.range)),
   "KV/Put": sheddable(writes(kv.put)),
   "KV/DeleteRange": sheddable(writes(kv.deleteRange)),
   "KV/Txn": sheddable(writes(kv.txn)),
-  "KV/Compact": { ...writes(kv.compact), isPatient: true },
+  "KV/Compact": { ...writes(kv.compact), hasNoServerTimeout: true },
   "Watch/Watch": reads(undefined),
   "Lease/LeaseGrant": sheddable(writes(kv.grantLease)),
   "Lease/LeaseRevoke": writes(kv.revokeLease),
-  "Lease/LeaseKeepAlive": repeats(kv.renewLease),
-  "Lease/LeaseTimeToLive": repeats(kv.timeToLive),
+  "Lease/LeaseKeepAlive": idempotentOnLeader(kv.renewLease),
+  "Lease/LeaseTimeToLive": idempotentOnLeader(kv.timeToLive),
   "Lease/LeaseLeases": reads(kv.listLeases),
   "Cluster/MemberList": reads(maintenance.listMembers),
   "Maintenance/Status": reads(maintenance.status),
-  "Maintenance/Alarm": repeats(maintenance.alarm),
+  "Maintenance/Alarm": idempotentOnLeader(maintenance.alarm),
   "Maintenance/Defragment": reads(maintenance.defragment),
   "Maintenance/Hash": reads(maintenance.hash),
   "Maintenance/HashKV": reads(maintenance.hash),
@@ -81,22 +86,24 @@ const OF_ETCD = {
   "Auth/RoleRevokePermission": changesAuth("revokePermission"),
 } satisfies Record<string, Method>;
 
-export type MethodName = keyof typeof OF_ETCD;
+export type MethodName = keyof typeof ETCD_METHODS;
 
 /** By path: what a keyspace's own clients may call. */
 export const METHODS: ReadonlyMap<string, Method> = new Map([
-  ...Object.entries(OF_ETCD).map(([name, method]) => [`/etcdserverpb.${name}`, method] as const),
+  ...Object.entries(ETCD_METHODS).map(([name, method]) => [`/etcdserverpb.${name}`, method] as const),
   [PROBE.member, reads(maintenance.probe("member"))],
   [PROBE.serializable, reads(maintenance.probe("serializable"))],
   [PROBE.linearizable, reads(maintenance.probe("linearizable"))],
 ]);
 
 /** For administrators of the cluster. */
-export const MANAGE = repeats(maintenance.manage);
+export const MANAGE = idempotentOnLeader(maintenance.manage);
 
 export function unknownMethod(path: string): EtcdError {
-  const isOfMembers = /^\/etcdserverpb\.(?:Cluster\/Member|Maintenance\/Downgrade)/.test(path);
-  const why = isOfMembers ? "the cluster places and upgrades a keyspace's replicas by itself" : "it is not served";
+  const isMembershipChange = /^\/etcdserverpb\.(?:Cluster\/Member|Maintenance\/Downgrade)/.test(path);
+  const why = isMembershipChange
+    ? "the cluster places and upgrades a keyspace's replicas by itself"
+    : "it is not served";
   return new EtcdError(CODE.unimplemented, `rhea: unknown method ${path.slice(0, 100)}: ${why}`);
 }
 

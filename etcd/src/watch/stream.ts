@@ -8,7 +8,7 @@ import {
   type WatchCreateRequest,
   type WatchResponseInit,
 } from "@rhea/proto/etcd";
-import { CALL_BYTES, weightOfRequest, type CallListener, type Status } from "../call.js";
+import { CALL_BYTES, requestMemoryBytes, type CallListener, type Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
 import type { Host } from "../host.js";
 import { IdMap } from "../id-map.js";
@@ -118,7 +118,7 @@ export class WatchStream implements CallListener, Listener {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.outbox.isOver || !this.#reservation.tryReserve(weightOfRequest(request))) {
+    if (this.outbox.isOver || !this.#reservation.tryReserve(requestMemoryBytes(request))) {
       this.outbox.fail(ERRORS.tooManyRequests);
       return;
     }
@@ -265,7 +265,7 @@ export class WatchStream implements CallListener, Listener {
   *#readRequests(): Work<void> {
     for (let bytes; this.#mayAnswer && (bytes = this.#requests.shift()) !== undefined; yield) {
       this.#requestBytes -= bytes.length;
-      this.#reservation.release(weightOfRequest(bytes));
+      this.#reservation.release(requestMemoryBytes(bytes));
       // It may wait for the leader, also after the call has ended.
       const reservation = this.#replica.tenant.budgets.requests.child();
       if (!reservation.tryReserve(CALL_BYTES + DECODED_PER_BYTE * bytes.length)) throw ERRORS.tooManyRequests;

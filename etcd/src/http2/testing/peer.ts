@@ -3,7 +3,7 @@ import { VirtualTime } from "@rhea/testkit";
 import type { Call, Page, Pages } from "../../call.js";
 import { Connection, type Link } from "../connection.js";
 import { FrameReader } from "../frame-reader.js";
-import { KeyspaceLoad, Load } from "../load.js";
+import { KeyspaceUsage, MemoryAccount } from "../memory-account.js";
 
 export const uint32 = (value: number): Buffer => Buffer.from(value.toString(16).padStart(8, "0"), "hex");
 export const message = (body: Buffer): Buffer => Buffer.concat([Buffer.of(0), uint32(body.length), body]);
@@ -15,13 +15,13 @@ export function headers(id: number, path = "/a/b"): Buffer {
   return frame(1, 4, id, Buffer.from(block, "latin1"));
 }
 
-export const loneLoad = (): KeyspaceLoad => new KeyspaceLoad(new Load("the port", Infinity));
+export const standaloneUsage = (): KeyspaceUsage => new KeyspaceUsage(new MemoryAccount("the port", Infinity));
 
 /** Has exchanged settings. */
 export class Peer {
   readonly connection: Connection;
   readonly time = new VirtualTime();
-  readonly calls: { readonly call: Call; readonly heard: string[] }[] = [];
+  readonly calls: { readonly call: Call; readonly events: string[] }[] = [];
   /** Answer the pages that were asked for, and not cancelled. */
   readonly pages = new Set<(page: Page) => void>();
   readonly frames: { readonly type: number; readonly id: number; readonly payload: Buffer }[] = [];
@@ -29,7 +29,7 @@ export class Peer {
   readonly #due: (() => void)[] = [];
   readonly #reader = new FrameReader();
 
-  constructor(load = loneLoad()) {
+  constructor(load = standaloneUsage()) {
     const { socket } = this;
     const link: Link = {
       remote: "",
@@ -46,13 +46,13 @@ export class Peer {
       destroy: () => (socket.isEnded = true),
     };
     const serve = (call: Call) => {
-      const heard: string[] = [];
-      this.calls.push({ call, heard });
+      const events: string[] = [];
+      this.calls.push({ call, events });
       return {
-        onMessage: (request: Uint8Array) => heard.push(Buffer.from(request).toString("hex")),
-        onEnd: () => heard.push("end"),
-        onDrain: () => heard.push("drain"),
-        onCancel: () => heard.push("cancel"),
+        onMessage: (request: Uint8Array) => events.push(Buffer.from(request).toString("hex")),
+        onEnd: () => events.push("end"),
+        onDrain: () => events.push("drain"),
+        onCancel: () => events.push("cancel"),
       };
     };
     const run = (step: () => boolean): void => {

@@ -3,36 +3,36 @@ import { PREFIX_BYTES } from "../call.js";
 import { unpooled } from "../unpooled.js";
 import type { FrameWriter } from "./frame-writer.js";
 import {
-  FAULT,
-  FIRST_WINDOW_BYTES,
+  ERROR_CODE,
+  DEFAULT_WINDOW_BYTES,
   FRAME,
   FRAME_HEADER_BYTES,
   MAX_31_BITS,
   MAX_PAYLOAD_BYTES,
-  Violation,
+  ConnectionError,
 } from "./protocol.js";
 
 /** Estimated overhead of a queued piece. */
 const PIECE_BYTES = 256;
 
-/** Throws a Violation if the window would become too large. */
-export function widened(window: number, bytes: number): number {
-  if (window + bytes > MAX_31_BITS) throw new Violation(FAULT.flowControl, "a window of over 2^31-1 bytes");
+/** Throws a ConnectionError if the window would become too large. */
+export function addToWindow(window: number, bytes: number): number {
+  if (window + bytes > MAX_31_BITS) throw new ConnectionError(ERROR_CODE.flowControl, "a window of over 2^31-1 bytes");
   return window + bytes;
 }
 
-/** What the outboxes of one connection share. */
+/** What the queues of one connection share. */
 export class Sender {
   readonly frames: FrameWriter;
   /** The peer's connection window, and its initial stream window. */
-  window = FIRST_WINDOW_BYTES;
-  firstCallWindow = FIRST_WINDOW_BYTES;
-  /** Invariant: the sum over the outboxes. */
+  window = DEFAULT_WINDOW_BYTES;
+  initialStreamWindow = DEFAULT_WINDOW_BYTES;
+  /** Invariant: the sum over the queues. */
   queuedBytes = 0;
-  /** Set whenever a part of an answer is framed. */
-  hasMoved = false;
-  /** The outboxes that have bytes and a window of their own, the next one first. */
-  readonly line = new Set<{ sendFrame(): void }>();
+  /** Set whenever a part of a response is framed. */
+  hasProgressed = false;
+  /** The queues that have bytes and a window of their own, the next one first. */
+  readonly ready = new Set<{ sendFrame(): void }>();
   readonly #writeBytes: number;
 
   constructor(frames: FrameWriter, writeBytes: number) {
@@ -40,23 +40,23 @@ export class Sender {
     this.#writeBytes = writeBytes;
   }
 
-  /** The longest payload that may be framed now. Nothing is framed ahead of the next write: a small answer would have to wait behind it. */
-  get room(): number {
+  /** The longest payload that may be framed now. Nothing is framed ahead of the next write: a small response would have to wait behind it. */
+  get sendableBytes(): number {
     return Math.min(this.window, MAX_PAYLOAD_BYTES, this.#writeBytes - this.frames.length - FRAME_HEADER_BYTES);
   }
 
   /** Fills the next write. */
   fill(): void {
-    for (const outbox of this.line) {
-      if (this.room <= 0) return;
-      this.line.delete(outbox);
-      outbox.sendFrame();
+    for (const sendQueue of this.ready) {
+      if (this.sendableBytes <= 0) return;
+      this.ready.delete(sendQueue);
+      sendQueue.sendFrame();
     }
   }
 }
 
-/** The answers of one call. */
-export class Outbox {
+/** The responses of one call. */
+export class SendQueue {
   hasHead = false;
   readonly #streamId: number;
   readonly #sender: Sender;
@@ -75,7 +75,7 @@ export class Outbox {
     this.#streamId = streamId;
     this.#sender = sender;
     this.#owner = owner;
-    this.#window = sender.firstCallWindow;
+    this.#window = sender.initialStreamWindow;
   }
 
   /** The memory that it holds: a piece stays whole until its last byte is framed. */
@@ -92,7 +92,7 @@ export class Outbox {
     if (bytes.length === 0) return;
     this.#followMessages(bytes);
     const sender = this.#sender;
-    if (this.#bytes === 0 && sender.line.size === 0 && bytes.length <= Math.min(sender.room, this.#window)) {
+    if (this.#bytes === 0 && sender.ready.size === 0 && bytes.length <= Math.min(sender.sendableBytes, this.#window)) {
       this.#beginFrame(bytes.length);
       sender.frames.append(bytes);
       return;
@@ -100,20 +100,20 @@ export class Outbox {
     this.#pieces.push(unpooled(bytes));
     this.#bytes += bytes.length;
     sender.queuedBytes += bytes.length + PIECE_BYTES;
-    this.#lineUp();
+    this.#enqueue();
   }
 
   /** `bytes` is negative if the peer's SETTINGS shrink the window. */
-  widen(bytes: number): void {
-    this.#window = widened(this.#window, bytes);
-    if (this.#window <= 0) this.#sender.line.delete(this);
-    this.#lineUp();
+  growWindow(bytes: number): void {
+    this.#window = addToWindow(this.#window, bytes);
+    if (this.#window <= 0) this.#sender.ready.delete(this);
+    this.#enqueue();
   }
 
   /** Writes one DATA frame, and requeues itself if more remains. */
   sendFrame(): void {
     const before = this.queuedBytes;
-    let left = Math.min(this.#bytes, this.#window, this.#sender.room);
+    let left = Math.min(this.#bytes, this.#window, this.#sender.sendableBytes);
     this.#beginFrame(left);
     this.#bytes -= left;
     for (let piece = this.#pieces[0]; piece !== undefined && left > 0; piece = this.#pieces[0]) {
@@ -124,7 +124,7 @@ export class Outbox {
       if (this.#offset === 0) this.#pieces.shift();
     }
     this.#sender.queuedBytes -= before - this.queuedBytes;
-    this.#lineUp();
+    this.#enqueue();
     this.#owner.onSent();
   }
 
@@ -132,18 +132,18 @@ export class Outbox {
   close(): void {
     if (this.#bytes === 0) return;
     this.#sender.queuedBytes -= this.queuedBytes;
-    this.#sender.line.delete(this);
+    this.#sender.ready.delete(this);
     this.#pieces.length = this.#bytes = this.#offset = 0;
   }
 
-  #lineUp(): void {
-    if (this.#bytes > 0 && this.#window > 0) this.#sender.line.add(this);
+  #enqueue(): void {
+    if (this.#bytes > 0 && this.#window > 0) this.#sender.ready.add(this);
   }
 
   #beginFrame(bytes: number): void {
     const sender = this.#sender;
     if (!this.hasHead) sender.frames.head(this.#streamId);
-    this.hasHead = sender.hasMoved = true;
+    this.hasHead = sender.hasProgressed = true;
     this.#window -= bytes;
     sender.window -= bytes;
     sender.frames.begin(FRAME.data, 0, this.#streamId, bytes);

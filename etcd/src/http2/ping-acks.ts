@@ -11,7 +11,7 @@ const BDP_DELAY_MS = 2_000;
 const BDP_BYTES = 32 << 10;
 
 /** Go's client sends a ping after every response unless one is unacknowledged, which doubles the packets of small calls. Delaying the acknowledgement saves most of them. */
-export class PingAnswers {
+export class PingAcks {
   readonly #frames: FrameWriter;
   readonly #time: Time;
   /** Since the last acknowledgement of a BDP ping. */

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { readGreeting } from "./greeting.js";
+import { detectProtocol } from "./detect-protocol.js";
 
-describe("a greeting in HTTP/1.1", () => {
+describe("the start of an HTTP/1.1 connection", () => {
   it("is unfinished until its path begins", () => {
     const bytes = Buffer.from("KEYSPACE b\nGET /");
     for (let end = 1; end < bytes.length; end++)
-      assert.equal(readGreeting(bytes.subarray(0, end), true).kind, "unfinished");
-    assert.deepEqual(readGreeting(bytes, true), { kind: "http1", keyspace: "b", rest: Buffer.from("GET /") });
+      assert.equal(detectProtocol(bytes.subarray(0, end), true).kind, "unfinished");
+    assert.deepEqual(detectProtocol(bytes, true), { kind: "http1", keyspace: "b", rest: Buffer.from("GET /") });
   });
 
   for (const [what, text, httpStatus] of [
@@ -14,7 +14,7 @@ describe("a greeting in HTTP/1.1", () => {
     ["is malformed", "GET a HTTP/1.1\r\n\r\n", 400],
   ] as const) {
     it(`is refused if it ${what}`, () => {
-      const greeting = readGreeting(Buffer.from(text), false);
+      const greeting = detectProtocol(Buffer.from(text), false);
       assert.equal(greeting.kind === "refused" && greeting.page.httpStatus, httpStatus);
     });
   }

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from "@rhea/common";
 import { PREFIX_BYTES, messageTooLarge, type Status } from "../call.js";
-import type { Allowance } from "./allowance.js";
+import type { ByteSemaphore } from "./byte-semaphore.js";
 import { decompress } from "./decompress.js";
 import type { FrameReader } from "./frame-reader.js";
 import type { FrameWriter } from "./frame-writer.js";
@@ -14,38 +14,38 @@ import { GRPC } from "./protocol.js";
 const WINDOW_BYTES = PER_CALL.windowBytes;
 
 /** A call's connection. */
-export interface InboxHost {
+export interface RequestReaderHost {
   readonly maxMessageBytes: number;
-  readonly allowance: Allowance;
+  readonly semaphore: ByteSemaphore;
   /** Memory of its calls and their unfinished requests. */
   heldBytes: number;
   /** Schedules a write, and a check of the memory limits. */
   wake(): void;
 }
 
-export class Inbox {
+export class RequestReader {
   /** What the caller may still send. Negative if it has sent more before it knew our settings. */
   window: number = WINDOW_BYTES;
   readonly #streamId: number;
   readonly #frames: FrameWriter;
-  readonly #host: InboxHost;
+  readonly #host: RequestReaderHost;
   /** The next request: prefix bytes received, the length read from them, and the payload so far. */
   #prefixBytes = 0;
   #length = 0;
   #gathered = EMPTY_BYTES;
   #gatheredBytes = 0;
   /** Set while the next request has a reservation or waits for one. */
-  #giveBack: (() => void) | undefined;
-  #hasRoom = false;
-  #stalledLooks = 0;
+  #release: (() => void) | undefined;
+  #hasReservation = false;
+  #stalledTicks = 0;
   /** The last large request keeps its reservation until the response, because the handler still holds it. */
-  #giveBackLast: (() => void) | undefined;
+  #releaseLast: (() => void) | undefined;
   #isHeld = false;
   #isCompressed = false;
   /** Of the last compressed request. Flow control saw only its compressed size, so it is counted until its response. */
   #inflatedBytes = 0;
 
-  constructor(streamId: number, frames: FrameWriter, host: InboxHost) {
+  constructor(streamId: number, frames: FrameWriter, host: RequestReaderHost) {
     this.#streamId = streamId;
     this.#frames = frames;
     this.#host = host;
@@ -71,10 +71,10 @@ export class Inbox {
     this.#reserve(this.#gatheredBytes + count);
     this.#gatheredBytes += frame.bytes.copy(this.#gathered, this.#gatheredBytes, frame.at, frame.at + count);
     frame.at += count;
-    if (count > 0) this.#stalledLooks = 0;
+    if (count > 0) this.#stalledTicks = 0;
     if (this.#gatheredBytes < length) return undefined;
     const request = this.#gathered;
-    if (this.#hasRoom) [this.#giveBackLast, this.#giveBack] = [this.#giveBack, undefined];
+    if (this.#hasReservation) [this.#releaseLast, this.#release] = [this.#release, undefined];
     this.#forgetRequest();
     if (!this.#isCompressed) return request;
     const inflated = decompress(request, encoding, maxBytes);
@@ -84,45 +84,45 @@ export class Inbox {
   }
 
   /** Sends a WINDOW_UPDATE if one is due, after reserving memory for a large request. */
-  offerRoom(): void {
+  replenishWindow(): void {
     if (this.#isHeld) return;
-    if (this.#hasRoom || this.#prefixBytes < PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
-      this.#widen();
-    } else if (this.#giveBack === undefined) {
-      this.onAnswer();
-      this.#giveBack = this.#host.allowance.claim(this.#length, () => {
-        this.#hasRoom = true;
-        this.#widen();
+    if (this.#hasReservation || this.#prefixBytes < PREFIX_BYTES || this.#length <= WINDOW_BYTES) {
+      this.#growWindow();
+    } else if (this.#release === undefined) {
+      this.onResponse();
+      this.#release = this.#host.semaphore.acquire(this.#length, () => {
+        this.#hasReservation = true;
+        this.#growWindow();
       });
     }
   }
 
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
-    if (isHeld && !this.#hasRoom) this.#dropClaim();
+    if (isHeld && !this.#hasReservation) this.#releaseReservation();
   }
 
-  onAnswer(): void {
+  onResponse(): void {
     this.#countInflated(0);
-    this.#giveBackLast?.();
-    this.#giveBackLast = undefined;
+    this.#releaseLast?.();
+    this.#releaseLast = undefined;
   }
 
   /** Returns the number of ticks for which a request with a reservation has made no progress. */
-  look(): number {
-    return this.#hasRoom ? ++this.#stalledLooks : 0;
+  tick(): number {
+    return this.#hasReservation ? ++this.#stalledTicks : 0;
   }
 
   /** Releases its buffer and reservations. */
   close(): void {
     this.#forgetRequest();
-    this.onAnswer();
+    this.onResponse();
   }
 
   /** Always a copy: a view would keep the socket's whole chunk. */
   #reserve(bytes: number): void {
     if (bytes <= this.#gathered.length) return;
-    const size = this.#hasRoom
+    const size = this.#hasReservation
       ? this.#length
       : Math.min(this.#length, bytes <= WINDOW_BYTES ? WINDOW_BYTES : 2 * bytes);
     const grown = Buffer.allocUnsafe(size);
@@ -136,23 +136,23 @@ export class Inbox {
     this.#inflatedBytes = bytes;
   }
 
-  #widen(): void {
-    const wanted = WINDOW_BYTES + (this.#hasRoom ? this.#length - this.#gatheredBytes : 0);
+  #growWindow(): void {
+    const wanted = WINDOW_BYTES + (this.#hasReservation ? this.#length - this.#gatheredBytes : 0);
     if (wanted - this.window < WINDOW_BYTES / 2) return;
     this.#frames.windowUpdate(this.#streamId, wanted - this.window);
     this.window = wanted;
   }
 
   #forgetRequest(): void {
-    this.#prefixBytes = this.#length = this.#gatheredBytes = this.#stalledLooks = 0;
+    this.#prefixBytes = this.#length = this.#gatheredBytes = this.#stalledTicks = 0;
     this.#host.heldBytes -= this.#gathered.length;
     this.#gathered = EMPTY_BYTES;
-    this.#hasRoom = false;
-    this.#dropClaim();
+    this.#hasReservation = false;
+    this.#releaseReservation();
   }
 
-  #dropClaim(): void {
-    this.#giveBack?.();
-    this.#giveBack = undefined;
+  #releaseReservation(): void {
+    this.#release?.();
+    this.#release = undefined;
   }
 }

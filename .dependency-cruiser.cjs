@@ -5,19 +5,20 @@ const { join } = require("node:path");
 /** Package folder -> the packages it may import. A folder that is not named here may import anything public. */
 const ARROWS = {
   common: [],
+  rpc: ["common"],
   testkit: ["common"],
   proto: [],
-  raft: ["common", "proto"],
-  etcd: ["common", "proto"],
-  store: ["etcd", "raft", "common", "proto"],
-  pd: ["store", "raft", "common", "proto"],
-  client: ["common", "proto"],
+  raft: ["rpc", "common", "proto"],
+  etcd: ["rpc", "common", "proto"],
+  store: ["etcd", "raft", "rpc", "common", "proto"],
+  pd: ["store", "raft", "rpc", "common", "proto"],
+  client: ["rpc", "common", "proto"],
   backup: ["client", "etcd", "common", "proto"],
-  embedded: ["client", "store", "pd", "raft", "common", "proto"],
+  embedded: ["client", "store", "pd", "raft", "rpc", "common", "proto"],
   history: ["common"],
   dashboard: ["client", "common"],
-  operator: ["dashboard", "client", "common", "proto"],
-  cli: ["backup", "dashboard", "client", "operator", "history", "etcd", "common", "proto"],
+  operator: ["dashboard", "client", "rpc", "common", "proto"],
+  cli: ["backup", "dashboard", "client", "operator", "history", "etcd", "rpc", "common", "proto"],
   sim: ["common", "proto", "raft", "etcd", "store", "pd", "client", "backup", "history", "operator"],
 };
 const PACKAGES = Object.keys(ARROWS);

@@ -37,7 +37,7 @@ const withAndWithoutPrefix = (names) => names.flatMap((name) => [name, `node:${n
 const DISK = withAndWithoutPrefix(["fs", "fs/promises"]);
 const SOCKETS = withAndWithoutPrefix(["net", "tls", "dgram", "http", "https", "http2"]);
 const CLOCKS = withAndWithoutPrefix(["timers", "timers/promises", "perf_hooks"]);
-const PURE_REFUSES = [...DISK, ...SOCKETS, ...CLOCKS, "@grpc/grpc-js"];
+const PURE_REFUSES = [...DISK, ...SOCKETS, ...CLOCKS, "@grpc/grpc-js", "@rhea/rpc"];
 
 const environmentGlobals = [
   ...TIMERS.map((name) => ({ name, message: `${name} ${INJECTED}` })),

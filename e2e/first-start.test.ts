@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, openMemberPorts, silentLogger } from "@rhea/common";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { PdMethods } from "@rhea/proto";
 import { PD, TlsCluster } from "./harness/tls-cluster.js";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Admin, PdMemberInfo } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { RheaError, type RpcChannel } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";

@@ -2,7 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RheaError, RpcServer } from "@rhea/common";
-import { createLogger, grpcNet, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { createLogger, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import {
   createRaftHost,
   openLog,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { clusterIdFrom, drawClusterId } from "./cluster-id.js";
+import { clusterIdFrom, randomClusterId } from "./cluster-id.js";
 
 describe("the id of a new cluster", () => {
   it("is a safe integer that is neither 0 nor 1, whatever the bytes", () => {
@@ -10,7 +10,7 @@ describe("the id of a new cluster", () => {
 
   it("uses all bytes", () => {
     const ids = [0, 1, 2, 3, 4, 5, 6].map((at) =>
-      drawClusterId({ bytes: (n) => Buffer.alloc(n, 0).fill(9, at, at + 1) }),
+      randomClusterId({ bytes: (n) => Buffer.alloc(n, 0).fill(9, at, at + 1) }),
     );
     assert.equal(new Set(ids).size, 7);
   });

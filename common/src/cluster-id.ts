@@ -6,6 +6,6 @@ export function clusterIdFrom(bytes: Buffer): number {
   return Math.max(2, bytes.readUIntBE(0, 6) * 32 + (bytes.readUInt8(6) & 31));
 }
 
-export function drawClusterId(rng: Pick<Rng, "bytes">): number {
+export function randomClusterId(rng: Pick<Rng, "bytes">): number {
   return clusterIdFrom(rng.bytes(7));
 }

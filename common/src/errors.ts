@@ -257,7 +257,7 @@ export function isUnknownCall({ code, message }: RheaError): boolean {
 }
 
 /** Whether somebody else listens at an address: a process of another cluster, or one that does not know the call. */
-export function isOfStranger(error: RheaError): boolean {
+export function isWrongEndpoint(error: RheaError): boolean {
   return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }
 

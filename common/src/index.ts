@@ -10,7 +10,7 @@ export {
   UNKNOWN_CALL,
   invariant,
   isErrorCode,
-  isOfStranger,
+  isWrongEndpoint,
   isUnknownCall,
 } from "./errors.js";
 export type { ErrorCode, ErrorCodeRow, ErrorDetails, RegionDetail } from "./errors.js";
@@ -25,11 +25,11 @@ export {
   toLatin1,
 } from "./bytes.js";
 export { crc32, crc32OfLatin1 } from "./crc32.js";
-export { SAME_ROLE, callerUri, requireOwnName } from "./caller.js";
+export { SAME_ROLE, callerOf, callerUri, refusalOf, requireOwnName, whyRefused } from "./caller.js";
 export type { Caller } from "./caller.js";
 export { withClosers } from "./closers.js";
 export type { Closers } from "./closers.js";
-export { clusterIdFrom, drawClusterId } from "./cluster-id.js";
+export { clusterIdFrom, randomClusterId } from "./cluster-id.js";
 export { deferred, type Deferred } from "./deferred.js";
 export { firstWhere } from "./first-where.js";
 export { readWholeFile, replaceFile, sleep } from "./env.js";
@@ -52,7 +52,7 @@ export { createOrderedMap, type OrderedMap } from "./ordered-map.js";
 export { RangeTree } from "./range-tree.js";
 export { tlsFiles } from "./tls-files.js";
 export { silentLogger } from "./logger.js";
-export { seldomLogger } from "./seldom-logger.js";
+export { rateLimitedLogger } from "./rate-limited-logger.js";
 export { writeError } from "./write-error.js";
 export type { LogLevel, Logger } from "./logger.js";
 export { errorFromJson, errorToJson } from "./error-json.js";
@@ -60,7 +60,7 @@ export { errorFromWire, errorToWire, type WireError } from "./error-wire.js";
 export { checkConfig, envName, flagName, loadConfig } from "./config.js";
 export type { ConfigKey, ConfigValue } from "./config-key.js";
 export type { ConfigOf, ConfigSchema, ConfigSources } from "./config.js";
-export { LONG_STEP_BYTES, inOwnTurn, ownTurn } from "./own-turn.js";
+export { LONG_STEP_BYTES, scheduleLongStep, yieldBeforeLongStep } from "./long-step.js";
 export { invisibleHint } from "./input/invisible.js";
 export { fileError } from "./input/file-error.js";
 export { parseYaml, type YamlDocument, type YamlIssue } from "./input/yaml.js";

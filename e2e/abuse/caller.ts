@@ -1,6 +1,6 @@
 /** An authenticated gRPC client that sends raw bytes. */
 import { RheaError, type Net, type RpcChannel, type TlsFiles } from "@rhea/common";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import type { AnyMethod } from "./messages.js";
 
 const TIMEOUT_MS = 30_000;

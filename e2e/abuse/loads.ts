@@ -7,7 +7,7 @@ import { connect as connectHttp2, type ClientHttp2Session } from "node:http2";
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { Command, CommandKind, KvMethods, LIMITS, ReadKind, type KvOperationInit } from "@rhea/proto";
 import { until } from "../harness/process.js";
 import { floodWithFrames } from "./frames.js";

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { startStatusServer } from "@rhea/common/env-node";
+import { startStatusServer } from "@rhea/rpc";
 import { pickPort } from "@rhea/operator/env-node";
 import { createPlatformMetrics } from "@rhea/operator/kubernetes";
 import { Registry } from "prom-client";

@@ -1,5 +1,5 @@
 /** Cooperative scheduling. Long-running work is a generator, and other tenants may run at each `yield`. A step is the code between two yields. */
-import type { LaneName, Tenant } from "@rhea/common/admission";
+import type { QueueName, Tenant } from "@rhea/common/admission";
 
 /** Yields undefined to let others run, or a promise to wait for it. A rejection is thrown at the `yield`. */
 export type Work<T> = Generator<Promise<unknown> | undefined, T, unknown>;
@@ -61,9 +61,9 @@ export function* sortInSteps<T>(
 }
 
 interface PerformOptions {
-  readonly lane: LaneName;
+  readonly lane: QueueName;
   /** Where the work continues after waiting for a promise. Default: `lane`. */
-  readonly laterLane?: LaneName;
+  readonly laterLane?: QueueName;
   /** Checked before each step. Once it is false, only the work's `finally` blocks run. */
   readonly isWanted?: () => boolean;
 }

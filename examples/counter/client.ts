@@ -1,6 +1,7 @@
 /** The counter's client: knows the members, finds the leader, and says honestly what became of an increment. */
 import { RheaError, type Net, type RpcChannel } from "@rhea/common";
-import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import {
   createCliService,
   createRouteTable,

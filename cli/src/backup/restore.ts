@@ -14,7 +14,7 @@ import {
 import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, RestoreTarget } from "@rhea/backup";
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError } from "@rhea/common";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { ask, printText, type CommandContext } from "../commands/context.js";
 import { progressBar, startProgress, warn, type Progress } from "../notes.js";
 import { bytesText } from "../output.js";

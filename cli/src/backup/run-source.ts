@@ -1,7 +1,8 @@
 /** The connections of `rheactl backup run` to its cluster. They are made on first use, so an agent can start before the cluster does. */
 import { cutSource, type ClusterMetadata, type CutSource } from "@rhea/backup";
 import { RheaError } from "@rhea/common";
-import { grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import type { CommandContext } from "../commands/context.js";
 
 export const RUNTIME = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng };

@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { BackupAgent, backupOnce, parseSchedule, type BackupOptions } from "@rhea/backup";
 import { RheaError, type Logger } from "@rhea/common";
-import { createLogger, startStatusServer, withDualStack } from "@rhea/common/env-node";
+import { createLogger, withDualStack } from "@rhea/common/env-node";
+import { startStatusServer } from "@rhea/rpc";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { progressBar, startProgress } from "../notes.js";

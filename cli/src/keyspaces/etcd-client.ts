@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { Client, Metadata, credentials, status, type ChannelCredentials, type ServiceError } from "@grpc/grpc-js";
 import { RheaError, asBuffer, type ErrorCode } from "@rhea/common";
-import { checkServerIdentity } from "@rhea/common/env-node";
+import { checkServerIdentity } from "@rhea/rpc";
 import {
   AuthenticateRequest,
   AuthenticateResponse,

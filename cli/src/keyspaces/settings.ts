@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { RheaError, decodeText } from "@rhea/common";
-import { readPlainCertificate } from "@rhea/common/env-node";
+import { parseUntrustedCertificate } from "@rhea/rpc";
 import { KEYSPACE_SETTINGS, TENANT_WEIGHT, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
 import { numberWithin } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
@@ -70,7 +70,7 @@ function authorities(cwd: string, path: string): Buffer[] {
   return blocks.map((block, index) => {
     let certificate: X509Certificate;
     try {
-      certificate = readPlainCertificate(new X509Certificate(block).raw);
+      certificate = parseUntrustedCertificate(new X509Certificate(block).raw);
     } catch (thrown) {
       throw refuse(`certificate ${index + 1} cannot be used: ${RheaError.from(thrown).message}`);
     }

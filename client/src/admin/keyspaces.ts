@@ -1,5 +1,5 @@
 /** Admin calls for keyspaces (virtual etcd clusters, one region each). Any store forwards them to the keyspace's leader. All are idempotent. */
-import { RheaError, drawClusterId, fromLatin1, sleep, toLatin1, type Environment } from "@rhea/common";
+import { RheaError, randomClusterId, fromLatin1, sleep, toLatin1, type Environment } from "@rhea/common";
 import {
   ALL_KEYSPACES,
   KeyspaceAction,
@@ -85,7 +85,7 @@ export function keyspaceCalls(pd: PdClient, withTimeout: WithTimeout, dependenci
   return {
     create: (name, keyspace, options) =>
       manage(
-        { ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: drawClusterId(dependencies.rng) },
+        { ...keyspace, name, action: KeyspaceAction.KEYSPACE_CREATE, id: randomClusterId(dependencies.rng) },
         options,
       ),
     async describe(name, options) {

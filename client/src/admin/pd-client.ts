@@ -1,7 +1,7 @@
 /**
  * Calls PD: finds its leader, follows leader hints, and retries within a deadline. Used by the admin API, the router and timestamps.
  */
-import { isOfStranger, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
+import { isWrongEndpoint, RheaError, sleep, type RpcChannel, type RpcMethod } from "@rhea/common";
 import { PdMethods } from "@rhea/proto";
 import { OPENING_MS, backoffMs, type ClientEnvironment } from "../environment.js";
 import type { KnownCluster } from "../known-cluster.js";
@@ -81,7 +81,7 @@ export class PdClient {
       } catch (thrown) {
         const error = RheaError.from(thrown);
         if (options.signal?.aborted === true) throw error;
-        if (isOfStranger(error)) foreignServers.set(address, error);
+        if (isWrongEndpoint(error)) foreignServers.set(address, error);
         else if (!this.#isRepeatable(error)) throw error;
         if (this.#addresses.every((one) => foreignServers.has(one))) throw this.#noPdError(path, foreignServers);
         // An attempt that our own deadline cut short says less than the one before it.
@@ -139,7 +139,7 @@ export class PdClient {
   /** Turns to the member that the error names, or to the next one. Returns whether it named one. */
   #follow(error: RheaError, from: string): boolean {
     const isSilent = error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
-    if (isSilent || isOfStranger(error)) {
+    if (isSilent || isWrongEndpoint(error)) {
       // A fresh channel connects at once; the old one might sit in its own back-off.
       if (error.code !== "DEADLINE_EXCEEDED" || !this.#isOpening(from)) {
         this.#channels.get(from)?.close();

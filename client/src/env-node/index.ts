@@ -1,6 +1,7 @@
 /** The client in Node: real clock, timers, randomness and gRPC. */
 import { RheaError, type Scheduler, type TlsFiles } from "@rhea/common";
-import { grpcNet, nodeClock, nodeRng } from "@rhea/common/env-node";
+import { nodeClock, nodeRng } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { createAdmin, createClient, type RheaClient } from "../client.js";
 import type { Admin } from "../admin/admin.js";
 import { checkConnect } from "../arguments/connect.js";

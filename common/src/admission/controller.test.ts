@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { AdmissionController } from "./controller.js";
-import type { LaneName } from "./tenant.js";
+import type { QueueName } from "./tenant.js";
 
 const STEP_MS = 0.1;
 
@@ -24,7 +24,7 @@ describe("the admission controller", () => {
   }
 
   /** Starts a job that never ends. */
-  function busy(name: string, lane: LaneName = "long", chargeMs = 0) {
+  function busy(name: string, lane: QueueName = "long", chargeMs = 0) {
     const job = { ms: 0 };
     tenant(name).run(() => {
       nowMs += STEP_MS;

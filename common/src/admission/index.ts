@@ -5,4 +5,4 @@
 export { AdmissionController } from "./controller.js";
 export type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 export { Queue } from "./queue.js";
-export type { LaneName, Tenant } from "./tenant.js";
+export type { QueueName, Tenant } from "./tenant.js";

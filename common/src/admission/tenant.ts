@@ -27,7 +27,7 @@ function createLanes(high: Flow, normal: Flow) {
 }
 
 /** A kind of work. A tenant's lanes share its time, so that a flood of one kind cannot starve the others. */
-export type LaneName = keyof ReturnType<typeof createLanes>;
+export type QueueName = keyof ReturnType<typeof createLanes>;
 
 export class Tenant {
   readonly kind: "user" | "keyspace";
@@ -40,7 +40,7 @@ export class Tenant {
   readonly #dispatcher: Dispatcher;
   readonly #high: Flow;
   readonly #normal: Flow;
-  readonly #lanes: Readonly<Record<LaneName, Lane>>;
+  readonly #lanes: Readonly<Record<QueueName, Lane>>;
 
   constructor(
     id: Pick<Tenant, "kind" | "name" | "memory" | "budgets" | "shedder">,
@@ -86,12 +86,12 @@ export class Tenant {
   }
 
   /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
-  run(step: Step, lane: LaneName): void {
+  run(step: Step, lane: QueueName): void {
     this.#dispatcher.submit(this, this.#lanes[lane], step);
   }
 
   /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that lane's priority level. */
-  charge(ms: number, lane: LaneName = "calls"): void {
+  charge(ms: number, lane: QueueName = "calls"): void {
     const { flow } = this.#lanes[lane];
     flow.queue.charge(flow, ms);
   }

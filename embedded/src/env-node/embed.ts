@@ -2,7 +2,8 @@
 import type { RheaClient } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { RheaError, type Disk, type Net } from "@rhea/common";
-import { createLogger, expandHome, grpcNet, nodeDisk, readUserFile } from "@rhea/common/env-node";
+import { createLogger, expandHome, nodeDisk, readUserFile } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { parseOptions, settingsOf, type EmbedOptions } from "../options.js";
 import { planNode } from "../plan.js";
 import { startNode } from "./start-node.js";

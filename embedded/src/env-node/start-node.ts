@@ -1,7 +1,8 @@
 /** Starts the store of an embedded node, and stops it: gracefully on close, or through its kill switch after a fatal error. */
 import { resolve } from "node:path";
 import { deferred, loadConfig, writeError, type Disk, type Logger, type Net, type RheaError } from "@rhea/common";
-import { ClusterKey, grpcNet, nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { ClusterKey, grpcNet } from "@rhea/rpc";
 import { STORE_CONFIG, startStore, type RunningStore, type StoreConfig } from "@rhea/store";
 import { openStoreKv, readProcedures } from "@rhea/store/env-node";
 import { KillSwitch } from "../kill-switch.js";

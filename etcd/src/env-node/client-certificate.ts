@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import { RheaError, asBuffer, type Clock } from "@rhea/common";
-import { isSignedBy, readPlainCertificate } from "@rhea/common/env-node";
+import { isSignedBy, parseUntrustedCertificate } from "@rhea/rpc";
 import type { ClientCertificate } from "../call.js";
 
 /** Extended key usages: client authentication, and any. */
@@ -47,7 +47,7 @@ export class Signatures {
 /** Undefined: it has not signed the leaf. */
 function validityOfSigner(authority: Uint8Array, leaf: Buffer): Validity | undefined {
   try {
-    const signer = readPlainCertificate(asBuffer(authority));
+    const signer = parseUntrustedCertificate(asBuffer(authority));
     const { ca, validFrom, validTo } = signer;
     return ca && isSignedBy(leaf, signer) ? { validFrom, validTo } : undefined;
   } catch {

@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
-import { EMPTY_BYTES, RheaError, seldomLogger } from "@rhea/common";
+import { EMPTY_BYTES, RheaError, rateLimitedLogger } from "@rhea/common";
 import type { Logger, TimerHandle, TlsFiles } from "@rhea/common";
-import { ConnectionLimit, listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { listenOn, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { ConnectionLimit } from "@rhea/rpc";
 import { DEFAULT_KEYSPACE } from "@rhea/proto";
 import type { Authenticator, Pages, Session, Status } from "../call.js";
 import type { KeyspaceRoutes } from "../front/keyspace-routes.js";
@@ -92,7 +93,7 @@ class Port {
 
   constructor({ tls, authenticator, logger, routes }: EtcdPortOptions, time: Time) {
     this.#authenticator = authenticator;
-    this.#logger = seldomLogger(logger, time.clock);
+    this.#logger = rateLimitedLogger(logger, time.clock);
     this.#time = time;
     this.#tls =
       tls &&

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { createSecureContext, createServer } from "node:tls";
 import type { SecureContext, SecureContextOptions, Server, TLSSocket, TlsOptions } from "node:tls";
 import { RheaError, asBuffer, type Logger, type TlsFiles } from "@rhea/common";
-import { SCREENED_TLS_1_2, TlsSource, checkPlainChain, readInTurns } from "@rhea/common/env-node";
+import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
 import type { KeyspaceRoute } from "@rhea/proto";
 import type { Verification } from "./client-certificate.js";
 
@@ -97,7 +97,7 @@ export class TlsListener {
 
   /** etcd's clients before 3.4.25 and 3.5.8 need TLS 1.2. Session resumption is off, so no verification result carries over to another keyspace. */
   #options(anchors: string): SecureContextOptions {
-    return { ...this.#source.material.options, ...SCREENED_TLS_1_2, ca: anchors === "" ? [] : [anchors] };
+    return { ...this.#source.material.options, ...FILTERED_TLS_1_2, ca: anchors === "" ? [] : [anchors] };
   }
 
   #createServer(dedicatedTo: string | undefined, options?: TlsOptions): Server {
@@ -109,9 +109,9 @@ export class TlsListener {
       requestCert: true,
       rejectUnauthorized: false,
     });
-    const charge = readInTurns(server, {
+    const charge = throttleTlsReads(server, {
       trusted: (tcp) => (chain) => {
-        checkPlainChain(chain);
+        checkChainLimits(chain);
         this.#intermediates.set(tcp, chain.slice(1));
       },
       // No keyspace has this name.
@@ -152,7 +152,7 @@ export class TlsListener {
 
 /** Returns PEM. Tenants supply CAs, so this throws for those that exceed the size limits of client certificates. */
 function trustAnchors(cas: readonly Uint8Array[]): string {
-  for (const der of cas) checkPlainChain([asBuffer(der)]);
+  for (const der of cas) checkChainLimits([asBuffer(der)]);
   return cas
     .map((der) =>
       Buffer.concat([der, TRUSTED_FOR_CLIENTS])

@@ -1,5 +1,5 @@
 /** What administrators ask of keyspaces at this store, and what it has to know of a keyspace before it lets a certificate in. */
-import { RheaError, drawClusterId, sleep, type ErrorCode } from "@rhea/common";
+import { RheaError, randomClusterId, sleep, type ErrorCode } from "@rhea/common";
 import {
   DEFAULT_KEYSPACE,
   KeyspaceAction,
@@ -78,7 +78,11 @@ export class Management {
   /** Rejects with an EtcdError. */
   createDefault(): Promise<void> {
     const action = KeyspaceAction.KEYSPACE_CREATE;
-    return (this.#creatingDefault ??= this.manage({ name: DEFAULT_KEYSPACE, action, id: drawClusterId(this.#host.rng) })
+    return (this.#creatingDefault ??= this.manage({
+      name: DEFAULT_KEYSPACE,
+      action,
+      id: randomClusterId(this.#host.rng),
+    })
       .then(
         () => undefined,
         (thrown: unknown) => {

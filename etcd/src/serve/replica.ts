@@ -3,8 +3,8 @@
  * rows, so it is recreated when a snapshot replaces them.
  */
 import { isDeepStrictEqual } from "node:util";
-import { RheaError, deferred, seldomLogger, type Deferred, type Logger } from "@rhea/common";
-import type { LaneName, Tenant } from "@rhea/common/admission";
+import { RheaError, deferred, rateLimitedLogger, type Deferred, type Logger } from "@rhea/common";
+import type { QueueName, Tenant } from "@rhea/common/admission";
 import { KeyspaceCommand, TENANT_WEIGHT, weightOf } from "@rhea/proto";
 import type { Status } from "../call.js";
 import type { ReplicaCall } from "../replica-call.js";
@@ -96,7 +96,7 @@ export class Replica implements Watched {
     this.group = group;
     ({ host: this.host, tenant: this.tenant, passwords: this.passwords, heap: this.heap } = deps);
     this.portUrlAt = deps.portUrlAt;
-    this.logger = seldomLogger(this.host.logger, this.host.clock);
+    this.logger = rateLimitedLogger(this.host.logger, this.host.clock);
     this.stats = new ReplicaStats(group);
     this.backlog = new Backlog(this.tenant.budgets.responses);
     this.followerCapacity = new FollowerCapacity(group, this.host.storeId, deps.askIndexLimit);
@@ -213,13 +213,13 @@ export class Replica implements Watched {
   }
 
   /** Resolves at the keyspace's next time slice, for async work that is not a generator. */
-  nextSlice(lane: LaneName = "long"): Promise<void> {
+  nextSlice(lane: QueueName = "long"): Promise<void> {
     this.tenant.charge(SCAN_COST_MS.slice, lane);
     return new Promise((resolve) => this.tenant.run(() => (resolve(), false), lane));
   }
 
   /** Reads the next rows of a scan, and charges them to the keyspace. */
-  async nextRows(iterator: RowIterator, lane?: LaneName): Promise<readonly Row[]> {
+  async nextRows(iterator: RowIterator, lane?: QueueName): Promise<readonly Row[]> {
     const rows = await iterator.next();
     this.tenant.charge(
       rows.reduce((sum, { value }) => sum + SCAN_COST_MS.row + value.length * SCAN_COST_MS.byte, 0),

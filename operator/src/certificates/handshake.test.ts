@@ -15,7 +15,8 @@ import {
   type RpcStream,
   type TlsFiles,
 } from "@rhea/common";
-import { grpcNet, nodeRng } from "@rhea/common/env-node";
+import { nodeRng } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { folderPerTest } from "@rhea/testkit";
 import { createCa, describeCertificate, issue, type KeyPair } from "./index.js";
 

@@ -1,7 +1,7 @@
 /** The API server's address, with the credentials and HTTP agent for requests to it. */
 import type * as http from "node:http";
 import { isIP } from "node:net";
-import { checkServerIdentity } from "@rhea/common/env-node";
+import { checkServerIdentity } from "@rhea/rpc";
 import { defined } from "../defined.js";
 import { credentialSource } from "./credentials.js";
 import { loadContext } from "./kubeconfig.js";

@@ -1,5 +1,6 @@
 /** The operator's HTTP endpoints for kubelet probes and Prometheus. */
-import { startStatusServer, withDualStack, type StatusPage } from "@rhea/common/env-node";
+import { withDualStack } from "@rhea/common/env-node";
+import { startStatusServer, type StatusPage } from "@rhea/rpc";
 import type { Registry } from "prom-client";
 
 export interface HealthServerOptions {

@@ -1,7 +1,8 @@
 import { strict as assert } from "node:assert";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { loadConfig, silentLogger, type Logger, type RheaError, type RpcChannel } from "@rhea/common";
-import { grpcNet, nodeDisk, nodeRng } from "@rhea/common/env-node";
+import { nodeDisk, nodeRng } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { PdMethods, type PdToStore } from "@rhea/proto";
 import { folderPerTest } from "@rhea/testkit";
 import { PD_CONFIG } from "./config-schema.js";

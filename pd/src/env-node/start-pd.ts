@@ -1,15 +1,8 @@
 /** Puts a PD member together from Node's environment. */
 import { readFileSync } from "node:fs";
 import { type ConfigOf, type Logger, RheaError, decodeLeniently } from "@rhea/common";
-import {
-  checkGuestAuthorities,
-  memberNet,
-  nodeClock,
-  nodeDisk,
-  nodeRng,
-  nodeScheduler,
-  startStatusServer,
-} from "@rhea/common/env-node";
+import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { checkGuestAuthorities, memberNet, startStatusServer } from "@rhea/rpc";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { openLevelKv } from "@rhea/store/env-node";
 import {

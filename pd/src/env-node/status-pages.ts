@@ -1,5 +1,5 @@
 /** The status pages of `rhea-pd`: /livez, /readyz, /metrics, /debug/cluster. */
-import type { StatusPage } from "@rhea/common/env-node";
+import type { StatusPage } from "@rhea/rpc";
 import type { Coordinator, Pd, Readiness } from "../service/index.js";
 import { pdMetrics } from "./metrics.js";
 

@@ -1,5 +1,5 @@
 /** Joins an existing PD: requests a member id from its leader. Called once per data directory, before the storage engine opens. */
-import { isOfStranger, RheaError, sleep, type Environment } from "@rhea/common";
+import { isWrongEndpoint, RheaError, sleep, type Environment } from "@rhea/common";
 import { PdMethods, type AddMemberRequestInit } from "@rhea/proto";
 import { memberFromProto, type MemberView } from "./member.js";
 
@@ -55,7 +55,7 @@ export async function joinMembers(options: JoinOptions): Promise<Joined> {
 }
 
 function isRepeated(error: RheaError): boolean {
-  return error.retryable || isOfStranger(error) || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
+  return error.retryable || isWrongEndpoint(error) || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
 }
 
 async function ask({ net, request, ...options }: JoinOptions, address: string): Promise<Joined> {

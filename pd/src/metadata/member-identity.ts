@@ -1,5 +1,5 @@
 /** Who this PD member is, in a file of its data directory: made at the first start, checked at every later one. */
-import { drawClusterId, readWholeFile, replaceFile, RheaError, type Disk, type Rng } from "@rhea/common";
+import { randomClusterId, readWholeFile, replaceFile, RheaError, type Disk, type Rng } from "@rhea/common";
 
 const FILE = "identity.json";
 const FORMAT = 1;
@@ -66,7 +66,7 @@ export async function openMemberIdentity(options: {
   }
   const hasId = known !== undefined && (known.memberId !== 0 || options.reinitializes !== true);
   const identity: MemberIdentity = {
-    clusterId: clusterId ?? (recorded !== 0 || options.joins ? recorded : drawClusterId(rng)),
+    clusterId: clusterId ?? (recorded !== 0 || options.joins ? recorded : randomClusterId(rng)),
     memberId: hasId ? known.memberId : options.joins ? 0 : FIRST_MEMBER,
     name,
     uuid: known?.uuid ?? rng.bytes(16).toString("hex"),

@@ -2,7 +2,7 @@
  * The state of PD's leader for one cluster: wires its components together, loads the persisted metadata into them, and drives them with a
  * periodic tick. PD has one coordinator for its own (host) cluster, and one for each guest cluster that shares it.
  */
-import { RheaError, seldomLogger, type Logger, type TimerHandle } from "@rhea/common";
+import { RheaError, rateLimitedLogger, type Logger, type TimerHandle } from "@rhea/common";
 import type { ErrorInit } from "@rhea/proto";
 import { createCluster, sanitizeOverrides, mergeSettings, regionFromProto, type Cluster } from "../cluster/index.js";
 import { MemberReconciler } from "../members/index.js";
@@ -74,7 +74,7 @@ export class Coordinator {
     this.clusterId = options.clusterId;
     this.records = records;
     this.logger = logger;
-    const reportLogger = seldomLogger(logger, options.clock); // for what a store's reports can cause
+    const reportLogger = rateLimitedLogger(logger, options.clock); // for what a store's reports can cause
     const overrides = sanitizeOverrides(options.settings, persisted.config);
     this.isBootstrapped = persisted.bootstrap !== undefined;
     const nowMs = (this.leadingSinceMs = this.nowMs());

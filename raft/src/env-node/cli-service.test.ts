@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { silentLogger, sleep } from "@rhea/common";
-import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { folderPerTest, freePort } from "@rhea/testkit";
 import {
   createCliService,

@@ -1,6 +1,7 @@
 /** The one call for applications: a process of raft groups on Node. */
 import { silentLogger, type Logger, type Net, type TlsFiles } from "@rhea/common";
-import { grpcNet, lockDirectory, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { lockDirectory, nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import type { RaftServer, RaftServerOptions } from "../standalone/server/api.js";
 import { openRaftServer } from "../standalone/server/open-raft-server.js";
 import { resolveSettings } from "../standalone/server/settings.js";

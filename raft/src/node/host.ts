@@ -2,7 +2,7 @@
  * The multi-raft host, like TiKV's raftstore: all groups of a process share one log, one ticker and one transport. This file wires the
  * components together and exposes them to the application (`RaftHost`) and to the groups (`GroupHost`).
  */
-import { seldomLogger, type Logger, type RpcServer } from "@rhea/common";
+import { rateLimitedLogger, type Logger, type RpcServer } from "@rhea/common";
 import { StaleDiskCheck, type ListedStore, type WaitingGroup } from "../stale-disk/stale-disk-check.js";
 import { Handshaker } from "../transport/handshake.js";
 import type { DiskSpace, GroupOptions, HostLimits, HostStats, RaftHost, RaftHostOptions, RaftNode } from "./api.js";
@@ -69,7 +69,7 @@ class Host implements RaftHost, GroupHost<Group> {
     this.proposalBudget = new ProposalBudget(maxPendingProposalsPerProcess, maxProposalBytesPerProcess);
     this.saveSlots = new SaveSlots(this.limits.maxSnapshotSaves);
     this.snapshotSchedule = new SnapshotSchedule({ clock, scheduler, rng });
-    const logger = seldomLogger(options.logger, clock); // for what other stores can cause
+    const logger = rateLimitedLogger(options.logger, clock); // for what other stores can cause
     const { address = "", admission } = options;
     const durableFrame = (): number | undefined => admission && (admission.durableFrame?.() ?? log.durableFrame?.());
     const local = { clusterId, storeId, incarnation, bootNonce, featureLevel, address, durableFrame };

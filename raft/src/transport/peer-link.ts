@@ -5,7 +5,7 @@
 import {
   LONG_STEP_BYTES,
   RheaError,
-  inOwnTurn,
+  scheduleLongStep,
   type Environment,
   type RpcChannel,
   type RpcStream,
@@ -141,7 +141,7 @@ export class PeerLink {
     }
     if (needsOwnTurn && this.#isWritable && !this.#waitsForTurn) {
       this.#waitsForTurn = true;
-      inOwnTurn(this.#options.scheduler, () => {
+      scheduleLongStep(this.#options.scheduler, () => {
         this.#waitsForTurn = false;
         this.#flush(false);
       });

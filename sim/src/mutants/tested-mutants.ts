@@ -101,11 +101,11 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "silentConnectionStays",
-    file: "common/src/env-node/silence-watch.ts",
+    file: "rpc/src/grpc/keepalive-monitor.ts",
     find: "silent: 7",
     replace: "silent: Infinity",
     breaks: "after a cut of the network, stores wait for TCP's next attempt",
-    test: ["common/src/env-node/silence-watch.test.ts", "reset after seven silent looks"],
+    test: ["rpc/src/grpc/keepalive-monitor.test.ts", "reset after seven silent looks"],
   },
   {
     name: "leadsBeforeOwnVote",

@@ -1,5 +1,5 @@
 /** Opens a store engine: markers checked, regions loaded, log reconciled, groups started. */
-import { RheaError, fromLatin1, ownTurn } from "@rhea/common";
+import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
@@ -64,7 +64,7 @@ export async function openEngine(
     maxBytes: limits.overlayBytes,
     batchMs: limits.batchMs,
     scheduler: env.scheduler,
-    pause: () => ownTurn(env.scheduler),
+    pause: () => yieldBeforeLongStep(env.scheduler),
     startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });

@@ -1,5 +1,5 @@
 /** Lets long work on the event loop step aside every few milliseconds. */
-import { ownTurn, sleep, type Clock, type Scheduler } from "@rhea/common";
+import { yieldBeforeLongStep, sleep, type Clock, type Scheduler } from "@rhea/common";
 
 /** Work may keep the loop this long. */
 export const SLICE_MS = 4;
@@ -35,7 +35,7 @@ export function eachInSlices<T>(
     const workedMs = at === from ? 0 : env.clock.monotonicMs() - beganMs;
     if (workedMs >= SLICE_MS) {
       onPause(workedMs);
-      return ownTurn(env.scheduler).then(() => eachInSlices(env, items, step, onPause, at));
+      return yieldBeforeLongStep(env.scheduler).then(() => eachInSlices(env, items, step, onPause, at));
     }
     step(items[at] as T, at);
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { grpcNet, nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { CommandKind, ReadKind } from "@rhea/proto";
 import { createCliService } from "@rhea/raft";
 import { TestCluster } from "../env-node/testing/test-cluster.js";

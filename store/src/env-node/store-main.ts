@@ -3,16 +3,15 @@ import { getHeapStatistics } from "node:v8";
 import { tlsFiles, type LogLevel, type Logger } from "@rhea/common";
 import {
   createLogger,
-  memberNet,
   nodeClock,
   nodeDisk,
   nodeRng,
   nodeScheduler,
   readProcessConfig,
   readTextFile,
-  startStatusServer,
   type MainContext,
 } from "@rhea/common/env-node";
+import { memberNet, startStatusServer } from "@rhea/rpc";
 import { SLAB_BYTES } from "@rhea/etcd";
 import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
 import type { Procedure } from "../procedures/compile.js";

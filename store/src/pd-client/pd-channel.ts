@@ -1,6 +1,6 @@
 /** Calls to PD's leader, wherever it is: follows hints, tries the other members, backs off. */
 import {
-  isOfStranger,
+  isWrongEndpoint,
   RheaError,
   sleep,
   type Environment,
@@ -51,7 +51,7 @@ export class PdChannel {
         const error = RheaError.from(thrown);
         if (!this.moveOn(error, at) || this.#isClosed) throw error;
         if (this.#options.clock.monotonicMs() >= until)
-          throw isOfStranger(error) ? error : this.#gaveUp(timeoutMs, error);
+          throw isWrongEndpoint(error) ? error : this.#gaveUp(timeoutMs, error);
       }
       await this.pause(RETRY_MS);
     }
@@ -73,7 +73,7 @@ export class PdChannel {
       error.code === "DEADLINE_EXCEEDED" ||
       error.code === "SHUTTING_DOWN" ||
       error.code === "CANCELLED";
-    const isStranger = isOfStranger(error);
+    const isStranger = isWrongEndpoint(error);
     if (!isElsewhere && !isBroken && !isStranger) return false;
     // Another call has moved on already. A step for each could lead all round, and would drop its hint.
     if (at !== this.#at) return true;

@@ -2,7 +2,7 @@
 import {
   RheaError,
   isUnknownCall,
-  seldomLogger,
+  rateLimitedLogger,
   type Logger,
   type RpcStream,
   type Scheduler,
@@ -89,7 +89,7 @@ export class PdClient {
 
   constructor(options: PdClientOptions) {
     this.#options = options;
-    this.#logger = seldomLogger(options.env.logger, options.env.clock);
+    this.#logger = rateLimitedLogger(options.env.logger, options.env.clock);
     this.#scheduler = options.env.scheduler;
     this.#reports = new RegionReports(options.engine, options.env.clock);
     this.#steps = new StepExecutor(options.engine, options.env.logger, (result) => {

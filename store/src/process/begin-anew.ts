@@ -1,5 +1,5 @@
 /** What a store does whose disk is an older image: it asks PD whether it may begin anew, empty and under another id. */
-import { ERROR_CODES, RheaError, seldomLogger } from "@rhea/common";
+import { ERROR_CODES, RheaError, rateLimitedLogger } from "@rhea/common";
 import { PdMethods, type StoreInit } from "@rhea/proto";
 import type { Identity, IdentityDirectories } from "@rhea/raft";
 import type { StoreEnvironment } from "../engine/api.js";
@@ -29,7 +29,7 @@ export async function beginAnew(options: {
 }): Promise<boolean> {
   const { env, places, identity, isPinned, store, refusal, isStopped, onPhase } = options;
   const pd = new PdChannel({ ...env, addresses: options.pd });
-  const logger = seldomLogger(env.logger, env.clock);
+  const logger = rateLimitedLogger(env.logger, env.clock);
   const { storeId = 0, name } = store;
   const wait = async (why: string): Promise<void> => {
     onPhase(`its disk is stale (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);

@@ -2,7 +2,7 @@
  * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
  * it. Closes in reverse order.
  */
-import { RheaError, openMemberPorts, seldomLogger, withClosers, type Closers, type Disk } from "@rhea/common";
+import { RheaError, openMemberPorts, rateLimitedLogger, withClosers, type Closers, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
   bootNonceAfter,
@@ -414,7 +414,7 @@ async function makeIdentity(
   }
   if (pd !== undefined) {
     const who = { clusterId: config.clusterId, name: config.name, replaces };
-    const logger = seldomLogger(env.logger, env.clock);
+    const logger = rateLimitedLogger(env.logger, env.clock);
     await whenPdHasRecords(
       pd,
       () => enlist(pd, places, who, env.rng),

@@ -1,5 +1,5 @@
 /** Applies committed entries: the only place where a region's replicated state changes by commands. */
-import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, ownTurn, toLatin1 } from "@rhea/common";
+import { EMPTY_BYTES, LONG_STEP_BYTES, RheaError, yieldBeforeLongStep, toLatin1 } from "@rhea/common";
 import {
   CommandKind,
   KeepChanges,
@@ -294,10 +294,10 @@ async function applyInSteps(
   const { result, changes } = decideAndCount(region, view, application);
   const rows: Row[] = [];
   for (const change of changes) {
-    if (rows.length % ENTRY_KEYS === 0) await ownTurn(env.scheduler);
+    if (rows.length % ENTRY_KEYS === 0) await yieldBeforeLongStep(env.scheduler);
     rows.push(rowOf(region, change));
   }
-  await ownTurn(env.scheduler);
+  await yieldBeforeLongStep(env.scheduler);
   if (region.state === "destroyed") {
     abandon([entry], 0, gone(region));
     return;

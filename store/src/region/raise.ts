@@ -1,5 +1,5 @@
 /** Applies CMD_RAISE, which moves a region's counters past numbers that lost writes may have used (docs/internals/counters.md). */
-import { ownTurn } from "@rhea/common";
+import { yieldBeforeLongStep } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
@@ -48,7 +48,7 @@ async function advancedSequences({ context, descriptor, revision }: Region, marg
       const next = saturatingAdd(decodeSequence(decodeEnvelope(key, value)), margin);
       rows.push({ key, envelope: encodeEnvelope(key, encodeSequence(next), revision + 1) });
     }
-    await ownTurn(context.env.scheduler);
+    await yieldBeforeLongStep(context.env.scheduler);
   }
   return rows;
 }

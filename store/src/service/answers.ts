@@ -1,5 +1,12 @@
 /** The way back to one client: its answers leave once per turn, and only so many bytes wait for it. */
-import { LONG_STEP_BYTES, RheaError, errorToWire, inOwnTurn, type RpcStream, type Scheduler } from "@rhea/common";
+import {
+  LONG_STEP_BYTES,
+  RheaError,
+  errorToWire,
+  scheduleLongStep,
+  type RpcStream,
+  type Scheduler,
+} from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import type { KvResponsesInit, KvResultInit, ReadResultInit } from "@rhea/proto";
 import type { EngineCounters } from "../engine/counters.js";
@@ -148,7 +155,7 @@ export class Answers implements TurnTask {
     this.#results.push(result);
     this.#resultBytes += OVERHEAD_BYTES + bytes;
     this.#account();
-    if (bytes > LONG_STEP_BYTES) inOwnTurn(this.#scheduler, () => this.runTurn());
+    if (bytes > LONG_STEP_BYTES) scheduleLongStep(this.#scheduler, () => this.runTurn());
     else if (this.#results.length === 1) this.#replies.schedule(this);
   }
 }

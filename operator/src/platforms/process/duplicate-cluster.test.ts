@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RheaError, type RpcServer } from "@rhea/common";
-import { grpcNet } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
 import { PdMethods } from "@rhea/proto";
 import { layoutOf } from "./layout.js";
 import { newState } from "./state-file.js";

@@ -1,5 +1,5 @@
 /** Decides the state with which an operator starts on a data directory, new or used. */
-import { RheaError, drawClusterId } from "@rhea/common";
+import { RheaError, randomClusterId } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import type { ClusterManifests, RheaCluster } from "../../api/index.js";
 import { namedClusterId } from "../../specs/index.js";
@@ -79,6 +79,6 @@ export function refusalOfName(cluster: RheaCluster, before: OperatorState | unde
   return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: restore the name, or choose another --data-dir`;
 }
 
-const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? drawClusterId(nodeRng);
+const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? randomClusterId(nodeRng);
 const nameOf = (cluster: RheaCluster) => cluster.metadata?.name ?? "";
 export const isSame = (a: RheaCluster, b: RheaCluster) => JSON.stringify(a) === JSON.stringify(b);

@@ -1,7 +1,7 @@
 /** Detects at startup that a local data directory was moved or copied. A copy must never run under the original's cluster id. */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { RheaError, drawClusterId, type Rng } from "@rhea/common";
+import { RheaError, randomClusterId, type Rng } from "@rhea/common";
 import { parse } from "yaml";
 import { startCommand } from "./command-names.js";
 import { layoutOf, type Layout } from "./layout.js";
@@ -50,7 +50,7 @@ function refusal({ commands }: Layout, place: string, before: string, isOriginal
 /** At its next start, each process accepts data with an id in `copyOf` and switches it to the new id. */
 function asNewCluster(state: OperatorState, rng: Pick<Rng, "bytes">): OperatorState {
   const { clusterId, copyOf = [] } = state;
-  return { ...state, clusterId: drawClusterId(rng), copyOf: [...copyOf, clusterId] };
+  return { ...state, clusterId: randomClusterId(rng), copyOf: [...copyOf, clusterId] };
 }
 
 /** Symlinks and mounts give a directory several paths. */

@@ -1,5 +1,5 @@
 /** Routes incoming message batches and staged snapshots to their groups, and lets the application create peers that do not exist yet. */
-import { RheaError, seldomLogger, type Logger } from "@rhea/common";
+import { RheaError, rateLimitedLogger, type Logger } from "@rhea/common";
 import type { HeartbeatAckItem, HeartbeatItem, ProcessCondition, RaftBatch, RaftMessage } from "@rhea/proto";
 import type { VoteFloors } from "../../stale-disk/vote-floors.js";
 import { makeMessage } from "../../core/index.js";
@@ -36,7 +36,7 @@ export class MessageRouter {
 
   constructor(options: MessageRouterOptions) {
     this.#options = options;
-    this.#logger = seldomLogger(options.host.logger, options.host.clock);
+    this.#logger = rateLimitedLogger(options.host.logger, options.host.clock);
   }
 
   /** Messages taken in, heartbeats and their responses not among them. */

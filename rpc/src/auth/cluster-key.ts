@@ -1,0 +1,77 @@
+/** Without TLS: a file that only the processes of one cluster can read, by which stores and members of PD tell each other from other users of the machine. */
+import { createHmac, timingSafeEqual } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { RheaError, type Caller, type Clock } from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
+
+/** Carries the proof with each call: `<role>/<name>/<signature>`. */
+export const PROOF_HEADER = "rhea-proof";
+const MIN_BYTES = 16;
+/** The file is read at most once in so long, however many call. Less than a process takes to start: a new one finds its new key known. */
+const FRESH_MS = 100;
+
+export class ClusterKey {
+  /** This process. */
+  readonly owner: Caller;
+  /** Whoever else reaches a port. */
+  readonly stranger: Caller = { clusterId: 0, role: "admin", name: "a caller without the cluster's key" };
+  readonly #file: string;
+  readonly #clock: Clock;
+  #key: Buffer;
+  #readAtMs: number;
+
+  /** Throws INVALID_CONFIG for a file that cannot be read or is too short. */
+  constructor(file: string, role: string, name: string, clock: Clock = nodeClock) {
+    this.#clock = clock;
+    this.#readAtMs = clock.monotonicMs();
+    this.#file = file;
+    this.owner = { clusterId: 0, role, name };
+    const key = read(file);
+    if (key instanceof RheaError) throw key;
+    this.#key = key;
+  }
+
+  proof(): string {
+    return this.#sign(this.owner);
+  }
+
+  /** Who a proof names; undefined without one. */
+  callerOf(proof: string | undefined): Caller | RheaError | undefined {
+    if (proof === undefined) return undefined;
+    const [role = "", name = ""] = proof.split("/");
+    const caller = { clusterId: 0, role, name };
+    const [given, right] = [Buffer.from(proof), Buffer.from(this.#sign(caller))];
+    if (given.length === right.length && timingSafeEqual(given, right)) return caller;
+    return new RheaError(
+      "CLUSTER_MISMATCH",
+      `${this.owner.name} and its caller have different keys: they belong to different clusters, or their clusterKeyFile differs`,
+    );
+  }
+
+  /** Follows the file, so that a key which was lost can be made anew while processes run. */
+  #currentKey(): Buffer {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#readAtMs < FRESH_MS) return this.#key;
+    this.#readAtMs = nowMs;
+    const key = read(this.#file);
+    if (!(key instanceof RheaError)) this.#key = key;
+    return this.#key;
+  }
+
+  #sign({ role, name }: Caller): string {
+    return `${role}/${name}/${createHmac("sha256", this.#currentKey()).update(`${role}/${name}`).digest("hex")}`;
+  }
+}
+
+function read(file: string): Buffer | RheaError {
+  const refuse = (why: string) =>
+    new RheaError("INVALID_CONFIG", `clusterKeyFile ${file}: ${why}`, { details: { file } });
+  try {
+    const key = readFileSync(file);
+    return key.length >= MIN_BYTES
+      ? key
+      : refuse(`it has ${key.length} bytes, at least ${MIN_BYTES} random ones are needed`);
+  } catch (cause) {
+    return refuse(RheaError.from(cause).message);
+  }
+}

@@ -1,0 +1,80 @@
+/** Whether a guest's CAs may stand beside those of other clusters. All of them go into one TLS context, where one can break the handshakes of all. */
+import { X509Certificate } from "node:crypto";
+import { RheaError } from "@rhea/common";
+import { lookupKeysOf } from "../tls/handshake-filter.js";
+import { readAuthorities } from "./guest-trust.js";
+
+/** A server names all its CAs in each handshake, and OpenSSL fails if that takes 64 KiB. The rest is room for the host's next CAs. */
+const MAX_NAME_BYTES = { guest: 4 << 10, all: 32 << 10 } as const;
+/** Around each name in that list. */
+const NAME_FRAME_BYTES = 6;
+
+/** `others`: the CAs of the host and of the other guests, in PEM. Throws INVALID_ARGUMENT. */
+export function checkGuestAuthorities(pem: string, others: readonly string[]): void {
+  const own = readAuthorities(pem);
+  const theirs = others
+    .flatMap((text) => text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [])
+    .map((block) => new X509Certificate(block));
+  let why: string | undefined;
+  try {
+    why = whyTooLong(own, theirs) ?? whyMistaken(own, theirs) ?? whyEndless(own, theirs);
+  } catch (cause) {
+    why = RheaError.from(cause).message;
+  }
+  if (why !== undefined) throw new RheaError("INVALID_ARGUMENT", `a guest's CAs cannot be trusted at this PD: ${why}`);
+}
+
+type Authorities = readonly X509Certificate[];
+
+const shown = ({ subject }: X509Certificate): string => JSON.stringify(subject.slice(0, 200));
+
+function whyTooLong(own: Authorities, theirs: Authorities): string | undefined {
+  const bytesOf = (all: Authorities) =>
+    all.reduce((sum, one) => sum + lookupKeysOf(one).subject.length + NAME_FRAME_BYTES, 0);
+  const [bytes, { guest, all }] = [bytesOf(own), MAX_NAME_BYTES];
+  const left = Math.min(guest, all - bytesOf(theirs));
+  return bytes <= left ? undefined : `their subjects have ${bytes} bytes, and there is room for ${left}: shorten them`;
+}
+
+/** OpenSSL ignores case and most white space in names, and the order within one level. This ignores more. */
+function nameOf({ subject }: X509Certificate): string {
+  const attributes = subject.toLowerCase().split(/\n| \+ /);
+  return attributes
+    .map((one) => one.replace(/\\0[9a-d]|[\s\\]/g, ""))
+    .sort()
+    .join();
+}
+
+/** OpenSSL takes the first CA whose name and key identifier fit, and tries no other if the signature is not its. */
+function whyMistaken(own: Authorities, theirs: Authorities): string | undefined {
+  const signs = (issuer: X509Certificate, signed: X509Certificate) =>
+    signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
+  for (const one of own) {
+    const [name, { keyId }] = [nameOf(one), lookupKeysOf(one)];
+    for (const other of theirs) {
+      if (nameOf(other) !== name || other.raw.equals(one.raw)) continue;
+      if (keyId !== undefined && lookupKeysOf(other).keyId?.equals(keyId) === false) continue;
+      // Anybody can copy a public key. A renewal is signed by who signed the original.
+      const isRenewal =
+        one.publicKey.equals(other.publicKey) && theirs.some((issuer) => signs(issuer, other) && signs(issuer, one));
+      if (!isRenewal) return `TLS cannot tell ${shown(one)} from another cluster's CA: give it another subject`;
+    }
+  }
+  return undefined;
+}
+
+/** Node follows a peer's chain through the trusted CAs until one has issued itself: in a circle, for ever. */
+function whyEndless(own: Authorities, theirs: Authorities): string | undefined {
+  const all = [...own, ...theirs].filter((one) => !one.checkIssued(one));
+  const [path, ending] = [new Set<X509Certificate>(), new Set<X509Certificate>()];
+  const ends = (one: X509Certificate): boolean => {
+    if (ending.has(one)) return true;
+    if (path.has(one)) return false;
+    path.add(one);
+    if (!all.every((issuer) => !one.checkIssued(issuer) || ends(issuer))) return false;
+    ending.add(one);
+    return true;
+  };
+  const endless = all.find((one) => !ends(one));
+  return endless && `the issuers of ${shown(endless)} form a circle: leave out CAs that sign each other`;
+}

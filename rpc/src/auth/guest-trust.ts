@@ -1,0 +1,93 @@
+/** The CAs of a shared PD's guests. TLS only knows that some trusted CA has signed a certificate; here each CA speaks for one cluster alone. */
+import { X509Certificate } from "node:crypto";
+import type { DetailedPeerCertificate } from "node:tls";
+import { RheaError, type Logger } from "@rhea/common";
+
+/** Of one guest: enough for a rotation between CAs that have intermediate ones. */
+const MAX_AUTHORITIES = 12;
+/** As many as a handshake may show, and their root. */
+const MAX_CHAIN = 7;
+
+/** Reads a guest's CAs from PEM. Throws INVALID_ARGUMENT. */
+export function readAuthorities(pem: string): readonly X509Certificate[] {
+  const refuse = (why: string, cause?: unknown) =>
+    new RheaError("INVALID_ARGUMENT", `a guest's CA file must hold 1 to ${MAX_AUTHORITIES} CAs in PEM: ${why}`, {
+      cause,
+    });
+  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
+  const begins = pem.split("-----BEGIN ").length - 1;
+  if (blocks.length === 0 || blocks.length !== begins || begins > MAX_AUTHORITIES)
+    throw refuse(`it has ${blocks.length} whole certificates in ${begins} blocks`);
+  return blocks.map((block, at) => {
+    let certificate: X509Certificate;
+    try {
+      certificate = new X509Certificate(block);
+    } catch (cause) {
+      throw refuse(`certificate ${at + 1} cannot be read`, cause);
+    }
+    if (!certificate.ca) throw refuse(`certificate ${at + 1} is not a CA`);
+    return certificate;
+  });
+}
+
+/** One server's. */
+export class GuestTrust {
+  readonly #logger: Logger;
+  #guests = new Map<number, { readonly pem: string; readonly authorities: readonly X509Certificate[] }>();
+  /** It never turns false: a connection that a guest's CA let in outlives that guest. */
+  hadGuests = false;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** Replaces all guests' CAs; returns whether anything has changed. */
+  set(pems: ReadonlyMap<number, string>): boolean {
+    const before = this.#guests;
+    if (pems.size === before.size && [...pems].every(([id, pem]) => before.get(id)?.pem === pem)) return false;
+    const known = (id: number, pem: string) => (before.get(id)?.pem === pem ? before.get(id) : undefined);
+    this.#guests = new Map([...pems].map(([id, pem]) => [id, known(id, pem) ?? this.#read(id, pem)]));
+    this.hadGuests = true;
+    return true;
+  }
+
+  all(): readonly X509Certificate[] {
+    return [...this.#guests.values()].flatMap(({ authorities }) => authorities);
+  }
+
+  /** Undefined: this cluster is no guest. */
+  of(clusterId: number | undefined): readonly X509Certificate[] | undefined {
+    return clusterId === undefined ? undefined : this.#guests.get(clusterId)?.authorities;
+  }
+
+  #read(clusterId: number, pem: string) {
+    try {
+      return { pem, authorities: readAuthorities(pem) };
+    } catch (error) {
+      this.#logger.log("error", "a guest's CAs are not trusted", { clusterId, error: RheaError.from(error).message });
+      return { pem, authorities: [] };
+    }
+  }
+}
+
+/** Whether signatures lead from a peer's certificate to one of these CAs. Node links a chain by names alone, which anybody can copy. */
+export function isVouchedFor(peer: DetailedPeerCertificate, authorities: readonly X509Certificate[]): boolean {
+  const signs = (issuer: X509Certificate, signed: X509Certificate) =>
+    issuer.ca && signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
+  let link = peer;
+  let certificate = parse(peer);
+  for (let length = 1; length < MAX_CHAIN; length++) {
+    const signed = certificate;
+    if (authorities.some((authority) => signs(authority, signed))) return true;
+    const next = link.issuerCertificate as DetailedPeerCertificate | undefined;
+    if (next === undefined || next === link) return false;
+    [link, certificate] = [next, parse(next)];
+    if (!signs(certificate, signed) || Date.parse(certificate.validTo) < Date.now()) return false;
+  }
+  return false;
+}
+
+/** As PEM: in other bytes Node would look for a PEM text first, and an extension may hold one. */
+function parse({ raw }: DetailedPeerCertificate): X509Certificate {
+  return new X509Certificate(`-----BEGIN CERTIFICATE-----\n${raw.toString("base64")}\n-----END CERTIFICATE-----\n`);
+}

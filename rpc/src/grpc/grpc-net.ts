@@ -1,0 +1,276 @@
+/** The network over gRPC: its channels, and how it is made. */
+import * as grpc from "@grpc/grpc-js";
+import {
+  RheaError,
+  asBuffer,
+  rateLimitedLogger,
+  silentLogger,
+  type Logger,
+  type Net,
+  type RpcChannel,
+  type RpcMethod,
+  type RpcStream,
+  type TlsFiles,
+} from "@rhea/common";
+import { nodeClock } from "@rhea/common/env-node";
+import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
+import { ChannelSecurity } from "./grpc-security.js";
+import { GrpcServer } from "./grpc-server.js";
+import { GrpcStream, MAX_MESSAGE_BYTES, detailsOf, fromStatus, identity } from "./grpc-stream.js";
+import { PING_MS, SilenceWatch, writesOf } from "./keepalive-monitor.js";
+import { TlsSource } from "../tls/tls-source.js";
+
+/**
+ * A connection attempt without an answer for so long is given up and begun anew from the name. gRPC itself would wait for the kernel, 127 s,
+ * when a pod is gone and packets to its address fall on the floor.
+ */
+const CONNECT_TIMEOUT_MS = 2_000;
+/** The same once TCP stands: the other side is there, and may be busy. */
+const HANDSHAKE_TIMEOUT_MS = 6_000;
+
+const CHANNEL_OPTIONS: grpc.ChannelOptions = {
+  "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
+  "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
+  // Pings keep a live connection from being silent, also without calls. Both ends judge by silence, not by gRPC's timeout.
+  "grpc.keepalive_time_ms": PING_MS,
+  "grpc.keepalive_timeout_ms": 20_000,
+  "grpc.keepalive_permit_without_calls": 1,
+  // The name is resolved again after each failed attempt: this bounds how late a moved process is found.
+  "grpc.initial_reconnect_backoff_ms": 100,
+  "grpc.max_reconnect_backoff_ms": 1_000,
+  "grpc.dns_min_time_between_resolutions_ms": 1_000,
+  "grpc.use_local_subchannel_pool": 1,
+  "grpc.enable_retries": 0,
+  "grpc.enable_channelz": 0,
+  "grpc.enable_http_proxy": 0,
+  "grpc.service_config_disable_resolution": 1,
+  "grpc-node.flow_control_window": 4 * 1024 * 1024,
+};
+
+class GrpcChannel implements RpcChannel {
+  readonly address: string;
+  readonly #dial: (address: string) => string;
+  readonly #security: ChannelSecurity;
+  readonly #key: ClusterKey | undefined;
+  #dialled: string;
+  #client: grpc.Client;
+  /** Runs while calls wait for a connection. */
+  #patience: NodeJS.Timeout | undefined;
+  #isWatched = false;
+  #isClosed = false;
+
+  constructor(
+    address: string,
+    security: ChannelSecurity,
+    key: ClusterKey | undefined,
+    dial: (address: string) => string,
+  ) {
+    this.#key = key;
+    this.address = address;
+    this.#dial = dial;
+    this.#security = security;
+    this.#dialled = dial(address);
+    this.#client = this.#open();
+  }
+
+  #open(): grpc.Client {
+    const name = { "grpc.default_authority": this.address };
+    return new grpc.Client(this.#dialled, this.#security, { ...CHANNEL_OPTIONS, ...name });
+  }
+
+  #headers(): grpc.Metadata {
+    const headers = new grpc.Metadata();
+    if (this.#key !== undefined) headers.set(PROOF_HEADER, this.#key.proof());
+    return headers;
+  }
+
+  /** The client to call on; sees to it that its connection does not hang for ever. */
+  #ready(): grpc.Client {
+    if (this.#isClosed) return this.#client;
+    const state = this.#client.getChannel().getConnectivityState(false);
+    if (state === grpc.connectivityState.READY) return this.#client;
+    const dialled = this.#dial(this.address);
+    if (dialled !== this.#dialled) {
+      this.#dialled = dialled;
+      this.#renew();
+    }
+    if (!this.#isWatched) this.#watch(this.#client);
+    this.#wait(CONNECT_TIMEOUT_MS);
+    return this.#client;
+  }
+
+  #watch(client: grpc.Client): void {
+    this.#isWatched = true;
+    const channel = client.getChannel();
+    channel.watchConnectivityState(channel.getConnectivityState(false), Infinity, () => {
+      if (client !== this.#client || this.#isClosed) return;
+      const state = channel.getConnectivityState(false);
+      if (state !== grpc.connectivityState.READY) {
+        this.#watch(client);
+        return;
+      }
+      this.#isWatched = false;
+      this.#stopWaiting();
+      this.#security.established();
+    });
+  }
+
+  #wait(delayMs: number): void {
+    if (this.#patience !== undefined) return;
+    const beganMs = performance.now();
+    const client = this.#client;
+    this.#patience = setTimeout(() => {
+      this.#patience = undefined;
+      const { progress } = this.#security;
+      const isAnswering = progress === "handshake" || progress === "greeting";
+      if (isAnswering && delayMs === CONNECT_TIMEOUT_MS) this.#wait(HANDSHAKE_TIMEOUT_MS - CONNECT_TIMEOUT_MS);
+      else if (client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY) return;
+      // A process that slept, or was too busy to look, has given nobody the time to answer.
+      else if (performance.now() - beganMs > 2 * delayMs) this.#wait(delayMs);
+      else this.#renew();
+    }, delayMs);
+    this.#patience.unref();
+  }
+
+  #stopWaiting(): void {
+    clearTimeout(this.#patience);
+    this.#patience = undefined;
+  }
+
+  /** Begins anew, from the name. What waited for the connection fails with UNAVAILABLE. */
+  #renew(): void {
+    this.#stopWaiting();
+    this.#isWatched = false;
+    const hung = this.#client;
+    this.#client = this.#open();
+    hung.close();
+    this.#security.abandon();
+  }
+
+  #toError(error: grpc.ServiceError, what: string): RheaError {
+    if (error.code !== grpc.status.UNAVAILABLE) return fromStatus(error, what);
+    const where = this.#dialled === this.address ? "" : ` (dialled as ${this.#dialled})`;
+    let details = detailsOf(error);
+    const { cutOff } = this.#security;
+    if (details === "Channel closed before call started" && !this.#isClosed) {
+      details = `no connection within ${String(CONNECT_TIMEOUT_MS)} ms: nothing answers there`;
+    } else if (cutOff !== undefined && !/ECONNREFUSED|UNREACH|resolution/.test(details)) {
+      details = cutOff;
+    }
+    return fromStatus(error, `${what}${where}`, details);
+  }
+
+  unary<ReqInit, Req, ResInit, Res>(
+    method: RpcMethod<ReqInit, Req, ResInit, Res>,
+    request: ReqInit,
+    options: { timeoutMs: number; signal?: AbortSignal },
+  ): Promise<Res> {
+    return new Promise((resolve, reject) => {
+      const call = this.#ready().makeUnaryRequest(
+        method.path,
+        identity,
+        identity,
+        asBuffer(method.encodeRequest(request)),
+        this.#headers(),
+        { deadline: Date.now() + options.timeoutMs },
+        (error, answer) => {
+          options.signal?.removeEventListener("abort", onAbort);
+          if (error !== null) reject(this.#toError(error, `${method.path} at ${this.address}`));
+          else if (answer === undefined)
+            reject(new RheaError("INTERNAL", `${method.path} at ${this.address}: no answer`));
+          else {
+            try {
+              resolve(method.decodeResponse(answer));
+            } catch (cause) {
+              reject(
+                new RheaError("INVALID_ARGUMENT", `${method.path} at ${this.address}: malformed answer`, { cause }),
+              );
+            }
+          }
+        },
+      );
+      const onAbort = (): void => {
+        call.cancel();
+      };
+      if (options.signal?.aborted === true) onAbort();
+      else options.signal?.addEventListener("abort", onAbort, { once: true });
+    });
+  }
+
+  stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit> {
+    const call = withoutStacks(() =>
+      this.#ready().makeBidiStreamRequest(method.path, identity, identity, this.#headers()),
+    );
+    return new GrpcStream(
+      { remote: this.address },
+      call,
+      (message: ReqInit) => method.encodeRequest(message),
+      (bytes) => method.decodeResponse(bytes),
+      () => {
+        call.cancel();
+      },
+      (error) => this.#toError(error, this.address),
+    );
+  }
+
+  traffic(): { received: number; sent: number } {
+    const { socket } = this.#security;
+    return { received: socket?.bytesRead ?? 0, sent: socket === undefined ? 0 : writesOf(socket).sent };
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#stopWaiting();
+    this.#client.close();
+    this.#security.release();
+  }
+}
+
+/** How real processes talk. */
+export interface GrpcNetOptions {
+  /** Mutual TLS 1.3 for every channel and server; absent: plain text. The files are read again when they change. */
+  readonly tls?: TlsFiles | undefined;
+  /** In plain text: by this stores and members of PD know each other. Absent: whoever reaches a port may call everything. */
+  readonly key?: ClusterKey | undefined;
+  /** Told the path of each call that a server refuses for who calls. */
+  readonly onRefused?: ((path: string) => void) | undefined;
+  /**
+   * The address to really connect to for a logical one, for tunnels; asked before each connection. Names in certificates and messages stay those
+   * of the logical address. Default: the same.
+   */
+  readonly dial?: ((address: string) => string) | undefined;
+  /** Hears of new certificates and of files that are no good. */
+  readonly logger?: Logger | undefined;
+  /** How often the TLS files are looked at, in ms; default 1,000. */
+  readonly reloadMs?: number | undefined;
+}
+
+/**
+ * The network of real processes: gRPC, at most 16 MiB a message. Each channel has a connection of its own.
+ *
+ * @throws RheaError INVALID_CONFIG for TLS files that cannot be read or do not fit together.
+ */
+export function grpcNet(options: GrpcNetOptions = {}): Net {
+  const source = options.tls === undefined ? undefined : new TlsSource(options.tls, options);
+  const logger = rateLimitedLogger(options.logger ?? silentLogger, nodeClock);
+  const dial = options.dial ?? ((address: string) => address);
+  const { key, onRefused } = options;
+  const silence = new SilenceWatch();
+  return {
+    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, silence), key, dial),
+    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, silence, ...rules }),
+  };
+}
+
+/** grpc-js keeps an Error for as long as a call lasts, and its stack keeps every caller alive: a keyspace's replica that is long gone, with its index. */
+function withoutStacks<T>(run: () => T): T {
+  const { stackTraceLimit } = Error;
+  // It does not throw where an application has frozen `Error`.
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return run();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
+}

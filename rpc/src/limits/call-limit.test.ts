@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer, type ServerHttp2Stream } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { gateCalls } from "./call-limit.js";
+
+describe("the gate before gRPC", () => {
+  it("hands on no call that has ended already: answering it would end the process", async () => {
+    const passed: unknown[] = [];
+    const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
+      passed.push(headers[":path"]);
+      stream.close();
+    });
+    gateCalls(
+      server,
+      () => "mallory",
+      () => undefined,
+    );
+    server.prependOnceListener("stream", (stream: ServerHttp2Stream) => stream.close());
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    for (const path of ["/reset", "/fine"]) await once(session.request({ ":path": path }).resume(), "close");
+    session.destroy();
+    server.close();
+    assert.deepEqual(passed, ["/fine"]);
+  });
+
+  it("hands on a crowd of calls in order, a few in a turn, and another owner's call before most of them", async () => {
+    const passed: string[] = [];
+    const seen = { inTurn: 0, most: 0 };
+    const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
+      if (seen.inTurn++ === 0) setImmediate(() => (seen.inTurn = 0));
+      seen.most = Math.max(seen.most, seen.inTurn);
+      passed.push(headers[":path"] ?? "");
+      stream.respond({}, { endStream: true });
+    });
+    let calls = 0;
+    gateCalls(
+      server,
+      () => (++calls <= 200 ? "mallory" : "alice"),
+      (_, why) => assert.fail(why),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    await once(session, "remoteSettings");
+    const crowd = Array.from({ length: 200 }, (_, i) => `/${i}`);
+    await Promise.all([...crowd, "/alice"].map((path) => once(session.request({ ":path": path }).resume(), "close")));
+    session.destroy();
+    server.close();
+    assert.ok(seen.most <= 33 && passed.indexOf("/alice") < 100, `${seen.most} in a turn: ${passed.join()}`);
+    assert.deepEqual(passed.toSpliced(passed.indexOf("/alice"), 1), crowd);
+  });
+
+  for (const [what, method, why] of [
+    ["a call makes gRPC throw", "POST", /^mallory: .*unheard of$/],
+    ["it is a HEAD, which Node would reset in the middle of a read", "HEAD", /^mallory: a HEAD request/],
+  ] as const) {
+    it(`ends the connection, not the process, when ${what}`, async () => {
+      const ended: string[] = [];
+      const server = createServer().on("stream", () => assert.fail("unheard of"));
+      gateCalls(
+        server,
+        () => "mallory",
+        (owner, fault) => ended.push(`${owner}: ${fault}`),
+      );
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`).on(
+        "error",
+        () => undefined,
+      );
+      session
+        .request({ ":method": method })
+        .on("error", () => undefined)
+        .resume();
+      await new Promise((resolve) => session.on("close", resolve));
+      server.close();
+      assert.match(ended.join(), why);
+    });
+  }
+});

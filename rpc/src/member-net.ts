@@ -1,0 +1,60 @@
+/** The network of a store or a member of PD, secured as its configuration says: by TLS, by a key on loopback, or on purpose not at all. */
+import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
+import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig } from "@rhea/common";
+import { ClusterKey } from "./auth/cluster-key.js";
+import { grpcNet } from "./grpc/grpc-net.js";
+
+type EtcdConfig = { readonly "etcd.address"?: string | undefined };
+
+const LOOPBACK = /^(?:127(?:\.\d+){3}|localhost|\[::1\]):\d+$/;
+
+/** `pdNet`: for calls to PD, which may have CAs of its own. `refusals`: calls refused because of the caller's identity, by path. Throws INVALID_CONFIG. */
+export function memberNet(
+  config: PortsConfig & { readonly name: string; readonly "tls.pdCaFile"?: string | undefined } & EtcdConfig,
+  role: "store" | "pd",
+  logger: Logger,
+): {
+  readonly net: Net;
+  readonly pdNet: Net;
+  readonly refusals: ReadonlyMap<string, number>;
+  readonly hasDebugPages: boolean;
+} {
+  const tls = tlsFiles({
+    caFile: config["tls.caFile"],
+    certFile: config["tls.certFile"],
+    keyFile: config["tls.keyFile"],
+  });
+  const isPlain = tls === undefined;
+  const pdCaFile = config["tls.pdCaFile"];
+  if (isPlain && pdCaFile !== undefined)
+    throw new RheaError("INVALID_CONFIG", "tls.pdCaFile needs TLS: set tls.caFile, tls.certFile and tls.keyFile too");
+  if (isPlain && config.insecure !== true) requireGuarded(config);
+  const key =
+    isPlain && config.clusterKeyFile !== undefined
+      ? new ClusterKey(config.clusterKeyFile, role, config.name)
+      : undefined;
+  // gRPC would print what callers send in bad headers.
+  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
+  const refusals = new Map<string, number>();
+  const onRefused = (path: string) => void refusals.set(path, (refusals.get(path) ?? 0) + 1);
+  const net = grpcNet({ tls, key, logger, onRefused });
+  const pdNet = isPlain || pdCaFile === undefined ? net : grpcNet({ tls: { ...tls, caFile: pdCaFile }, logger });
+  // In plain text everybody on this machine is an administrator anyway.
+  return { net, pdNet, refusals, hasDebugPages: config.debugPages ?? isPlain };
+}
+
+function requireGuarded(config: PortsConfig & EtcdConfig): void {
+  const { address, raftAddress = address, clusterKeyFile } = config;
+  const ways = "--tls.ca-file, --tls.cert-file and --tls.key-file, or pass --insecure";
+  const open = [address, raftAddress, config["etcd.address"] ?? address].find((one) => !LOOPBACK.test(one));
+  if (open !== undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `without TLS anybody who reaches ${open} could read and delete all data: give ${ways}`,
+    );
+  if (clusterKeyFile === undefined)
+    throw new RheaError(
+      "INVALID_CONFIG",
+      `without TLS any user of this machine could pose as a store: give all processes the same --cluster-key-file (16 or more random bytes), or ${ways}`,
+    );
+}

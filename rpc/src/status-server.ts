@@ -1,0 +1,118 @@
+/**
+ * Health, metrics and debug pages over plain HTTP, one request for each connection. Not Node's HTTP server: that one parses all the thousands of
+ * requests that fit into a packet before anybody can stop it, and anybody may connect here.
+ */
+import { STATUS_CODES } from "node:http";
+import { createServer, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RheaError } from "@rhea/common";
+import { listenOn } from "@rhea/common/env-node";
+import { ConnectionLimit } from "./limits/connection-limit.js";
+
+export interface StatusPage {
+  readonly status: number;
+  /** Default `text/plain; charset=utf-8`. */
+  readonly contentType?: string;
+  readonly body: string;
+}
+
+/** What is under here tells the cluster's inner state. */
+const FOR_THIS_MACHINE = "/debug/";
+
+const HEAD_BYTES = 16 << 10;
+const LINE_BYTES = 256;
+const CONNECTIONS = 128;
+const SILENCE_MS = 10_000;
+/** After a page that takes work, so many times as long passes before it is made again. */
+const REST_PER_WORK = 9;
+
+/** `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of bad escapes. */
+type Route = (query: string) => Promise<StatusPage> | StatusPage;
+
+/** All who ask while a page rests get the next one that is made. */
+function shared(route: Route): Route {
+  let rest: Promise<unknown> = Promise.resolve();
+  let next: Promise<StatusPage> | undefined;
+  const make = (): Promise<StatusPage> => {
+    next = undefined;
+    const beganMs = performance.now();
+    const page = Promise.resolve().then(() => route(""));
+    rest = Promise.allSettled([page]).then(() =>
+      sleep(Math.min(1_000, REST_PER_WORK * (performance.now() - beganMs)), undefined, { ref: false }),
+    );
+    return page;
+  };
+  return () => (next ??= rest.then(make));
+}
+
+/** Whether a connection comes from the machine, or the pod, that the process runs on: `kubectl port-forward` does. */
+function isFromHere(address = ""): boolean {
+  return /^(?:::ffff:)?127\.|^::1$/.test(address);
+}
+
+/** Reads up to the end of a request's head, and answers its first line. */
+function converse(socket: Socket, pageFor: (line: string) => Promise<StatusPage>): void {
+  let head = "";
+  const end = () => socket.destroy();
+  socket.setTimeout(SILENCE_MS, end).on("error", end).on("end", end);
+  socket.on("data", (chunk: Buffer) => {
+    head += chunk.toString("latin1", 0, HEAD_BYTES - head.length);
+    if (!/\n\r?\n/.test(head) && head.length < HEAD_BYTES) return;
+    socket.off("end", end).pause();
+    void pageFor(head.slice(0, head.indexOf("\n")).trimEnd())
+      .catch((error: unknown): StatusPage => ({ status: 500, body: `${RheaError.from(error).message}\n` }))
+      .then(({ status, body, contentType = "text/plain; charset=utf-8" }) => {
+        const fields = `content-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nconnection: close`;
+        socket.end(
+          `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n${fields}\r\n\r\n${head.startsWith("HEAD ") ? "" : body}`,
+          end,
+        );
+      });
+  });
+}
+
+/** Serves GET pages by exact path on `host:port` (port 0 picks a free one); those under /debug/ to this machine alone. Unknown paths list the known ones. Throws UNAVAILABLE if the address is taken. */
+export async function startStatusServer(options: {
+  readonly address: string;
+  /** Default true. */
+  readonly hasDebugPages?: boolean;
+  readonly routes: Readonly<Record<string, Route>>;
+}): Promise<{ readonly address: string; close(): Promise<void> }> {
+  const takesWork = (path: string) => path === "/metrics" || path.startsWith(FOR_THIS_MACHINE);
+  const routes = new Map(
+    Object.entries(options.routes).map(([path, route]) => [path, takesWork(path) ? shared(route) : route]),
+  );
+  const pageFor = async (line: string, from: string | undefined): Promise<StatusPage> => {
+    if (line.length > LINE_BYTES)
+      return { status: 414, body: `a request's first line has ${LINE_BYTES} bytes at most\n` };
+    const [, method, path, query = ""] = /^([A-Z]+) (\/(?!\/)[^ ?]*)(?:\?([^ ]*))? HTTP\/1\.[01]$/.exec(line) ?? [];
+    if (path === undefined) return { status: 400, body: "a request begins like: GET /livez HTTP/1.1\n" };
+    if (path.startsWith(FOR_THIS_MACHINE)) {
+      if (options.hasDebugPages === false) return { status: 403, body: "off: start with --debug-pages\n" };
+      if (!isFromHere(from))
+        return { status: 403, body: "only from this machine: kubectl port-forward, or curl there\n" };
+    }
+    if (method !== "GET" && method !== "HEAD") return { status: 405, body: "only GET\n" };
+    return (
+      routes.get(path)?.(query) ?? {
+        status: 404,
+        body: `known: ${[...routes.keys()].join(" ")}\n`,
+      }
+    );
+  };
+  const server = createServer({ allowHalfOpen: true }, (socket) =>
+    converse(socket, (line) => pageFor(line, socket.remoteAddress)),
+  );
+  const connections = new ConnectionLimit(CONNECTIONS);
+  connections.watch(server);
+  return {
+    address: await listenOn(server, options.address, "the status pages"),
+    close: () =>
+      new Promise((resolve) => {
+        server.close(() => {
+          resolve();
+        });
+        connections.close();
+      }),
+  };
+}

@@ -1,0 +1,72 @@
+/**
+ * For a port that cannot know a client's CA during the handshake. Certificates that anybody may have made reach OpenSSL only if their shape keeps its
+ * work on them short: usual keys, short names, short extensions. This says nothing of who has signed them.
+ */
+import type { X509Certificate } from "node:crypto";
+import { DER, Reader, certificateOf, partsOf } from "./handshake-filter.js";
+
+const CHAIN_CERTIFICATES = 3;
+/** OpenSSL copies the issuer's name for each distribution point, and compares each alternative name with each constraint. */
+const MOST_BYTES = {
+  certificate: 4_096,
+  name: 512,
+  extension: 1_024,
+  "RSA modulus": 1_025,
+  "RSA exponent": 4,
+} as const;
+/** With 165 of them a certificate takes a MiB for as long as its connection is open. */
+const DISTRIBUTION_POINTS = { oid: "551d1f", most: 4 } as const;
+const RSA = "06092a864886f70d0101010500";
+/** Ed25519, and P-256, P-384 and P-521 by name. */
+const CURVES = [
+  "06032b6570",
+  ...["06082a8648ce3d030107", "06052b81040022", "06052b81040023"].map((curve) => `06072a8648ce3d0201${curve}`),
+];
+
+function requireShort(what: keyof typeof MOST_BYTES, { length }: Buffer): void {
+  if (length > MOST_BYTES[what])
+    throw new Error(`a client's ${what} has ${length} bytes; at most ${MOST_BYTES[what]} are allowed`);
+}
+
+function checkKey(key: Reader): void {
+  const algorithm = key.der(DER.sequence).rest.toString("hex");
+  if (CURVES.includes(algorithm)) return;
+  if (algorithm !== RSA) throw new Error("a client's key is none of RSA, P-256, P-384, P-521 and Ed25519");
+  const numbers = new Reader(key.der(DER.bits).rest.subarray(1)).der(DER.sequence);
+  requireShort("RSA modulus", numbers.der(DER.integer).rest);
+  requireShort("RSA exponent", numbers.der(DER.integer).rest);
+}
+
+function checkExtension(extension: Reader): void {
+  const { oid, most } = DISTRIBUTION_POINTS;
+  requireShort("extension", extension.rest);
+  if (extension.der(DER.oid).rest.toString("hex") !== oid) return;
+  if (extension.rest[0] === DER.boolean) extension.der(DER.boolean);
+  const points = extension.der(DER.octets).der(DER.sequence);
+  for (let count = 0; count < most && points.rest.length > 0; count++) points.der(DER.sequence);
+  if (points.rest.length > 0) throw new Error(`a certificate has over ${most} CRL distribution points`);
+}
+
+function checkShape(der: Buffer): void {
+  requireShort("certificate", der);
+  const { issuer, subject, afterSubject } = partsOf(der);
+  requireShort("name", issuer);
+  requireShort("name", subject);
+  const fields = new Reader(afterSubject);
+  checkKey(fields.der(DER.sequence));
+  if (fields.rest.length === 0) return;
+  for (const extensions = fields.der(DER.extensions).der(DER.sequence); extensions.rest.length > 0;)
+    checkExtension(extensions.der(DER.sequence));
+}
+
+/** Throws unless each of these certificates, in DER, is plain, and they are few. */
+export function checkChainLimits(chain: readonly Buffer[]): void {
+  if (chain.length > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
+  for (const der of chain) checkShape(der);
+}
+
+/** Throws for bytes that are no plain certificate in DER. */
+export function parseUntrustedCertificate(der: Buffer): X509Certificate {
+  checkShape(der);
+  return certificateOf(der);
+}

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { throttleTlsReads } from "./read-throttle.js";
+
+describe("reading in turns", () => {
+  let server: Server;
+  /** Sends each of `sent` on a connection of its own, and resolves when they are closed. */
+  async function serve(sent: readonly Buffer[], onConnection: (socket: Socket) => void): Promise<void> {
+    server = createServer({ allowHalfOpen: true }, onConnection);
+    throttleTlsReads(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const sockets = sent.map((bytes) => connect((server.address() as AddressInfo).port, "127.0.0.1").end(bytes));
+    await Promise.all(
+      sockets.map((socket) => new Promise((resolve) => socket.on("error", resolve).on("close", resolve).resume())),
+    );
+  }
+  afterEach(() => void server.close());
+
+  it("hands on costly bytes of many connections a slice or two in a turn, and all of them in order", async () => {
+    const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(60_000, `connection ${i}.`));
+    const received: Buffer[] = [];
+    let [inThisTurn, most] = [0, 0];
+    await serve(sent, (socket) => {
+      const slices: Buffer[] = [];
+      socket.on("data", (slice: Buffer) => {
+        if (slices.push(slice) === 2) setImmediate((paused) => paused.resume(), socket.pause());
+        if (inThisTurn++ === 0) setImmediate(() => (inThisTurn = 0));
+        most = Math.max(most, inThisTurn);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      });
+      socket.on("end", () => {
+        received.push(Buffer.concat(slices));
+        socket.end();
+      });
+    });
+    assert.ok(most <= 2, `${most} slices in a turn`);
+    assert.deepEqual(received.map(String).sort(), sent.map(String));
+  });
+
+  it("reads a newcomer before most connections of an address that floods the port", async () => {
+    const order: string[] = [];
+    const sockets: Socket[] = [];
+    const accepted = new EventEmitter();
+    server = createServer((socket) => {
+      accepted.emit("one");
+      socket.on("data", (from: Buffer) => {
+        order.push(String(from));
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+        socket.destroy();
+      });
+    });
+    throttleTlsReads(server, { trusted: () => [], ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as AddressInfo;
+    for (const localAddress of [...new Array<string>(30).fill("127.0.0.2"), "127.0.0.1"]) {
+      const socket = connect({ port, host: "127.0.0.1", localAddress });
+      await Promise.all([once(socket, "connect"), once(accepted, "one")]);
+      sockets.push(socket.resume());
+    }
+    for (const socket of sockets) socket.write(socket.localAddress ?? "");
+    await Promise.all(
+      sockets.map((socket) => new Promise((resolve) => socket.on("error", resolve).on("close", resolve))),
+    );
+    assert.ok(order.indexOf("127.0.0.1") < 10 && order.length === 31, order.join());
+  });
+
+  it("ends a connection whose handshake is over 64 KiB", async () => {
+    let bytes = 0;
+    await serve([Buffer.alloc(100_000, "x")], (socket) => socket.on("data", ({ length }: Buffer) => (bytes += length)));
+    assert.ok(bytes > 0 && bytes <= 64 << 10);
+  });
+});

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import { RecordCutter } from "./record-slicer.js";
+
+describe("slices for TLS", () => {
+  it("end after 16 records or 16 KiB, wherever the chunks do", () => {
+    const length = fc.oneof({ weight: 30, arbitrary: fc.nat(300) }, fc.nat(17_000));
+    fc.assert(
+      fc.property(fc.array(length, { minLength: 100 }), fc.integer({ min: 1, max: 40_000 }), (lengths, chunkBytes) => {
+        const bytes = Buffer.concat(
+          lengths.flatMap((one) => [Buffer.of(23, 3, 3, one >> 8, one), Buffer.alloc(one, 255)]),
+        );
+        let sum = 0;
+        const [ends, cutter] = [lengths.map((one) => (sum += 5 + one)), new RecordCutter()];
+        for (let at = 0; at < bytes.length;) {
+          const start = at - (at % chunkBytes);
+          const due = Math.min(ends.filter((end) => end > at)[15] ?? sum, at + 16_384, start + chunkBytes);
+          at += cutter.cut(bytes.subarray(start, start + chunkBytes), at - start).length;
+          assert.equal(at, due);
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+});

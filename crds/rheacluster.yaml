@@ -775,6 +775,62 @@ spec:
                           type: string
                           enum: [ClusterIP, NodePort, LoadBalancer]
                         metadata: *metadata
+                    keyspacePorts:
+                      description: Ports of the stores and of the Service NAME-etcd that each serve one keyspace. A change restarts the stores one at a time.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 64
+                      x-kubernetes-validations:
+                        - rule: "self.all(a, self.exists_one(b, a.port == b.port || a.keyspace == b.keyspace))"
+                          message: "etcd.keyspacePorts must not repeat a keyspace or a port"
+                      items:
+                        description: KeyspacePort dedicates a port to a keyspace.
+                        type: object
+                        required: [keyspace, port]
+                        properties:
+                          keyspace:
+                            description: Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                          port:
+                            description: The port. In a local cluster, store N listens on this port plus 100 times N.
+                            type: integer
+                            minimum: 2400
+                            maximum: 2499
+                    serverNames:
+                      description: TLS server names that select a keyspace on port 2379. They are added to the stores' certificates, and you point them at the Service. A change restarts the stores one at a time.
+                      type: array
+                      x-kubernetes-list-type: atomic
+                      maxItems: 16
+                      x-kubernetes-validations:
+                        - rule: "self.all(a, self.exists_one(b, a.host == b.host))"
+                          message: "etcd.serverNames must not repeat a host"
+                        - rule: "self.all(a, !a.host.matches('-(pd|stores)[.][^.]+[.]svc'))"
+                          message: "etcd.serverNames must not name stores or PD: every store gets these names, and could pass for another process"
+                      items:
+                        description: KeyspaceServerName maps a TLS server name to a keyspace.
+                        type: object
+                        required: [keyspace, host]
+                        properties:
+                          keyspace:
+                            description: Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName.
+                            type: string
+                            maxLength: 63
+                            pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                          host:
+                            description: The DNS name that the keyspace's clients dial.
+                            type: string
+                            maxLength: 253
+                            pattern: "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$"
+                    keyspaceDomain:
+                      description: The TLS server name KEYSPACE.DOMAIN selects that keyspace on port 2379, so new keyspaces need no restart. The stores' certificates get a wildcard name, and you provide the wildcard DNS record. A change restarts the stores one at a time.
+                      type: string
+                      maxLength: 189
+                      pattern: "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])+[a-z]([-a-z0-9]{0,61}[a-z0-9])?$"
+                      x-kubernetes-validations:
+                        - rule: "!self.matches('[.]svc([.]|$)')"
+                          message: "etcd.keyspaceDomain must not be a domain of Services: its wildcard would let stores pass for them"
                     dnsNames:
                       description: More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.
                       type: array

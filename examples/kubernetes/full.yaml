@@ -144,6 +144,9 @@ spec:
         annotations: { example.com/owner: platform }
       type: ClusterIP
     dnsNames: [etcd.example.com]
+    keyspacePorts: [{ keyspace: orders, port: 2400 }]
+    serverNames: [{ keyspace: orders, host: orders-etcd.example.com }]
+    keyspaceDomain: keyspaces.example.com
     clientNamespaceSelector:
       matchLabels:
         control-plane: "true"

@@ -50,3 +50,4 @@ export {
 export { BACKUP_KIND } from "./gen/rhea-backup.js";
 export type { RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
 export { secretsOf, type SecretTexts } from "./backup-secrets.js";
+export { routeDnsNames, routeSettings } from "./keyspace-routes.js";

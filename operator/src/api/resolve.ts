@@ -3,6 +3,7 @@ import { defined } from "../defined.js";
 import type {
   AutoscaleSpec,
   EtcdServiceSpec,
+  EtcdSpec,
   MergeSpec,
   MetadataSpec,
   PauseSpec,
@@ -67,7 +68,7 @@ export interface DesiredAutoscale {
 }
 
 /** How keyspaces are served. */
-export interface DesiredEtcd {
+export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain"> {
   /** For the stores' certificates, beside those of the Service. */
   readonly dnsNames: readonly string[];
   /** Absent: all namespaces. */
@@ -264,6 +265,11 @@ function etcdOf({ etcd, networkPolicy }: RheaCluster["spec"]): DesiredEtcd {
     dnsNames: etcd?.dnsNames ?? [],
     clientNamespaceLabels: selector?.matchLabels,
     ...defined({ allowedNamespaces: etcd?.allowedNamespaces, service: etcd?.service }),
+    ...defined({
+      keyspacePorts: etcd?.keyspacePorts,
+      serverNames: etcd?.serverNames,
+      keyspaceDomain: etcd?.keyspaceDomain,
+    }),
   };
 }
 

@@ -17,6 +17,12 @@ export interface RuleCase {
 }
 
 const ACCEPTED = "accepted";
+const keyspacePorts = (...ports: number[]) => ({
+  etcd: { keyspacePorts: ports.map((port, i) => ({ keyspace: `k${i}`, port })) },
+});
+const serverNames = (...hosts: string[]) => ({
+  etcd: { serverNames: hosts.map((host, i) => ({ keyspace: `k${i}`, host })) },
+});
 const NAME = "rules";
 
 /** A spec with mistakes that its type would not let through. */
@@ -359,6 +365,13 @@ const SPECS: Rows = [
   ["etcd without TLS", undefined, { etcd: { enabled: true }, tls: { enabled: false } }, "etcd.enabled requires TLS"],
   ["neither etcd nor TLS", undefined, { etcd: { enabled: false }, tls: { enabled: false } }, ACCEPTED],
   ["etcd under PD's name", undefined, { etcd: { dnsNames: ["rules-pd-0.rules-pd.ns.svc"] } }, "must not name stores"],
+  ["ports for two keyspaces", {}, keyspacePorts(2400, 2401), ACCEPTED],
+  ["one port for two keyspaces", undefined, keyspacePorts(2400, 2400), "must not repeat a keyspace or a port"],
+  ["server names for two keyspaces", {}, serverNames("etcd.a.svc", "etcd.b.svc"), ACCEPTED],
+  ["one server name for two keyspaces", undefined, serverNames("etcd", "etcd"), "must not repeat a host"],
+  ["a keyspace under PD's name", undefined, serverNames("rules-pd.ns.svc"), "must not name stores"],
+  ["a keyspace domain", {}, { etcd: { keyspaceDomain: "etcd.example.com" } }, ACCEPTED],
+  ["a keyspace domain of Services", undefined, { etcd: { keyspaceDomain: "ns.svc" } }, "domain of Services"],
   ["etcd under any name", undefined, { etcd: { dnsNames: ["*.example.com"] } }, "schema"],
 ];
 

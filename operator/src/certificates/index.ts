@@ -15,3 +15,4 @@ export { makeSecret, trialGivenCa } from "./execute.js";
 export type { SecretWrite } from "./execute.js";
 export { issueForKeyspace, judgeKeyspaceLeaf, makeKeyspaceCa, readKeyspaceCa, trustBundle } from "./keyspace-ca.js";
 export type { KeyspaceCa } from "./keyspace-ca.js";
+export { readClientCas } from "./client-cas.js";

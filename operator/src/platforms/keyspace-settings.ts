@@ -1,4 +1,5 @@
 import { parseDuration } from "@rhea/common";
+import { clientSettingsOf, type KeyspaceSettingsInit } from "@rhea/proto";
 import { quantityBytes, type RheaKeyspaceSpec } from "../api/index.js";
 import { defined } from "../defined.js";
 
@@ -7,5 +8,17 @@ export function keyspaceSettings({ quota, history }: RheaKeyspaceSpec): { quotaB
   return defined({
     quotaBytes: quota === undefined ? undefined : quantityBytes(quota),
     historyMs: history === undefined ? undefined : (parseDuration(history).value ?? Number.NaN),
+  });
+}
+
+/** The request limits that the spec sets and the keyspace does not have yet. */
+export function changedLimits(
+  { maxRequestBytes, maxTxnOps }: RheaKeyspaceSpec,
+  live: KeyspaceSettingsInit | null | undefined,
+): KeyspaceSettingsInit {
+  const current = clientSettingsOf(live);
+  return defined({
+    maxRequestBytes: maxRequestBytes === current.maxRequestBytes ? undefined : maxRequestBytes,
+    maxTxnOps: maxTxnOps === current.maxTxnOps ? undefined : maxTxnOps,
   });
 }

@@ -1,5 +1,13 @@
 /** Detects outdated pods. Each pod records its intent, the spec fields whose change needs a restart, much like a pod-template-hash. */
-import { asTexts, restartSettings, type PodTemplate, type RheaCluster, type RheaClusterSpec } from "../api/index.js";
+import {
+  asTexts,
+  restartSettings,
+  routeSettings,
+  type PodTemplate,
+  type RheaCluster,
+  type RheaClusterSpec,
+} from "../api/index.js";
+import { defined } from "../defined.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
 /** The user's settings as text; empty where unset. Defaults are not included, so an operator upgrade that changes them restarts nothing. */
@@ -23,7 +31,9 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
     tolerations: textOf(desiredPod.tolerations),
     restartedAt: metadata?.annotations?.[RESTARTED_AT_ANNOTATION] ?? "",
     ...asTexts(component === "pd" ? ofPd : ofStores),
-    ...(component === "store" && spec.etcd?.enabled === true ? { "etcd.enabled": "true" } : {}),
+    ...(component === "store" && spec.etcd?.enabled === true
+      ? { "etcd.enabled": "true", ...asTexts(defined(routeSettings(spec.etcd))) }
+      : {}),
     ...(textOf(desiredPod.podTemplate) === "" ? {} : { podTemplate: textOf(desiredPod.podTemplate) }),
     ...(spec.userIds === "Platform" ? { userIds: spec.userIds } : {}),
   };
@@ -57,7 +67,8 @@ export function hasSameTemplate(one: Intent, other: Intent): boolean {
 export function describeDifference(made: Intent | undefined, image: string, wanted: Intent): string | undefined {
   const before: Intent = made === undefined ? { ...wanted, image } : { image, ...made };
   // These keys are recorded only when set, so their absence is a change too.
-  const changes = Object.entries({ "etcd.enabled": "", podTemplate: "", userIds: "", ...wanted })
+  const unset = { "etcd.enabled": "", ...asTexts(routeSettings()), podTemplate: "", userIds: "" };
+  const changes = Object.entries({ ...unset, ...wanted })
     .filter(([key, value]) => (before[key] ?? "") !== value)
     .map(([key, value]) => (key === "podTemplate" ? key : `${key} ${shown(before[key])} -> ${shown(value)}`));
   return changes.length === 0 ? undefined : changes.join(", ");

@@ -1,5 +1,6 @@
 import type { DesiredEtcd } from "../api/index.js";
 import type { NetworkPolicy } from "../kube/index.js";
+import { etcdPorts } from "./etcd-ports.js";
 import { PORTS, metadataOf, selectorOf, type ClusterIdentity, type Component } from "./identity.js";
 
 /** The second one is OpenShift's. Where the resolver runs differs from cluster to cluster. */
@@ -52,7 +53,7 @@ export function buildNetworkPolicy(
           ? []
           : [{ from: guests.map((name) => podsOf(name, "backup")), ports: [tcp(PORTS.pd)] }]),
         ...(guests.length === 0 ? [] : [{ from: guests.map((name) => podsOf(name, "store")), ports: [tcp(PORTS.pd)] }]),
-        ...(etcd === undefined ? [] : [{ from: etcdClients, ports: [tcp(PORTS.etcd)] }]),
+        ...(etcd === undefined ? [] : [{ from: etcdClients, ports: etcdPorts(etcd).map(({ port }) => tcp(port)) }]),
       ],
       egress: [
         { to: [ownPods], ports: ownPorts },

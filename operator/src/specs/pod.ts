@@ -2,6 +2,7 @@
 import { MEMBER_ENVIRONMENT } from "@rhea/common";
 import { asFlags, type DesiredCluster, type DesiredPod, type ProcessSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
+import { etcdPorts } from "./etcd-ports.js";
 import { heapFlags } from "./heap.js";
 import {
   INITIAL_STATE_ANNOTATION,
@@ -211,7 +212,9 @@ function containerOf(options: PodOptions, { resources }: DesiredPod): Container 
       { name: "grpc", containerPort: PORTS[component], protocol: "TCP" },
       { name: "raft", containerPort: PORTS[`${component}Raft`], protocol: "TCP" },
       { name: "status", containerPort: PORTS[`${component}Status`], protocol: "TCP" },
-      ...(component === "store" && desired.etcd ? [{ name: "etcd", containerPort: PORTS.etcd, protocol: "TCP" }] : []),
+      ...(component === "store" && desired.etcd
+        ? etcdPorts(desired.etcd).map(({ name, port }) => ({ name, containerPort: port, protocol: "TCP" }))
+        : []),
     ],
     resources: { requests: { ...resources.requests }, ...(hasLimits ? { limits: { ...resources.limits } } : {}) },
     startupProbe: probe("/livez", { periodSeconds: 2, timeoutSeconds: 5, failureThreshold: STARTUP_SECONDS / 2 }),

@@ -1,5 +1,6 @@
 import type { DesiredEtcd, MetadataSpec } from "../api/index.js";
 import type { Service } from "../kube/index.js";
+import { etcdPorts } from "./etcd-ports.js";
 import {
   NEXT_ORDINAL_ANNOTATION,
   PORTS,
@@ -41,10 +42,8 @@ export function buildService(
 }
 
 /** Builds the service of keyspaces, over the stores that are ready. The pods' port goes by name, which leaves out those that do not have it yet. */
-export function buildEtcdService(
-  cluster: ClusterIdentity,
-  { type = "ClusterIP", metadata }: DesiredEtcd["service"] = {},
-): Service {
+export function buildEtcdService(cluster: ClusterIdentity, etcd: DesiredEtcd | undefined): Service {
+  const { type = "ClusterIP", metadata } = etcd?.service ?? {};
   return {
     apiVersion: "v1",
     kind: "Service",
@@ -53,7 +52,7 @@ export function buildEtcdService(
       type,
       ipFamilyPolicy: "PreferDualStack",
       selector: selectorOf(cluster, "store"),
-      ports: [{ name: "etcd", port: PORTS.etcd, targetPort: "etcd", protocol: "TCP" }],
+      ports: etcdPorts(etcd).map(({ name, port }) => ({ name, port, targetPort: name, protocol: "TCP" })),
     },
   };
 }

@@ -1,4 +1,4 @@
-import { storeSettings } from "../api/index.js";
+import { routeSettings, storeSettings } from "../api/index.js";
 import type { Pod } from "../kube/index.js";
 import { PORTS, serviceAddress } from "./identity.js";
 import { LOG_DIRECTORY, PROCEDURES_DIRECTORY, buildPod, type PodInput } from "./pod.js";
@@ -14,6 +14,7 @@ export function buildStorePod(input: PodInput & { readonly hasLogVolume?: boolea
     labels: "host=$(NODE_NAME)",
     ...storeSettings(desired),
     "etcd.address": desired.etcd === undefined ? undefined : `0.0.0.0:${PORTS.etcd}`,
+    ...routeSettings(desired.etcd),
     procedures: configMap === undefined ? paths : [...paths, PROCEDURES_DIRECTORY],
   };
   return buildPod({ ...input, component: "store", hasLogVolume, procedures: configMap, settings });

@@ -323,6 +323,22 @@ export interface EtcdServiceSpec {
   readonly metadata?: MetadataSpec;
 }
 
+/** KeyspacePort dedicates a port to a keyspace. */
+export interface KeyspacePort {
+  /** Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName. */
+  readonly keyspace: string;
+  /** The port. In a local cluster, store N listens on this port plus 100 times N. */
+  readonly port: number;
+}
+
+/** KeyspaceServerName maps a TLS server name to a keyspace. */
+export interface KeyspaceServerName {
+  /** Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName. */
+  readonly keyspace: string;
+  /** The DNS name that the keyspace's clients dial. */
+  readonly host: string;
+}
+
 /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
 export interface NamespaceSelector {
   /** Labels a namespace must have. If unset, all namespaces match. */
@@ -337,6 +353,12 @@ export interface EtcdSpec {
   readonly allowedNamespaces?: readonly string[];
   /** EtcdServiceSpec configures the Service NAME-etcd. */
   readonly service?: EtcdServiceSpec;
+  /** Ports of the stores and of the Service NAME-etcd that each serve one keyspace. A change restarts the stores one at a time. */
+  readonly keyspacePorts?: readonly KeyspacePort[];
+  /** TLS server names that select a keyspace on port 2379. They are added to the stores' certificates, and you point them at the Service. A change restarts the stores one at a time. */
+  readonly serverNames?: readonly KeyspaceServerName[];
+  /** The TLS server name KEYSPACE.DOMAIN selects that keyspace on port 2379, so new keyspaces need no restart. The stores' certificates get a wildcard name, and you provide the wildcard DNS record. A change restarts the stores one at a time. */
+  readonly keyspaceDomain?: string;
   /** More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart. */
   readonly dnsNames?: readonly string[];
   /** NamespaceSelector selects the namespaces that may connect to port 2379. If unset, networkPolicy.clientNamespaceSelector applies. */
@@ -987,6 +1009,26 @@ export const CEL_RULES: readonly CelRule[] = [
     "path": "spec.etcd.service.metadata.annotations",
     "rule": "self.all(key, key.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$') && !key.startsWith('rheakv.io/'))",
     "message": "annotation keys must be valid and not reserved: the operator sets rheakv.io/*"
+  },
+  {
+    "path": "spec.etcd.keyspacePorts",
+    "rule": "self.all(a, self.exists_one(b, a.port == b.port || a.keyspace == b.keyspace))",
+    "message": "etcd.keyspacePorts must not repeat a keyspace or a port"
+  },
+  {
+    "path": "spec.etcd.serverNames",
+    "rule": "self.all(a, self.exists_one(b, a.host == b.host))",
+    "message": "etcd.serverNames must not repeat a host"
+  },
+  {
+    "path": "spec.etcd.serverNames",
+    "rule": "self.all(a, !a.host.matches('-(pd|stores)[.][^.]+[.]svc'))",
+    "message": "etcd.serverNames must not name stores or PD: every store gets these names, and could pass for another process"
+  },
+  {
+    "path": "spec.etcd.keyspaceDomain",
+    "rule": "!self.matches('[.]svc([.]|$)')",
+    "message": "etcd.keyspaceDomain must not be a domain of Services: its wildcard would let stores pass for them"
   },
   {
     "path": "spec.backup.destination",
@@ -2470,6 +2512,90 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                   }
                 }
               }
+            },
+            "keyspacePorts": {
+              "description": "Ports of the stores and of the Service NAME-etcd that each serve one keyspace. A change restarts the stores one at a time.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 64,
+              "x-kubernetes-validations": [
+                {
+                  "rule": "self.all(a, self.exists_one(b, a.port == b.port || a.keyspace == b.keyspace))",
+                  "message": "etcd.keyspacePorts must not repeat a keyspace or a port"
+                }
+              ],
+              "items": {
+                "description": "KeyspacePort dedicates a port to a keyspace.",
+                "type": "object",
+                "required": [
+                  "keyspace",
+                  "port"
+                ],
+                "properties": {
+                  "keyspace": {
+                    "description": "Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  },
+                  "port": {
+                    "description": "The port. In a local cluster, store N listens on this port plus 100 times N.",
+                    "type": "integer",
+                    "minimum": 2400,
+                    "maximum": 2499
+                  }
+                }
+              }
+            },
+            "serverNames": {
+              "description": "TLS server names that select a keyspace on port 2379. They are added to the stores' certificates, and you point them at the Service. A change restarts the stores one at a time.",
+              "type": "array",
+              "x-kubernetes-list-type": "atomic",
+              "maxItems": 16,
+              "x-kubernetes-validations": [
+                {
+                  "rule": "self.all(a, self.exists_one(b, a.host == b.host))",
+                  "message": "etcd.serverNames must not repeat a host"
+                },
+                {
+                  "rule": "self.all(a, !a.host.matches('-(pd|stores)[.][^.]+[.]svc'))",
+                  "message": "etcd.serverNames must not name stores or PD: every store gets these names, and could pass for another process"
+                }
+              ],
+              "items": {
+                "description": "KeyspaceServerName maps a TLS server name to a keyspace.",
+                "type": "object",
+                "required": [
+                  "keyspace",
+                  "host"
+                ],
+                "properties": {
+                  "keyspace": {
+                    "description": "Name of the keyspace. For a RheaKeyspace in another namespace, this is its status.keyspaceName.",
+                    "type": "string",
+                    "maxLength": 63,
+                    "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                  },
+                  "host": {
+                    "description": "The DNS name that the keyspace's clients dial.",
+                    "type": "string",
+                    "maxLength": 253,
+                    "pattern": "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$"
+                  }
+                }
+              }
+            },
+            "keyspaceDomain": {
+              "description": "The TLS server name KEYSPACE.DOMAIN selects that keyspace on port 2379, so new keyspaces need no restart. The stores' certificates get a wildcard name, and you provide the wildcard DNS record. A change restarts the stores one at a time.",
+              "type": "string",
+              "maxLength": 189,
+              "pattern": "^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])+[a-z]([-a-z0-9]{0,61}[a-z0-9])?$",
+              "x-kubernetes-validations": [
+                {
+                  "rule": "!self.matches('[.]svc([.]|$)')",
+                  "message": "etcd.keyspaceDomain must not be a domain of Services: its wildcard would let stores pass for them"
+                }
+              ]
             },
             "dnsNames": {
               "description": "More names for the stores' certificates, such as that of your own load balancer. Changes apply without a restart.",

@@ -25,6 +25,16 @@ export interface RheaKeyspaceSpec {
   readonly weight?: number;
   /** How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h. */
   readonly history?: string;
+  /** Largest write in bytes, like etcd's --max-request-bytes. If unset, the keyspace keeps the limit it has; a new one gets 1572864. */
+  readonly maxRequestBytes?: number;
+  /** Most operations in each list of a transaction, like etcd's --max-txn-ops. If unset, the keyspace keeps the limit it has; a new one gets 128. */
+  readonly maxTxnOps?: number;
+  /** Admits clients without a certificate while the keyspace has auth enabled. They must use its own port or server name. Defaults to false. */
+  readonly passwordLogin?: boolean;
+  /** Up to six CA certificates in PEM, such as a company CA, trusted in addition to the operator's. Their clients must use the keyspace's own port or server name. */
+  readonly clientCA?: string;
+  /** Common names admitted from clientCA, or "*" for all. If unset, its certificates are admitted only while the keyspace has auth enabled. CAs named after the keyspace are exempt. */
+  readonly clientNames?: readonly string[];
   /** Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd. */
   readonly secretName?: string;
   /** What happens to the data when this object is deleted. Retain keeps the data and locks out the certificates; a new object of the same name adopts the keyspace. Delete removes the data for good. Defaults to Retain. */
@@ -226,6 +236,39 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           "description": "How long old revisions are kept, such as 90s, 1h30m or 7d. With 0s, only clients compact. If unset, the keyspace keeps the setting it has; a new one gets 1h.",
           "type": "string",
           "pattern": "^([0-9]{1,6}([.][0-9]{1,3})?[sm]|[0-9]{1,4}([.][0-9]{1,3})?h|[0-9]{1,3}([.][0-9]{1,3})?d){1,3}$"
+        },
+        "maxRequestBytes": {
+          "description": "Largest write in bytes, like etcd's --max-request-bytes. If unset, the keyspace keeps the limit it has; a new one gets 1572864.",
+          "type": "integer",
+          "minimum": 1024,
+          "maximum": 10485760
+        },
+        "maxTxnOps": {
+          "description": "Most operations in each list of a transaction, like etcd's --max-txn-ops. If unset, the keyspace keeps the limit it has; a new one gets 128.",
+          "type": "integer",
+          "minimum": 1,
+          "maximum": 4096
+        },
+        "passwordLogin": {
+          "description": "Admits clients without a certificate while the keyspace has auth enabled. They must use its own port or server name. Defaults to false.",
+          "type": "boolean"
+        },
+        "clientCA": {
+          "description": "Up to six CA certificates in PEM, such as a company CA, trusted in addition to the operator's. Their clients must use the keyspace's own port or server name.",
+          "type": "string",
+          "minLength": 1,
+          "maxLength": 36000
+        },
+        "clientNames": {
+          "description": "Common names admitted from clientCA, or \"*\" for all. If unset, its certificates are admitted only while the keyspace has auth enabled. CAs named after the keyspace are exempt.",
+          "type": "array",
+          "x-kubernetes-list-type": "atomic",
+          "maxItems": 64,
+          "items": {
+            "type": "string",
+            "maxLength": 253,
+            "pattern": "^([*]|[^*]+)$"
+          }
         },
         "secretName": {
           "description": "Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd.",

@@ -1,4 +1,5 @@
 import { callerUri } from "@rhea/common";
+import { routeDnsNames } from "../../api/index.js";
 import type { WantedLeaf } from "../../certificates/index.js";
 import { hasLeft, type Action, type Observed } from "../../plan/index.js";
 import {
@@ -37,7 +38,12 @@ export function wantedLeaves(
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =
-    desired.etcd === undefined ? [] : [...withDomain([etcdHost(identity)], domain), ...desired.etcd.dnsNames];
+    desired.etcd === undefined
+      ? []
+      : [
+          ...withDomain([etcdHost(identity)], domain),
+          ...new Set([...desired.etcd.dnsNames, ...routeDnsNames(desired.etcd)]),
+        ];
   // The name constraints of a user's CA may permit only IPv4.
   const addresses =
     desired.tls.issuerSecret === undefined

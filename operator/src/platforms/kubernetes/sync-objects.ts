@@ -55,7 +55,7 @@ export async function syncObjects(
       hasEtcd,
       services.store,
       RESOURCES.services,
-      buildEtcdService(identity, desired.etcd?.service),
+      buildEtcdService(identity, desired.etcd),
       writer,
     )),
   ];

@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { weightOf } from "@rhea/proto";
 import { keyspaceNameOf, type RheaKeyspace } from "../../api/index.js";
 import { keyspaceRestoreJob, problemOf } from "../../backup/index.js";
-import { keyspaceSettings } from "../keyspace-settings.js";
+import { changedLimits, keyspaceSettings } from "../keyspace-settings.js";
 import type { LocalJobs } from "./backups/local-jobs.js";
 import { rheactlCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
@@ -11,7 +11,7 @@ import type { Platform } from "./platform.js";
 
 /** Marks a keyspace while it is being restored. */
 const RESTORE_OWNER = "restoreFrom";
-const KUBERNETES_FIELDS = ["secretName", "deletionPolicy"] as const;
+const KUBERNETES_FIELDS = ["secretName", "deletionPolicy", "passwordLogin", "clientCA", "clientNames"] as const;
 
 /**
  * Applies the RheaKeyspace documents of a cluster file. It never deletes a keyspace, whatever `deletionPolicy` says: a file that is
@@ -110,8 +110,9 @@ export class LocalKeyspaces {
 /** Returns what it changed, if anything. */
 async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<string | undefined> {
   const name = keyspaceNameOf(document);
-  const settings = { ...keyspaceSettings(document.spec), weight: weightOf(document.spec) };
   const info = await admin.describe(name);
+  const limits = changedLimits(document.spec, info?.settings);
+  const settings = { ...keyspaceSettings(document.spec), ...limits, weight: weightOf(document.spec) };
   if (info === undefined) {
     await admin.create(name, { settings });
     return "created";
@@ -121,7 +122,8 @@ async function apply(admin: KeyspaceAdmin, document: RheaKeyspace): Promise<stri
   if (info.state === KeyspaceState.KEYSPACE_LOADING)
     throw new RheaError("UNAVAILABLE", "its import or restore has not ended");
   const differs = (key: keyof typeof settings) => key in settings && settings[key] !== info.settings?.[key];
-  if (!differs("quotaBytes") && !differs("historyMs") && settings.weight === weightOf(info.settings)) return undefined;
+  const isChanged = differs("quotaBytes") || differs("historyMs") || Object.keys(limits).length > 0;
+  if (!isChanged && settings.weight === weightOf(info.settings)) return undefined;
   await admin.configure(info, settings);
   return "settings updated";
 }

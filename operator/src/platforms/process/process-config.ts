@@ -1,12 +1,23 @@
 /** Renders the config files of a local cluster's processes, and detects changes that need a restart. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { asTexts, asYaml, pdSettings, restartSettings, storeSettings, type DesiredCluster } from "../../api/index.js";
+import {
+  asTexts,
+  asYaml,
+  pdSettings,
+  restartSettings,
+  routeSettings,
+  storeSettings,
+  type DesiredCluster,
+} from "../../api/index.js";
 import type { Layout } from "./layout.js";
 import { localAddress } from "./ports.js";
 import type { OperatorState, PdEntry, ProcessEntry } from "./state-file.js";
 
 const PD_KEY = "pd";
+const PORTS_KEY = "etcd.keyspacePorts";
+/** Local stores share one host, so each gets its own copy of the CRD's range of keyspace ports. */
+const PORTS_PER_STORE = 100;
 
 /** The addresses of PD's members as clients use them, of those that have ever been started. */
 export function pdAddresses({ pds }: Pick<OperatorState, "pds">): readonly string[] {
@@ -58,6 +69,7 @@ export function storeConfig(
   return asYaml({
     ...settingsOf(layout, state, entry),
     "etcd.address": etcdPort === 0 ? undefined : localAddress(etcdPort),
+    [PORTS_KEY]: routeSettings(desired.etcd, PORTS_PER_STORE * entry.ordinal)[PORTS_KEY],
     clusterName: state.name,
     pd: pdAddresses(state),
     dataDir: layout.storeDir(entry.name),
@@ -67,7 +79,11 @@ export function storeConfig(
 
 /** The settings of a store whose change takes a restart: what a user can change, and where PD is. */
 export function startedWith(state: OperatorState, desired: DesiredCluster): Readonly<Record<string, string>> {
-  return asTexts({ ...restartSettings(desired), [PD_KEY]: pdAddresses(state) });
+  return asTexts({
+    ...restartSettings(desired),
+    [PORTS_KEY]: routeSettings(desired.etcd)[PORTS_KEY],
+    [PD_KEY]: pdAddresses(state),
+  });
 }
 
 /**

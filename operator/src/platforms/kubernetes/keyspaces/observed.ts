@@ -95,6 +95,8 @@ export const REASONS = {
   IssuerDamaged: "stalled",
   OutOfSpace: "stalled",
   WeightUnsupported: "stalled",
+  SettingUnsupported: "stalled",
+  ClientCaInvalid: "stalled",
   RestoreNotAllowed: "stalled",
   RestoreFailed: "stalled",
 } as const;

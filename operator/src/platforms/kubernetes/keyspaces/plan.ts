@@ -14,7 +14,8 @@ import {
   type Step,
   type Verdict,
 } from "./observed.js";
-import { obstacleOf, planSecrets, planUpkeep, wantedCas } from "./plan-secrets.js";
+import { checkClientFields, clientChanges } from "./plan-clients.js";
+import { obstacleOf, planSecrets, planUpkeep } from "./plan-secrets.js";
 
 /** Returns the next step, or how things stand when there is none. */
 export function planKeyspace(seen: ObservedKeyspace): Step | Verdict {
@@ -61,7 +62,7 @@ function planRevocation({ object, answer }: ObservedKeyspace, refusal: string): 
 }
 
 function revoke(keyspace: KeyspaceInfo): Step {
-  return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] } } };
+  return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] }, passwordLogin: false } };
 }
 
 function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Verdict {
@@ -84,7 +85,13 @@ function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step
     return verdict("Loading", "the keyspace is adopted when its import or restore has ended");
   if (object.status?.id !== info.id) return obstacleOf(seen) ?? hold ?? { kind: "record", info };
   if (hold !== undefined || noted === undefined) return { kind: "hold", id: info.id };
-  return planSettings(seen, info) ?? planSecrets(seen, cluster) ?? planWeight(object, info) ?? judge(info, cluster);
+  return (
+    planSettings(seen, info) ??
+    planSecrets(seen, cluster) ??
+    planWeight(object, info) ??
+    checkClientFields(object.spec, info) ??
+    judge(info, cluster)
+  );
 }
 
 /** On this verdict, restore.ts runs the restore pod. */
@@ -118,18 +125,12 @@ function replaced({ metadata }: RheaKeyspaceObject, known: string, { id }: Keysp
 
 function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefined {
   const { quotaBytes, historyMs } = keyspaceSettings(seen.object.spec);
-  const cas = wantedCas(seen);
-  const text = (list: readonly Uint8Array[]) =>
-    list
-      .map((der) => Buffer.from(der).toString("base64"))
-      .sort()
-      .join();
   const owner = ownerText(seen.object);
   const change: KeyspaceChange = defined({
     owner: owner === info.owner ? undefined : owner,
     quotaBytes: quotaBytes === info.settings?.quotaBytes ? undefined : quotaBytes,
     historyMs: historyMs === info.settings?.historyMs ? undefined : historyMs,
-    clientCas: cas === undefined || text(cas) === text(casOf(info)) ? undefined : { certificates: cas },
+    ...clientChanges(seen, info),
   });
   return Object.keys(change).length === 0 ? undefined : { kind: "configure", keyspace: info, change };
 }
@@ -183,6 +184,7 @@ function planDeletion(seen: ObservedKeyspace): Step | Verdict {
     (info.state === KeyspaceState.KEYSPACE_LOADING && object.status?.id === undefined)
   )
     return { kind: "delete", keyspace: info };
-  if (casOf(info).length === 0 && info.owner === "") return { kind: "release" };
+  if (casOf(info).length === 0 && info.owner === "" && info.settings?.passwordLogin !== true)
+    return { kind: "release" };
   return revoke(info);
 }

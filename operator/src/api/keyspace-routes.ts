@@ -1,0 +1,18 @@
+/** Turns the ports and TLS server names that select keyspaces into store settings and certificate names. */
+import type { EtcdSpec } from "./gen/rhea-cluster.js";
+
+type Routes = Pick<EtcdSpec, "keyspacePorts" | "serverNames" | "keyspaceDomain">;
+
+/** Unused settings are undefined, because an older store refuses flags that it does not know. */
+export function routeSettings({ keyspacePorts = [], serverNames = [], keyspaceDomain }: Routes = {}, portOffset = 0) {
+  const listOf = (entries: string[]) => (entries.length === 0 ? undefined : entries.sort());
+  return {
+    "etcd.keyspacePorts": listOf(keyspacePorts.map(({ keyspace, port }) => `${keyspace}=${port + portOffset}`)),
+    "etcd.serverNames": listOf(serverNames.map(({ keyspace, host }) => `${keyspace}=${host}`)),
+    "etcd.keyspaceDomain": keyspaceDomain,
+  };
+}
+
+export function routeDnsNames({ serverNames = [], keyspaceDomain }: Routes): string[] {
+  return [...serverNames.map(({ host }) => host), ...(keyspaceDomain === undefined ? [] : [`*.${keyspaceDomain}`])];
+}

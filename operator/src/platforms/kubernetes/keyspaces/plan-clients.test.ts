@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { clientSettingsOf } from "@rhea/proto";
+import { KEYSPACES } from "./observed.js";
+import { KeyspaceFixture, infoOf } from "./testing/keyspace-fixture.js";
+
+const SETTINGS = { maxRequestBytes: 10_485_760, maxTxnOps: 1_024, passwordLogin: true, clientNames: ["app"] };
+
+/** Only a cluster at feature level 8 reports a weight. */
+async function start(weight?: number): Promise<KeyspaceFixture> {
+  const fixture = new KeyspaceFixture();
+  fixture.info = infoOf({ id: 5, settings: { weight } });
+  return fixture.start({ ...SETTINGS, clientCA: await fixture.newCa() });
+}
+
+const accessOf = ({ info }: KeyspaceFixture) => [
+  info?.settings?.clientCas?.certificates.length,
+  clientSettingsOf(info?.settings).passwordLogin,
+];
+
+describe("a RheaKeyspace's client settings", () => {
+  it("are applied once, and revoked when the object is deleted", async () => {
+    const fixture = await start(1);
+    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["Ready", [2, true]]);
+    assert.deepEqual(clientSettingsOf(fixture.info?.settings), SETTINGS);
+    assert.deepEqual([await fixture.pass(), fixture.writes], ["Ready", []]);
+    fixture.api.edit(KEYSPACES, "a", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
+    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["released", [0, false]]);
+  });
+
+  it("leave only the operator's CA if clientCA is invalid", async () => {
+    const fixture = await start(1);
+    await fixture.pass();
+    fixture.api.edit(KEYSPACES, "a", { spec: { clientCA: fixture.secret()["tls.crt"], passwordLogin: false } });
+    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["ClientCaInvalid", [1, false]]);
+  });
+
+  it("are reported on an older cluster, which still serves the keyspace", async () => {
+    const fixture = await start();
+    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["SettingUnsupported", [1, false]]);
+  });
+});

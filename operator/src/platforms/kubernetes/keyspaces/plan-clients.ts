@@ -1,0 +1,47 @@
+/** Plans which etcd clients a RheaKeyspace's keyspace admits, and their request limits. Pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { KeyspaceChange, KeyspaceInfo } from "@rhea/client";
+import { clientSettingsOf } from "@rhea/proto";
+import type { RheaKeyspaceSpec } from "../../../api/index.js";
+import { readClientCas } from "../../../certificates/index.js";
+import { defined } from "../../../defined.js";
+import { changedLimits } from "../../keyspace-settings.js";
+import { verdict, type ObservedKeyspace, type Verdict } from "./observed.js";
+import { wantedCas } from "./plan-secrets.js";
+
+const LEVEL_8_FIELDS = ["maxRequestBytes", "maxTxnOps", "passwordLogin", "clientCA", "clientNames"] as const;
+
+/** A cluster reports weights from feature level 8 on. */
+const hasLevel8 = ({ settings }: KeyspaceInfo): boolean => typeof settings?.weight === "number";
+
+const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();
+
+/** The settings that differ. CAs and client names change in one step, so that a new CA never applies with the old names. */
+export function clientChanges(seen: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
+  const spec: RheaKeyspaceSpec = hasLevel8(info) ? seen.object.spec : { clusterName: seen.object.spec.clusterName };
+  const { passwordLogin = false, clientNames = [] } = spec;
+  const live = clientSettingsOf(info.settings);
+  const given = readClientCas(spec.clientCA);
+  const certificates = wantedCas(seen)?.concat(typeof given === "string" ? [] : given);
+  const keepsCas =
+    certificates === undefined ||
+    isDeepStrictEqual(sorted(certificates), sorted(info.settings?.clientCas?.certificates));
+  return defined({
+    ...changedLimits(spec, info.settings),
+    clientCas: keepsCas ? undefined : { certificates },
+    clientNames: isDeepStrictEqual(clientNames, live.clientNames) ? undefined : { names: clientNames },
+    passwordLogin: passwordLogin === live.passwordLogin ? undefined : passwordLogin,
+  });
+}
+
+/** Reports the fields that {@link clientChanges} could not apply. */
+export function checkClientFields(spec: RheaKeyspaceSpec, info: KeyspaceInfo): Verdict | undefined {
+  const given = readClientCas(spec.clientCA);
+  if (typeof given === "string") return verdict("ClientCaInvalid", `spec.clientCA ${given}`);
+  const fields = LEVEL_8_FIELDS.filter((field) => spec[field] !== undefined).join(", ");
+  if (hasLevel8(info) || fields === "") return undefined;
+  return verdict(
+    "SettingUnsupported",
+    `the version of RheaCluster ${spec.clusterName} does not support ${fields}: upgrade it`,
+  );
+}

@@ -59,9 +59,28 @@ const arrows = PACKAGES.map((name) => ({
   },
 }));
 
+/** The folders of store/src, lowest first, one row per layer (store/README.md). Each may import only those before it. */
+const STORE_FOLDERS = [
+  ["kv", "format", "overlay", "base"],
+  ["sessions", "procedures", "changelog", "key-tracking", "region"],
+  ["retention", "peers", "merge", "expiry", "verify", "maintenance"],
+  ["service", "keyspaces", "backup"],
+  ["engine", "pd-client", "recovery", "process", "status", "inspect", "env-node", "offline", "bin"],
+].flat();
+
+const storeLayers = STORE_FOLDERS.map((folder, at) => ({
+  name: `store-layer-${folder}`,
+  comment:
+    "A folder of store/src imports only folders before it in STORE_FOLDERS, even for types. List a new folder there.",
+  severity: "error",
+  from: { path: `^store/src/${folder}/`, pathNot: ["/testing/", "\\.test\\.ts$"] },
+  to: { path: "^store/src/", pathNot: `^store/src/${anyOf(STORE_FOLDERS.slice(0, at + 1))}/` },
+}));
+
 module.exports = {
   forbidden: [
     ...arrows,
+    ...storeLayers,
     {
       name: "no-internals",
       comment: "Another package is imported by its name and one of its exports, never by a path into it.",

@@ -16,7 +16,7 @@ import { MEMORY_GOAL_MIB, rheactl, start } from "./programs.js";
 const OUTSTANDING = 256;
 const WARM_UP_SECONDS = 8;
 const LEAD_IN_SECONDS = 1;
-/** Every store tracks changed keys for its first minute (store/src/backup/tracking-budget.ts). */
+/** Every store tracks changed keys for its first minute (store/src/key-tracking/tracking-budget.ts). */
 const STARTUP_TRACKING_MS = 61_000;
 const CATCH_UP_MS = 90_000;
 

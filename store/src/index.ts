@@ -3,11 +3,18 @@
  * metadata; the simulator runs it on a virtual environment. Node's implementations (classic-level) are `@rhea/store/env-node`.
  */
 export { openStoreEngine } from "./engine/open-engine.js";
-export type { InitialRegion, RegionHandle, StoreEngine, StoreEngineOptions, StoreEnvironment } from "./engine/api.js";
+export type {
+  InitialRegion,
+  Procedure,
+  RegionHandle,
+  StoreEngine,
+  StoreEngineOptions,
+  StoreEnvironment,
+} from "./base/api.js";
 export { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./format/descriptor.js";
 export { openMemoryKv } from "./kv/memory-engine.js";
 export type { KvEngine } from "./kv/engine.js";
-export { compileProcedures, type Procedure } from "./procedures/compile.js";
+export { compileProcedures } from "./procedures/compile.js";
 export { STORE_CONFIG, type StoreConfig } from "./process/config.js";
 export type { FakePd } from "./process/fake-pd.js";
 export { startStore, type RunningStore } from "./process/start-store.js";

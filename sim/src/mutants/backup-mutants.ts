@@ -89,7 +89,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "holdPausesNothing",
-    file: "store/src/region/waves.ts",
+    file: "store/src/region/batcher.ts",
     find: "this.#pauses.size > 0",
     replace: "false",
     breaks: "a hold lets writes through",
@@ -137,7 +137,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "splitLosesTrackedKeys",
-    file: "store/src/backup/changed-keys.ts",
+    file: "store/src/key-tracking/changed-keys.ts",
     find: "[...parent.#chunks]",
     replace: "[]",
     breaks: "the child of a split forgets the keys written before it",
@@ -145,7 +145,7 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "trackingSpansGaps",
-    file: "store/src/backup/changed-keys.ts",
+    file: "store/src/key-tracking/changed-keys.ts",
     find: "this.#fromRevision = this.#revision = revision",
     replace: "this.#revision = revision",
     breaks: "changes count as tracked across a restart, merge, snapshot or raise",
@@ -153,11 +153,11 @@ export const BACKUP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "evictionUnreported",
-    file: "store/src/backup/changed-keys.ts",
+    file: "store/src/key-tracking/changed-keys.ts",
     find: "newest.lastRevision",
     replace: "this.#fromRevision",
     breaks: "evicted changes count as tracked",
-    test: ["store/src/backup/changed-keys.test.ts", "whatever was evicted"],
+    test: ["store/src/key-tracking/changed-keys.test.ts", "whatever was evicted"],
   },
   {
     name: "evictionAfterCutIgnored",

@@ -24,7 +24,7 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "mergeIgnoresSourceVersion",
-    file: "store/src/merge/rules.ts",
+    file: "store/src/region/merge/rules.ts",
     find: "Math.max(target.epoch.version, source.epoch.version) + 1",
     replace: "target.epoch.version + 1",
     breaks: "a merged region may have a lower version than its source, so that it counts as the older one",
@@ -34,13 +34,13 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
   {
     name: "splitMeetsMerge",
     file: APPLY,
-    find: "region.bond !== undefined && command.kind === CommandKind.CMD_SPLIT",
+    find: "region.mergeState !== undefined && command.kind === CommandKind.CMD_SPLIT",
     replace: "region.regionId < 0",
     also: [
       {
         file: "store/src/pd-client/step-executor.ts",
-        find: "internal.bond !== undefined && step.kind",
-        replace: "internal.bond !== undefined && step.kind !== StepKind.SPLIT && step.kind",
+        find: "internal.mergeState !== undefined && step.kind",
+        replace: "internal.mergeState !== undefined && step.kind !== StepKind.SPLIT && step.kind",
       },
     ],
     breaks: "a region splits while it is bound by a merge, and then takes in what is no longer its neighbour",

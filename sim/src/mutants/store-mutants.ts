@@ -21,7 +21,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "store/src/region/apply.ts",
-        find: "stray: featureLevel < JUDGES_KEYS ? undefined : strayKey(command, descriptor),",
+        find: "stray: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),",
         replace: "stray: undefined,",
       },
     ],
@@ -78,7 +78,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
         replace: "if (storeId > 0) return false;",
       },
       {
-        file: "store/src/engine/store-engine.ts",
+        file: "store/src/engine/peer-lifecycle.ts",
         find: "if (owner !== undefined) {",
         replace: "if (owner === null) {",
       },

@@ -133,7 +133,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "readsExpireByOwnClock",
-    file: "store/src/expiry/sight.ts",
+    file: "store/src/region/expiry/expiry-filter.ts",
     find: "this.#isStale && ",
     replace: "",
     breaks: "a read hides a key by time that is in no entry, so that the key is back after a restart",

@@ -25,7 +25,7 @@ export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "storeForgetsWindow",
-    file: "store/src/pd-client/timestamp-book.ts",
+    file: "store/src/pd-client/timestamp-cache.ts",
     find: "this.#file.save(endMs);",
     replace: "",
     breaks: "timestamps go back when the whole site restarts without PD's records",

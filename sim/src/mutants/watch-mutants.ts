@@ -15,7 +15,7 @@ export const WATCH_MUTANTS: readonly TestedMutant[] = [
   },
   {
     name: "splitForgetsChanges",
-    file: "store/src/changelog/region-changes.ts",
+    file: "store/src/region/watch/region-changes.ts",
     find: "segments: [...own.segments, {",
     replace: "segments: [{",
     breaks: "the child of a split lacks the changes from before it",

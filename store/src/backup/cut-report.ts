@@ -1,12 +1,12 @@
-/** What a store reports about its replicas when a hold is released. */
+/** A store's report for a consistent cut (a cluster-wide consistent snapshot). The backup agent uses it to decide which leaders' states are valid. */
 import type { CutLeaderInit, CutReplicaInit } from "@rhea/proto";
 import type { RaftHost } from "@rhea/raft";
 import { descriptorToProto } from "../format/descriptor.js";
 import type { Region } from "../region/region.js";
 import type { PinnedRegion } from "./read-blocks.js";
-import { isDrained, type WriteHold } from "./write-hold.js";
+import { isDrained, type WritePause } from "./write-pause.js";
 
-/** Leaves out replicas that wait for admission: their disk may be an older copy, which has forgotten a vote. */
+/** Omits replicas that await the stale-disk check, because a rolled-back disk may have lost a vote. */
 export function reportReplicas(regions: Iterable<Region>, host: RaftHost): CutReplicaInit[] {
   const waiting = new Set(host.waitingGroups().map(({ groupId }) => groupId));
   const replicas: CutReplicaInit[] = [];
@@ -21,14 +21,14 @@ export function pinRegion({ descriptor, revision, changedKeys }: Region): Pinned
   return { range: descriptor, revision, history: changedKeys.history(revision) };
 }
 
-export function reportLeader(region: Region, hold: WriteHold): CutLeaderInit {
-  const { bond, revision } = region;
+export function reportLeader(region: Region, hold: WritePause): CutLeaderInit {
+  const { mergeState, revision } = region;
   return {
     region: descriptorToProto(region.descriptor),
     term: region.node?.term,
     drained: isDrained(region),
     unchanged: hold.isUnchanged(region),
-    merge: bond && { targetId: bond.target.regionId, attempt: bond.attempt },
+    merge: mergeState && { targetId: mergeState.target.regionId, attempt: mergeState.attempt },
     revision,
     trackedFromRevision: region.changedKeys.history(revision).fromRevision,
     regionTimeMs: region.expiries.earliest === undefined ? 0 : hold.regionTimeMs(region),

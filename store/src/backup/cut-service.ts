@@ -1,22 +1,25 @@
-/** Serves a backup agent's calls, and owns the store's open cuts. */
+/**
+ * The RPCs with which a backup agent takes a consistent cut (a cluster-wide consistent snapshot). `Hold` pauses proposals, `Release` pins an engine
+ * snapshot and resumes them, and `Read` returns its rows.
+ */
 import { createHash } from "node:crypto";
 import { RheaError, type RpcServer } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { HoldCutRequest, ReadCutRequest, ReadCutResponseInit, ReleaseCutResponseInit } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import type { RestoreGate } from "../engine/restore-gate.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import { requireCluster } from "../base/protocol.js";
+import type { RestoreGate } from "../base/restore-gate.js";
 import type { Region, RegionContext } from "../region/region.js";
-import { requireCluster } from "../service/routes.js";
 import { pinRegion, reportLeader, reportReplicas } from "./cut-report.js";
 import { PinnedCut } from "./pinned-cut.js";
-import { WriteHold } from "./write-hold.js";
+import { WritePause } from "./write-pause.js";
 
 /** A snapshot keeps overwritten rows on disk, so an agent that is gone or stuck must not keep it for long. */
 const MAX_IDLE_SECONDS = 60;
 const MAX_OPEN_CUTS = 16;
 
 interface OpenCut {
-  readonly hold: WriteHold;
+  readonly hold: WritePause;
   /** Set by the release. */
   pinned?: PinnedCut;
   idleSeconds: number;
@@ -90,12 +93,12 @@ export class CutService {
     if (this.#cuts.has(cutId)) throw new RheaError("ALREADY_EXISTS", "the cut's id is in use; choose a random one");
     const [oldest] = this.#cuts.keys();
     if (oldest !== undefined && this.#cuts.size >= MAX_OPEN_CUTS) void this.#drop(oldest);
-    const hold = new WriteHold(this.#context, holdMs);
+    const hold = new WritePause(this.#context, holdMs);
     this.#cuts.set(cutId, { hold, idleSeconds: 0 });
     await hold.drain(this.#regions);
   }
 
-  /** Runs in one turn, so that the report describes the snapshot. A store that missed the hold still reports its terms. */
+  /** Runs in one event-loop iteration, so that the report describes the snapshot. A store that missed the hold still reports its terms. */
   #release(cutId: string): ReleaseCutResponseInit {
     const { env, overlay, host, storeId } = this.#context;
     // Manifests record the boot, and must not reveal the nonce by which other stores recognize this one.
@@ -125,7 +128,7 @@ export class CutService {
       return await pinned.read(request);
     } catch (cause) {
       const error = RheaError.from(cause);
-      // The next cut then reads from a sound replica.
+      // The next cut then reads from a healthy replica.
       if (error.code === "CORRUPTION") this.#regions.get(request.regionId)?.reportFault(error);
       throw error;
     }

@@ -1,7 +1,7 @@
-/** One cut on one store: a snapshot of the engine, the regions led here, and the reads in progress. */
+/** One store's part of a consistent cut (a cluster-wide backup snapshot): an engine snapshot, the regions led here, and the reads in progress. */
 import { RheaError } from "@rhea/common";
 import type { ReadCutRequest, ReadCutResponseInit } from "@rhea/proto";
-import type { StoreEnvironment } from "../engine/api.js";
+import type { StoreEnvironment } from "../base/api.js";
 import type { KvSnapshot } from "../kv/engine.js";
 import { readBlocks, type Blocks, type PinnedRegion } from "./read-blocks.js";
 

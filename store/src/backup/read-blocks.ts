@@ -1,18 +1,18 @@
-/** Encodes a pinned region's rows, or its changes since a revision, as row blocks. */
+/** Encodes a region's rows from a backup snapshot as row blocks: all of them, or the changes since a revision. */
 import { RowBlockWriter, firstWhere, isInRange, type Environment } from "@rhea/common";
-import { SLICE_MS, nextTurn } from "../engine/pacer.js";
+import { SLICE_MS, nextTurn } from "../base/time-slices.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { DATA, KEYSPACES, SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";
-import type { KeyHistory } from "./changed-keys.js";
+import type { KeyHistory } from "../key-tracking/changed-keys.js";
 
 const NAMESPACES = [DATA, KEYSPACES, SEQUENCES] as const;
 /** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
 const BLOCK_BYTES = 1_000_000;
 const SLICE_ROWS = 1_024;
 const MIN_SLICE_MS = 0.25;
-/** On a saturated store, turns are long. A slice grows with them, or reading would fall behind the writes. */
+/** On a saturated store, event-loop iterations are long. A slice grows with them, or reading would fall behind the writes. */
 const SLICE_PER_WAIT_RATIO = 0.3;
 const READS_PER_CLOCK_CHECK = 8;
 /** Beyond this many distinct keys, a key that was written repeatedly may be sent more than once. */

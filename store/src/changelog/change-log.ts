@@ -1,4 +1,4 @@
-/** One region's changes in order: appended at apply, durable with the batch of their writes, cut off at the front. */
+/** One region's event history for watches. It is appended at apply, persisted atomically with the writes, and truncated from the front. */
 import { RheaError, invariant } from "@rhea/common";
 import {
   decodeChunk,
@@ -16,12 +16,12 @@ import { changeChunkKey, changeLogKey, markOfChunkKey } from "../format/keys.js"
 import { inSlices, type KvEngine, type KvSnapshot } from "../kv/engine.js";
 import type { LocalRecord, Overlay, OverlayParticipant } from "../overlay/overlay.js";
 
-/** A chunk ends with its batch, or at so many bytes. */
+/** A chunk ends with its batch, or at this many bytes. */
 const CHUNK_BYTES = 256 << 10;
 const SLICE_ROWS = 64;
 
 /** What a log needs of its store. */
-export interface LogHome {
+export interface LogStorage {
   readonly kv: KvEngine;
   readonly overlay: Overlay;
   /** The log's oldest chunk that was only in memory is in the engine now: {@link ChangeLog.forgetOldest} may drop it. */
@@ -31,7 +31,7 @@ export interface LogHome {
 export class ChangeLog implements OverlayParticipant {
   readonly id: number;
   readonly regionId: number;
-  readonly #home: LogHome;
+  readonly #storage: LogStorage;
   #start: Mark;
   #bytes: number;
   /** The newest chunks, without a gap up to the tail. Invariant: all others are in the engine. */
@@ -42,8 +42,8 @@ export class ChangeLog implements OverlayParticipant {
   #tailFrom: Mark;
   #tailBytes = 0;
 
-  constructor(home: LogHome, id: number, record: ChangeLogRecord) {
-    this.#home = home;
+  constructor(storage: LogStorage, id: number, record: ChangeLogRecord) {
+    this.#storage = storage;
     this.id = id;
     this.regionId = record.regionId;
     this.#start = record.start;
@@ -62,7 +62,7 @@ export class ChangeLog implements OverlayParticipant {
     return newest === undefined ? this.#tailFrom : markAfter(newest);
   }
 
-  /** Of its chunks. */
+  /** The size of all chunks. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -72,14 +72,15 @@ export class ChangeLog implements OverlayParticipant {
     return this.#recent[0]?.from ?? this.#tailFrom;
   }
 
-  /** Call it in the same turn as the change's write. Throws InvariantError unless it is the newest. */
+  /** Call it in the same event-loop iteration as the change's write. Throws InvariantError unless it is the newest. */
   append(change: KeyChange): void {
     const newest = this.#tail.at(-1);
     const isInOrder = newest === undefined ? !isBefore(change, this.#tailFrom) : isBefore(newest, change);
     invariant(isInOrder, "a change is not after the newest one of its changelog");
-    if (newest === undefined) this.#home.overlay.markDirty(this);
+    if (newest === undefined) this.#storage.overlay.markDirty(this);
     this.#tail.push(change);
-    if ((this.#tailBytes += sizeOf(change)) >= CHUNK_BYTES) this.#seal((key, row) => this.#home.overlay.put(key, row));
+    if ((this.#tailBytes += sizeOf(change)) >= CHUNK_BYTES)
+      this.#seal((key, row) => this.#storage.overlay.put(key, row));
   }
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {
@@ -89,7 +90,7 @@ export class ChangeLog implements OverlayParticipant {
     const batched = this.#unbatched;
     this.#unbatched = [];
     return () => {
-      for (const one of batched) this.#home.onDurable(this, one.chunk, one.bytes);
+      for (const one of batched) this.#storage.onDurable(this, one.chunk, one.bytes);
     };
   }
 
@@ -117,15 +118,12 @@ export class ChangeLog implements OverlayParticipant {
 
   /** The chunks between `from` and {@link ChangeLog.memoryStart}, as they are when the first is asked for. */
   onDisk(from: Mark, onFetched: (bytes: number) => void): AsyncGenerator<Chunk> {
-    return readChunks(this.#home.kv, this.id, from, this.memoryStart, onFetched);
+    return readChunks(this.#storage.kv, this.id, from, this.memoryStart, onFetched);
   }
 
-  /**
-   * Deletes the oldest chunks for as long as `mustGo` says so of the next one's end; those that are not in the engine yet stay. Never
-   * twice at once.
-   */
+  /** Deletes the oldest durable chunks while `mustGo` accepts a chunk's end position. Calls must not overlap. */
   async trim(mustGo: (to: Mark) => boolean): Promise<void> {
-    const { kv, overlay } = this.#home;
+    const { kv, overlay } = this.#storage;
     const range = { start: `${changeChunkKey(this.id, this.#start)}\0`, end: `${changeChunkKey(this.id, this.end)}\0` };
     for await (const rows of inSlices(kv.iterate(range), SLICE_ROWS)) {
       for (const { key, value } of rows) {
@@ -141,7 +139,7 @@ export class ChangeLog implements OverlayParticipant {
 }
 
 /**
- * The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. `onFetched` hears of all that is read, also ahead.
+ * The chunks of a log that hold its changes from `from` up to `end`, where one of them ends. `onFetched` learns of all that is read, also ahead.
  * Throws CORRUPTION if one is damaged or missing.
  */
 export async function* readChunks(

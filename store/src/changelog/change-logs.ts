@@ -1,16 +1,16 @@
-/** All logs of changes on one store, and what bounds them. They belong to the store: a split's child goes on reading its parent's. */
+/** All changelogs (watch histories) on a store, with retention by age and size. The store owns them, because a split's child still reads its parent's. */
 import { RheaError } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
-import type { StoreEnvironment, StoreLimits } from "../engine/api.js";
+import type { StoreEnvironment, StoreLimits } from "../base/api.js";
 import { decodeChangeLog, isBefore, type Chunk, type Mark } from "../format/changes.js";
 import { CHANGE_LOG_RANGE, changeLogKey, sequenceOfKey } from "../format/keys.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { Overlay } from "../overlay/overlay.js";
-import { ChangeLog, type LogHome } from "./change-log.js";
+import { ChangeLog, type LogStorage } from "./change-log.js";
 
-/** Memory for the newest chunks, from which watchers that keep up are served; and what a chunk and a change take of it beside their bytes. */
+/** The cache of recent chunks that serves synced watchers: its total size, and the overhead per chunk and per change. */
 const RECENT_BYTES = { all: 8 << 20, chunk: 8 << 10, change: 256 } as const;
-/** The logs are cut by this share of their age or their bytes at a time, and to this share while the disk is short of space. */
+/** The granularity of truncation, as a fraction of the age or size limit. Also the fraction retained while disk space is low. */
 const SHARE = 1 / 16;
 
 interface Options {
@@ -26,12 +26,12 @@ interface Reader {
 
 export class ChangeLogs {
   readonly #options: Options;
-  readonly #home: LogHome;
+  readonly #storage: LogStorage;
   readonly #logs = new Map<number, ChangeLog>();
-  /** Where a log ended at some monotonic times, oldest first. What a start finds counts as written then, so downtime ages nothing. */
+  /** Samples of each log's end position over monotonic time, oldest first. Ages restart with the process, so downtime expires nothing. */
   readonly #ages = new WeakMap<ChangeLog, { readonly atMs: number; readonly end: Mark }[]>();
   /** Logs that a snapshot is filling: no region names them yet. */
-  readonly #landing = new Set<ChangeLog>();
+  readonly #installing = new Set<ChangeLog>();
   /** The durable chunks that are still in memory, oldest first. */
   readonly #recent: { readonly log: ChangeLog; readonly bytes: number }[] = [];
   #recentBytes = 0;
@@ -41,7 +41,7 @@ export class ChangeLogs {
   constructor(options: Options) {
     this.#options = options;
     const { kv, overlay } = options;
-    this.#home = { kv, overlay, onDurable: (log, chunk, bytes) => this.#onDurable(log, chunk, bytes) };
+    this.#storage = { kv, overlay, onDurable: (log, chunk, bytes) => this.#onDurable(log, chunk, bytes) };
   }
 
   get bytes(): number {
@@ -50,12 +50,12 @@ export class ChangeLogs {
     return sum;
   }
 
-  /** Takes up what an earlier process left; before any region is made. Throws CORRUPTION. */
+  /** Loads the persisted state; before any region is made. Throws CORRUPTION. */
   async load(): Promise<void> {
     for await (const rows of inSlices(this.#options.kv.iterate(CHANGE_LOG_RANGE), 500)) {
       for (const { key, value } of rows) {
         const id = sequenceOfKey(key);
-        this.#logs.set(id, new ChangeLog(this.#home, id, decodeChangeLog(value)));
+        this.#logs.set(id, new ChangeLog(this.#storage, id, decodeChangeLog(value)));
       }
     }
   }
@@ -64,12 +64,12 @@ export class ChangeLogs {
     return this.#logs.get(logId);
   }
 
-  /** An empty log, which a region must name in the same turn. */
+  /** An empty log, which a region must name in the same event-loop iteration. */
   create(regionId: number, start: Mark): ChangeLog {
     // Random, so that a record which names a log that is gone never finds another one.
     const id = this.#options.env.rng.bytes(6).readUIntBE(0, 6);
     if (this.#logs.has(id)) return this.create(regionId, start);
-    const log = new ChangeLog(this.#home, id, { regionId, start, end: start, bytes: 0 });
+    const log = new ChangeLog(this.#storage, id, { regionId, start, end: start, bytes: 0 });
     this.#logs.set(id, log);
     this.#options.overlay.markDirty(log);
     return log;
@@ -77,11 +77,11 @@ export class ChangeLogs {
 
   /** Keeps a log that no region names until the result is called. */
   hold(log: ChangeLog): () => void {
-    this.#landing.add(log);
-    return () => this.#landing.delete(log);
+    this.#installing.add(log);
+    return () => this.#installing.delete(log);
   }
 
-  /** Cuts the logs to their bounds in the background. Called once a second. A log that none of `regions` names goes altogether. */
+  /** Called once a second. Truncates the logs in the background, and deletes those that no region references. */
   tick(regions: () => readonly Reader[], isShortOfSpace: boolean): void {
     if (this.#logs.size === 0 || this.#trimming !== undefined) return;
     const named = new Set(regions().flatMap(({ changes }) => changes.logIds));
@@ -101,7 +101,7 @@ export class ChangeLogs {
   async #trim(named: ReadonlySet<number>, isShortOfSpace: boolean): Promise<void> {
     const { overlay, limits } = this.#options;
     const logs = [...this.#logs.values()];
-    const unread = new Set(logs.filter((log) => !named.has(log.id) && !this.#landing.has(log)));
+    const unread = new Set(logs.filter((log) => !named.has(log.id) && !this.#installing.has(log)));
     const sizes = logs.map((log) => (unread.has(log) ? 0 : log.bytes));
     const mostBytes = capOfEach(sizes, limits.changelogBytes * (isShortOfSpace ? SHARE : 1));
     let hasCut = false;
@@ -151,7 +151,7 @@ export class ChangeLogs {
   }
 }
 
-/** The size to which the largest logs are cut when all together exceed `maxBytes`: a busy region never pushes out the history of a quiet one. */
+/** The size to which the largest logs are truncated when the total exceeds `maxBytes`, so a busy region never evicts an idle one's history. */
 export function capOfEach(sizes: readonly number[], maxBytes: number): number {
   if (sizes.reduce((sum, size) => sum + size, 0) <= maxBytes) return Infinity;
   let left = maxBytes * (1 - SHARE);

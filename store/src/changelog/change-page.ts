@@ -1,21 +1,21 @@
-/** One answer to a watcher in the making. Pure. */
+/** Builds one page of a watch response from changelog entries, filtered by key range and limited in size. A `Mark` is a changelog position. Pure. */
 import { fromLatin1, isInRange } from "@rhea/common";
 import type { ChangeMarkInit, ChangesPageInit, KeyChangeInit } from "@rhea/proto";
 import { isBefore, sizeOf, type KeyChange, type Mark } from "../format/changes.js";
 import type { KeyRange } from "../format/descriptor.js";
 
-/** A page ends when so many bytes of changes have been looked at, whether they were in its range or not. */
+/** A page ends when this many bytes of changes have been examined, whether they were in its range or not. */
 export const SEEN_BYTES = 4 << 20;
 
 /** What a watcher asks of one region. */
 export interface Query extends KeyRange {
   readonly withPrevious: boolean;
   readonly maxBytes: number;
-  /** Of the region's recording. */
+  /** Identifies the region's history, to detect positions from another one. */
   readonly history: number;
 }
 
-/** The first mark from `mark` on at which the range can have a change. No key outside of the range leaves the store in one. */
+/** The first position at or after the given one where the range can have a change. Clamping keeps keys outside the range from leaking to the client. */
 export function within({ start, end }: KeyRange, { step, key }: Mark): Mark {
   if (end !== "" && key >= end) return { step: step + 1, key: start };
   return { step, key: key < start ? start : key };
@@ -28,7 +28,7 @@ export function markToWire(query: Query, mark: Mark): ChangeMarkInit {
 }
 
 export class ChangePage {
-  /** Of all changes that it has looked at. */
+  /** Of all changes that it has examined. */
   seenBytes = 0;
   readonly #query: Query;
   readonly #from: Mark;
@@ -44,7 +44,7 @@ export class ChangePage {
     this.#until = until;
   }
 
-  /** Takes the next changes of the log, in order. False: it takes no more. */
+  /** Adds the next changes in order. Returns false once the page is full. */
   add(changes: readonly KeyChange[]): boolean {
     const { start, end, maxBytes } = this.#query;
     for (let at = firstFrom(changes, this.#from); at < changes.length; at++) {

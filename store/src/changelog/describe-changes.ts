@@ -1,4 +1,4 @@
-/** What the rows of one revision mean to a watcher. Pure. */
+/** Converts the rows written by one revision into put, delete and expire events for watches. Pure. */
 import { ChangeKind } from "@rhea/proto";
 import type { KeyChange } from "../format/changes.js";
 import { DATA } from "../format/keys.js";

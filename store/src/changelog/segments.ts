@@ -1,4 +1,4 @@
-/** A region's history as a row of logs. Pure. */
+/** A region's watch history is a sequence of segments: its ancestors' changelogs from before splits, then its own. Pure helpers for that sequence. */
 import { isBefore, markAt, type Mark } from "../format/changes.js";
 import type { Recording, RecordingLease } from "../format/region-record.js";
 
@@ -6,15 +6,15 @@ import type { Recording, RecordingLease } from "../format/region-record.js";
 export const leaseOf = ({ segments: _segments, ...lease }: Recording): RecordingLease => lease;
 
 /** A log, and the step from which it counts for the region. It does so until the next one begins. */
-export interface Stretch {
+export interface LogSegment {
   readonly fromStep: number;
   readonly log: { readonly start: Mark };
 }
 
-/** The mark from which nothing is missing. There is at least one stretch. */
-export function oldestOf(stretches: readonly Stretch[]): Mark {
+/** The oldest position from which the history is complete. Needs at least one segment. */
+export function oldestOf(logSegments: readonly LogSegment[]): Mark {
   let oldest = markAt(Infinity);
-  for (const { fromStep, log } of stretches.toReversed()) {
+  for (const { fromStep, log } of logSegments.toReversed()) {
     const from = markAt(fromStep);
     if (isBefore(from, log.start)) return isBefore(log.start, oldest) ? log.start : oldest;
     oldest = from;

@@ -16,21 +16,21 @@ import type { KvSnapshot } from "../kv/engine.js";
 import { readChunks, type ChangeLog } from "./change-log.js";
 import type { ChangeLogs } from "./change-logs.js";
 import { leaseOf, oldestOf, withLogs } from "./segments.js";
-import { strandsOf } from "./strands.js";
+import { rangeHistoriesOf } from "./range-history.js";
 
 /** What a snapshot's manifest says of the changes in it. */
 export interface SentChanges extends RecordingLease {
   readonly from: Mark;
   /** Of a merged region: the ranges that have changes before `from`, which is the merge. */
-  readonly before?: readonly SentStrand[];
+  readonly before?: readonly SentRangeHistory[];
 }
 
-interface SentStrand extends KeyRange {
+interface SentRangeHistory extends KeyRange {
   readonly from: Mark;
   readonly previousFrom: number;
 }
 
-/** The changes of a region's range that an engine snapshot holds, as rows for {@link LandingChanges}. The rows throw CORRUPTION. */
+/** The changes of a region's range that an engine snapshot holds, as rows for {@link ChangesInstaller}. The rows throw CORRUPTION. */
 export function changesToSend(
   snapshot: KvSnapshot,
   range: KeyRange,
@@ -44,14 +44,14 @@ export function changesToSend(
   const common = segments.filter(({ keys }) => keys === undefined);
   const from = oldestOf(common);
   // What a merged region has from before the merge is sent range by range.
-  const strands = strandsOf(segments, range)
-    .map((strand) => ({ ...strand, from: oldestOf(strand.segments) }))
-    .filter((strand) => isBefore(strand.from, from));
+  const rangeHistories = rangeHistoriesOf(segments, range)
+    .map((rangeHistory) => ({ ...rangeHistory, from: oldestOf(rangeHistory.segments) }))
+    .filter((rangeHistory) => isBefore(rangeHistory.from, from));
   async function* rows(): AsyncGenerator<Buffer> {
-    for (const strand of strands) yield* rowsOf(snapshot, strand, strand.from, from);
+    for (const rangeHistory of rangeHistories) yield* rowsOf(snapshot, rangeHistory, rangeHistory.from, from);
     yield* rowsOf(snapshot, { start: range.start, end: range.end, segments: common }, from, markAt(Infinity));
   }
-  const before = strands.map(({ segments: _segments, ...strand }) => strand);
+  const before = rangeHistories.map(({ segments: _segments, ...rangeHistory }) => rangeHistory);
   return { sent: { ...leaseOf(recording), from, ...(before.length > 0 && { before }) }, rows: rows() };
 }
 
@@ -76,20 +76,20 @@ async function* rowsOf(
 }
 
 /** Fills a new log from a snapshot. Until the region's record names that log, a crash leaves only rows that nobody reads, which are swept. */
-export class LandingChanges {
+export class ChangesInstaller {
   /** For the region's record. */
   readonly recording: Recording;
-  /** Call it when the region has taken {@link LandingChanges.recording}, or never will. */
+  /** Call it when the region has taken {@link ChangesInstaller.recording}, or never will. */
   readonly release: () => void;
   readonly #log: ChangeLog;
-  readonly #before: readonly (SentStrand & { readonly log: ChangeLog })[];
+  readonly #before: readonly (SentRangeHistory & { readonly log: ChangeLog })[];
   readonly #from: Mark;
 
   /** `stamp`: region time at the snapshot. */
   constructor(logs: ChangeLogs, regionId: number, { from, before = [], ...lease }: SentChanges, stamp: number) {
     this.#from = from;
     this.#log = logs.create(regionId, from);
-    this.#before = before.map((strand) => ({ ...strand, log: logs.create(regionId, strand.from) }));
+    this.#before = before.map((rangeHistory) => ({ ...rangeHistory, log: logs.create(regionId, rangeHistory.from) }));
     const holds = [this.#log, ...this.#before.map(({ log }) => log)].map((log) => logs.hold(log));
     this.release = () => holds.forEach((release) => release());
     const segments = this.#before.map(({ log, start, end, previousFrom }): Segment => ({
@@ -108,10 +108,10 @@ export class LandingChanges {
   /** Throws CORRUPTION. */
   add(row: Buffer): void {
     for (const change of decodeChunk(row).changes) {
-      const strand = isBefore(change, this.#from)
+      const rangeHistory = isBefore(change, this.#from)
         ? this.#before.find(({ start, end }) => isInRange(change.key, start, end))
         : undefined;
-      (strand?.log ?? this.#log).append(change);
+      (rangeHistory?.log ?? this.#log).append(change);
     }
   }
 }

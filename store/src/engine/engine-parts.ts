@@ -1,10 +1,10 @@
 import type { RheaError } from "@rhea/common";
 import type { RaftLog } from "@rhea/raft";
 import type { Overlay } from "../overlay/overlay.js";
-import type { StoreEngineOptions, StoreLimits } from "./api.js";
-import type { EngineCounters } from "./counters.js";
-import type { LevelInForce } from "./feature-level.js";
-import type { TurnQueue } from "./turn-queue.js";
+import type { StoreEngineOptions, StoreLimits } from "../base/api.js";
+import type { EngineCounters } from "../base/counters.js";
+import type { ActiveFeatureLevel } from "../base/feature-level.js";
+import type { FlushQueue } from "../base/flush-queue.js";
 
 /** What `StoreEngineCore` is built from. */
 export interface EngineParts {
@@ -14,9 +14,9 @@ export interface EngineParts {
   /** Up to which frame others are told that the log is durable. */
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
-  readonly level: LevelInForce;
+  readonly level: ActiveFeatureLevel;
   readonly counters: EngineCounters;
-  /** Replies leave once per turn through this queue. */
-  readonly replies: TurnQueue;
+  /** Flushes responses once per event-loop iteration. */
+  readonly replies: FlushQueue;
   readonly fatal: (error: RheaError) => void;
 }

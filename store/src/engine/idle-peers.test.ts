@@ -16,7 +16,7 @@ import {
   tell,
   type Subject,
 } from "../testing/test-engine.js";
-import type { StoreEngineOptions } from "./api.js";
+import type { StoreEngineOptions } from "../base/api.js";
 
 const stores = [1, 2, 3];
 type Beside = Awaited<ReturnType<typeof openBeside>>;

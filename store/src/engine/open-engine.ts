@@ -1,17 +1,17 @@
-/** Opens a store engine: markers checked, regions loaded, log reconciled, groups started. */
+/** Opens a store engine: checks for lost write batches, loads the regions, reconciles them with the raft log, and starts their groups. */
 import { RheaError, fromLatin1, yieldBeforeLongStep } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { LifeBook, createRaftHost, openLog, type LogOptions, type RaftLog } from "@rhea/raft";
 import { finishMerges } from "../merge/merges.js";
 import { Overlay } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
-import type { StoreEngine, StoreEngineOptions, StoreLimits } from "./api.js";
-import { EngineCounters } from "./counters.js";
-import { LevelInForce, readFeatureLevel } from "./feature-level.js";
-import { loadRegions } from "./load-regions.js";
-import { planRecovery } from "./recovery.js";
+import { openBatchMarkers } from "../overlay/batch-markers.js";
+import type { StoreEngine, StoreEngineOptions, StoreLimits } from "../base/api.js";
+import { EngineCounters } from "../base/counters.js";
+import { ActiveFeatureLevel, readFeatureLevel } from "../base/feature-level.js";
+import { loadRegions } from "../peers/load-regions.js";
+import { planStartup } from "../peers/startup-plan.js";
 import { StoreEngineCore } from "./store-engine.js";
-import { TurnQueue } from "./turn-queue.js";
+import { FlushQueue } from "../base/flush-queue.js";
 
 const DEFAULT_LIMITS: StoreLimits = {
   overlayBytes: 64 << 20,
@@ -53,8 +53,8 @@ export async function openEngine(
     options.onFatal(error);
   };
   const limits: StoreLimits = { ...DEFAULT_LIMITS, ...options.limits };
-  const keptLevel = readFeatureLevel(kv);
-  const { markers, check } = await openTurnMarkers(kv);
+  const storedLevel = readFeatureLevel(kv);
+  const { markers, check } = await openBatchMarkers(kv);
   const stored = await loadRegions(kv);
   const counters = new EngineCounters();
   const { log, durableFrame, admission } = await openOwnLog(options, raft, counters, fatal);
@@ -68,8 +68,8 @@ export async function openEngine(
     startWriteTimer: () => counters.engineWriteTimes.startTimer(env.clock),
     onFailed: fatal,
   });
-  const replies = new TurnQueue(env.scheduler);
-  const level = new LevelInForce(keptLevel, overlay);
+  const replies = new FlushQueue(env.scheduler);
+  const level = new ActiveFeatureLevel(storedLevel, overlay);
   const engine = new StoreEngineCore({ options, limits, log, durableFrame, overlay, level, counters, replies, fatal });
   const host = raft.createRaftHost({
     clusterId: options.clusterId,
@@ -93,8 +93,8 @@ export async function openEngine(
       replies.run();
       overlay.endTurn();
     },
-    onUnknownPeer: (message) => engine.onUnknownPeer(message),
-    onNewerPeer: (message) => engine.onNewerPeer(message),
+    onUnknownPeer: (message) => engine.lifecycle.onUnknownPeer(message),
+    onNewerPeer: (message) => engine.lifecycle.onNewerPeer(message),
     describeGroup: (groupId) => {
       const region = engine.internal(groupId);
       if (region === undefined) return undefined;
@@ -105,13 +105,13 @@ export async function openEngine(
     observer: options.observer,
   });
   await finishMerges(kv, log);
-  await engine.recover(host, planRecovery(stored, log.groups(), check));
-  markers.settle(check); // by now the log has what it proves, for good
+  await engine.recover(host, planStartup(stored, log.groups(), check));
+  markers.settle(check); // the affected peers are now durably marked corrupt
   host.start();
   return engine;
 }
 
-/** Opens the log, which must belong with the data, and says how new this disk may claim to be. */
+/** Opens the raft log, verifies that it matches the data directory, and sets up the stale-disk check. */
 async function openOwnLog(
   options: StoreEngineOptions,
   raft: RaftConstructors,
@@ -121,7 +121,8 @@ async function openOwnLog(
   const { env, incarnation, onRecovering } = options;
   const place = { disk: env.disk, directory: options.logDirectory, onFailed };
   const { admission: authority, noteTakingPart, isPdAway } = options;
-  const book = authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
+  const staleDiskCheck =
+    authority === undefined ? undefined : { authority, isPdAway, lives: await LifeBook.open(place) };
   const onSynced = (ms: number): void => counters.logSyncTimes.add(ms);
   const { clock, logger } = env;
   const log = await raft.openLog({ ...place, clock, logger, incarnation, onRecovering, onSynced });
@@ -134,7 +135,7 @@ async function openOwnLog(
         "one of them is stale; replace this store under a new name",
     );
   }
-  // What is written before this start takes part makes its disk no newer: it is neither claimed at the next start nor told to anybody now.
+  // Frames written before this process joins a group must not make a stale disk look current, so they are never reported.
   let foundFrame = await options.noteFoundFrame?.(log.durableFrame?.() ?? 0).catch(async (error: unknown) => {
     await log.close();
     throw error;
@@ -144,6 +145,10 @@ async function openOwnLog(
     await noteTakingPart?.(isPartly);
     foundFrame = undefined;
   };
-  const admission = book && { ...book, durableFrame, ...(noteTakingPart && { noteTakingPart: takePart }) };
+  const admission = staleDiskCheck && {
+    ...staleDiskCheck,
+    durableFrame,
+    ...(noteTakingPart && { noteTakingPart: takePart }),
+  };
   return { log, durableFrame, admission };
 }

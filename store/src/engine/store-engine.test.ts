@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Command, CommandKind, ReadKind, type CommandInit } from "@rhea/proto";
 import { RheaError } from "@rhea/common";
 import { encodeEntry } from "../format/entry.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
-import type { RegionHandle } from "./api.js";
+import { openBatchMarkers } from "../overlay/batch-markers.js";
+import type { RegionHandle } from "../base/api.js";
 import {
   REGION,
   bytes,
@@ -91,7 +91,7 @@ describe("store engine", () => {
     await refused(put(reopened, "a", "2"), "NOT_LEADER");
     assert.equal(subject.raft.lifecycle(REGION), "condemned");
     await reopened.engine.raiseFeatureLevel(1_000);
-    assert.equal((await openTurnMarkers(subject.kv)).check.kind, "whole", "later peers are not blamed");
+    assert.equal((await openBatchMarkers(subject.kv)).check.kind, "whole", "later peers are not blamed");
   });
 
   it("refuses also the child of a later split", async () => {

@@ -7,7 +7,7 @@ import { nodeClock, nodeDisk } from "@rhea/common/env-node";
 import { CommandKind, LOCK_LIMITS, ReadKind, type ReadInit, type StoreStatsInit } from "@rhea/proto";
 import { createStoreMetrics } from "../status/metrics.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
-import type { RegionHandle, StoreLimits } from "../engine/api.js";
+import type { RegionHandle, StoreLimits } from "../base/api.js";
 import { RegionReports } from "../pd-client/region-reports.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
 import { watchUsedSize } from "../pd-client/used-size.js";

@@ -23,7 +23,7 @@ type LevelSnapshot = ReturnType<Db["snapshot"]>;
 const MIB = 1 << 20;
 /** Keys per batch of a range clear. */
 const CLEAR_SLICE = 2_000;
-/** A batch with so many keys empties the cache of rows. */
+/** A batch with this many keys empties the cache of rows. */
 const NOTED_KEYS = 32_768;
 
 /**

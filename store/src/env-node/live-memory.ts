@@ -1,4 +1,4 @@
-/** Only just after a full collection does the heap's size say what is in use. */
+/** Measures live memory after each full garbage collection, the only time when the heap size excludes garbage. */
 import { PerformanceObserver, constants, type PerformanceEntry } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { LiveMemory } from "@rhea/etcd";

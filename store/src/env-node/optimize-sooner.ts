@@ -1,4 +1,7 @@
-/** A round of raft runs hundreds of functions once each. V8 would leave them slow for the first tens of thousands of rounds. */
+/**
+ * Lowers V8's JIT thresholds under write load. A raft round calls hundreds of functions once each, which would stay unoptimized for tens of thousands of
+ * rounds.
+ */
 import { setFlagsFromString } from "node:v8";
 import type { Scheduler } from "@rhea/common";
 
@@ -15,25 +18,25 @@ const FLAGS: Readonly<Record<number, typeof BY_CALLS>> = {
   22: BY_CALLS,
   24: BY_CALLS,
 };
-const LOOK_MS = 500;
-/** Looks without a write after which V8 is left alone again: an idle store would spend a quarter of its time compiling. */
-const IDLE_LOOKS = 6;
-/** And looks with writes before it is urged: as a load begins its clients still connect, and the compiler would take their cores. */
-const BUSY_LOOKS = 4;
+const POLL_MS = 500;
+/** Polls without a write before the defaults are restored. An idle store would spend a quarter of its time compiling. */
+const IDLE_POLLS = 6;
+/** Polls with writes before the thresholds are lowered, so that the compiler does not compete with connecting clients. */
+const BUSY_POLLS = 4;
 
 /** Has V8 optimize sooner for as long as the count of writes changes. */
 export function optimizeSooner(scheduler: Scheduler, countWrites: () => number | undefined): void {
   const flags = FLAGS[Number.parseInt(process.versions.node)];
   if (flags === undefined) return;
-  let [writes, idleLooks, busyLooks] = [countWrites(), 0, 0];
-  const look = (): void => {
+  let [writes, idlePolls, busyPolls] = [countWrites(), 0, 0];
+  const poll = (): void => {
     const before = writes;
     writes = countWrites();
-    idleLooks = writes === before ? idleLooks + 1 : 0;
-    if (idleLooks === 0 && ++busyLooks === BUSY_LOOKS) setFlagsFromString(flags.eager);
-    if (idleLooks === IDLE_LOOKS && busyLooks >= BUSY_LOOKS) setFlagsFromString(flags.usual);
-    if (idleLooks === IDLE_LOOKS) busyLooks = 0;
-    scheduler.setTimer(LOOK_MS, look);
+    idlePolls = writes === before ? idlePolls + 1 : 0;
+    if (idlePolls === 0 && ++busyPolls === BUSY_POLLS) setFlagsFromString(flags.eager);
+    if (idlePolls === IDLE_POLLS && busyPolls >= BUSY_POLLS) setFlagsFromString(flags.usual);
+    if (idlePolls === IDLE_POLLS) busyPolls = 0;
+    scheduler.setTimer(POLL_MS, poll);
   };
-  look();
+  poll();
 }

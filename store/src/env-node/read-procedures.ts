@@ -3,7 +3,8 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RheaError, decodeLeniently } from "@rhea/common";
 import { readUserFile } from "@rhea/common/env-node";
-import { compileProcedures, type Procedure } from "../procedures/compile.js";
+import type { Procedure } from "../base/api.js";
+import { compileProcedures } from "../procedures/compile.js";
 
 /** `paths`: files, or folders whose `.mjs` and `.js` files count. Throws INVALID_CONFIG. */
 export function readProcedures(paths: readonly string[]): Procedure[] {

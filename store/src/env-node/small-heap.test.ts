@@ -5,8 +5,8 @@ import { idleCollector } from "./small-heap.js";
 describe("the idle collector", () => {
   it("collects when the process has grown and is idle, once more five looks later, and then rests", async () => {
     const [look, lookAtLarge] = [idleCollector(Infinity), idleCollector(1 << 20)];
-    const idleLooks = (length: number) => Array.from({ length }, () => look(0));
-    assert.ok(!idleLooks(10).includes(true), "it has not grown");
+    const idlePolls = (length: number) => Array.from({ length }, () => look(0));
+    assert.ok(!idlePolls(10).includes(true), "it has not grown");
 
     // More than all garbage of other tests, which may go meanwhile. Its pages are never touched.
     const { heapUsed, external } = process.memoryUsage();
@@ -18,8 +18,8 @@ describe("the idle collector", () => {
     assert.equal(look(0.05), true);
 
     held.length = 0;
-    assert.deepEqual(idleLooks(5), [false, false, false, false, true]);
+    assert.deepEqual(idlePolls(5), [false, false, false, false, true]);
     assert.ok(burst.every((buffer) => buffer.deref() === undefined));
-    assert.ok(!idleLooks(10).includes(true), "nothing is left");
+    assert.ok(!idlePolls(10).includes(true), "nothing is left");
   });
 });

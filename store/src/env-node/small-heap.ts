@@ -1,12 +1,12 @@
-/** V8 collects garbage when more is made. A store that falls quiet after a burst makes none, and would keep the burst's buffers for minutes. */
+/** Tunes garbage collection to limit memory. V8 collects on allocation, so a store that goes idle after a burst would keep its buffers for minutes. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /** Share of the time in which the event loop works, below which a pause of some tens of ms meets few requests. */
 const IDLE_RATIO = 0.1;
 const GROWTH_BYTES = 24 << 20;
-/** A second collection follows after so many looks: by then the store has let go of what it kept for retries. */
+/** Polls until a second collection, by which time results cached for retries have been dropped. */
 const AGAIN_AFTER = 5;
 /** A forced collection stops the process for up to 4 ms per MiB, and after 600 ms its groups elect new leaders. Larger heaps are left to V8, which marks in steps. */
 const MAX_HEAP_BYTES = 96 << 20;
@@ -22,19 +22,19 @@ function collect(): void {
   (runInNewContext("gc") as () => void)();
 }
 
-/** Makes one look at this process, which takes the share of time (0 to 1) that it has worked since the last, and says whether it has collected. */
+/** Returns a poll function. It takes the event-loop utilization (0 to 1) since the last poll, and returns whether it forced a collection. */
 export function idleCollector(maxHeapBytes: number): (utilization: number) => boolean {
   let leastBytes = heldBytes();
-  let looksLeft = Infinity;
+  let pollsLeft = Infinity;
   return (utilization) => {
     const bytes = heldBytes();
     leastBytes = Math.min(leastBytes, bytes);
     const hasGrown = bytes > leastBytes + GROWTH_BYTES;
-    if (utilization > IDLE_RATIO || (!hasGrown && --looksLeft > 0)) return false;
+    if (utilization > IDLE_RATIO || (!hasGrown && --pollsLeft > 0)) return false;
     if (process.memoryUsage().heapUsed > maxHeapBytes) return false;
     collect();
     leastBytes = heldBytes();
-    looksLeft = hasGrown ? AGAIN_AFTER : Infinity;
+    pollsLeft = hasGrown ? AGAIN_AFTER : Infinity;
     return true;
   };
 }
@@ -49,13 +49,13 @@ export function keepHeapSmall({ servesKeyspaces }: { readonly servesKeyspaces: b
   // Under load V8 would let the heap grow to four times what is in use, and with it LevelDB's written batches, which it does not count.
   let percent = GROWING_PERCENT;
   setFlagsFromString(`--heap-growing-percent=${percent}`);
-  const look = idleCollector(MAX_HEAP_BYTES);
+  const poll = idleCollector(MAX_HEAP_BYTES);
   let use = performance.eventLoopUtilization();
   setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(use);
     use = performance.eventLoopUtilization();
     const wanted = servesKeyspaces ? growingPercent(utilization, process.memoryUsage().heapUsed) : GROWING_PERCENT;
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`);
-    look(utilization);
-  }, LOOK_MS).unref();
+    poll(utilization);
+  }, POLL_MS).unref();
 }

@@ -1,4 +1,4 @@
-/** The data of a store that does not run, read from a copy of what its engine would change when it opens: nothing in the store's directory is written. */
+/** Reads a stopped store's data for `rheactl offline`. It opens a scratch copy of the engine, so the store's directory is never modified. */
 import { copyFileSync, existsSync, readdirSync, symlinkSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -6,23 +6,23 @@ import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { Row } from "@rhea/etcd";
-import { loadRegions } from "../engine/load-regions.js";
+import { loadRegions } from "../peers/load-regions.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import { loadKept } from "../kept/kept-record.js";
-import { rowsInEngine, rowsInFiles, type KeptRow } from "../kept/kept-rows.js";
-import { keyspaceRowsInEngine, keyspaceRowsInFiles } from "../kept/keyspace-rows.js";
+import { loadRetained } from "../retention/retained-record.js";
+import { rowsInEngine, rowsInFiles, type RetainedRow } from "../retention/retained-rows.js";
+import { keyspaceRowsInEngine, keyspaceRowsInFiles } from "../retention/keyspace-rows.js";
 import type { KvEngine } from "../kv/engine.js";
 import { openMemoryKv } from "../kv/memory-engine.js";
-import { checkData, type DataCheck } from "../offline/check-data.js";
-import { Findings, reasonOf } from "../offline/findings.js";
-import { readRegions, type LoggedGroup } from "../offline/stopped-regions.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
+import { checkData, type DataCheck } from "../inspect/check-data.js";
+import { Findings, reasonOf } from "../inspect/findings.js";
+import { readRegions, type LoggedGroup } from "../inspect/stopped-regions.js";
+import { openBatchMarkers } from "../overlay/batch-markers.js";
 import { openLevelKv } from "./leveldb-engine.js";
 import { lockStoppedStore } from "./stopped-store.js";
 
 /** One replica's data in a stopped store. */
 export interface StoppedReplica {
-  /** `region`: the store would go on with it. `kept`: it ended before; `id` is what `rheactl kept` calls it. */
+  /** `region`: a current replica. `kept`: a removed replica's retained data, whose `id` is the one in `rheactl kept`. */
   readonly kind: "region" | "kept";
   readonly id: number;
   readonly peerId: number;
@@ -32,7 +32,7 @@ export interface StoppedReplica {
   readonly bytes: number;
   /** False where the engine has lost a batch, which may have held rows of this replica. */
   readonly isWhole: boolean;
-  readonly rows: () => AsyncGenerator<KeptRow[]>;
+  readonly rows: () => AsyncGenerator<RetainedRow[]>;
   /** The rows of the etcd keyspace that has this range, if any. */
   readonly keyspaceRows: () => AsyncGenerator<Row>;
 }
@@ -56,11 +56,11 @@ export type ReadGroups = () => Promise<readonly LoggedGroup[] | undefined>;
  * @throws RheaError LOCKED, NOT_FOUND; VERSION_UNSUPPORTED where a newer build has written them.
  */
 export async function checkStoppedData(storeDirectory: string, readGroups: ReadGroups): Promise<DataCheck> {
-  const keptDirectory = `${storeDirectory}/data/kept`;
+  const retainedDirectory = `${storeDirectory}/data/kept`;
   const findings = new Findings();
   try {
     return await withStoppedEngine(storeDirectory, async (kv) =>
-      checkData({ kv, disk: nodeDisk, keptDirectory, groups: await readGroups() }),
+      checkData({ kv, disk: nodeDisk, retainedDirectory, groups: await readGroups() }),
     );
   } catch (error) {
     if (RheaError.from(error).code !== "CORRUPTION") throw error;
@@ -118,11 +118,11 @@ async function openCopy(storeDirectory: string, scratch: string): Promise<KvEngi
   );
 }
 
-async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<StoppedReplica[]> {
+async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<StoppedReplica[]> {
   const rowsHere = (descriptor: RegionDescriptor, stamp: number) => () =>
     rowsInEngine(kv.snapshot(), descriptor, stamp);
   // A damaged marker must not keep anybody from saving what is left.
-  const isWhole = await openTurnMarkers(kv).then(
+  const isWhole = await openBatchMarkers(kv).then(
     ({ check }) => check.kind === "whole",
     () => false,
   );
@@ -139,20 +139,24 @@ async function listReplicas(kv: KvEngine, keptDirectory: string): Promise<Stoppe
       rows: rowsHere(descriptor, applied.stamp),
       keyspaceRows: () => keyspaceRowsInEngine(kv.snapshot(), descriptor),
     }));
-  const kept = (await loadKept(kv)).map(({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
-    kind: "kept",
-    id,
-    peerId,
-    descriptor,
-    appliedIndex: applied.index,
-    bytes: applied.approximateSize,
-    isWhole: isWhole || place !== "engine",
-    rows:
-      place === "engine" ? rowsHere(descriptor, applied.stamp) : () => rowsInFiles(nodeDisk, `${keptDirectory}/${id}`),
-    keyspaceRows: () =>
-      place === "engine"
-        ? keyspaceRowsInEngine(kv.snapshot(), descriptor)
-        : keyspaceRowsInFiles(nodeDisk, `${keptDirectory}/${id}`, descriptor),
-  }));
+  const kept = (await loadRetained(kv)).map(
+    ({ id, record: { descriptor, peerId, applied, place } }): StoppedReplica => ({
+      kind: "kept",
+      id,
+      peerId,
+      descriptor,
+      appliedIndex: applied.index,
+      bytes: applied.approximateSize,
+      isWhole: isWhole || place !== "engine",
+      rows:
+        place === "engine"
+          ? rowsHere(descriptor, applied.stamp)
+          : () => rowsInFiles(nodeDisk, `${retainedDirectory}/${id}`),
+      keyspaceRows: () =>
+        place === "engine"
+          ? keyspaceRowsInEngine(kv.snapshot(), descriptor)
+          : keyspaceRowsInFiles(nodeDisk, `${retainedDirectory}/${id}`, descriptor),
+    }),
+  );
   return [...regions, ...kept];
 }

@@ -14,7 +14,7 @@ import {
 import { memberNet, startStatusServer } from "@rhea/rpc";
 import { SLAB_BYTES } from "@rhea/etcd";
 import { bcryptInWorker, openEtcdPort } from "@rhea/etcd/env-node";
-import type { Procedure } from "../procedures/compile.js";
+import type { Procedure } from "../base/api.js";
 import { Ballast } from "../process/ballast.js";
 import { STORE_CONFIG, type StoreConfig } from "../process/config.js";
 import type { OpenEtcdPort } from "../process/etcd-port.js";
@@ -38,7 +38,7 @@ export async function storeMain(context: MainContext): Promise<void> {
   if (config !== undefined) await runStore(config, readProcedures(config.procedures), context);
 }
 
-function tendV8(config: StoreConfig, storeNow: () => RunningStore | undefined): void {
+function tuneV8(config: StoreConfig, storeNow: () => RunningStore | undefined): void {
   const servesKeyspaces = config["etcd.address"] !== undefined;
   keepHeapSmall({ servesKeyspaces });
   if (servesKeyspaces) optimizeSooner(nodeScheduler, () => storeNow()?.engine.counters.entriesApplied);
@@ -59,11 +59,11 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const [storeNow, phaseNow] = [() => served.store, () => phase];
   const routes = createPages(storeNow, env, phaseNow, figures);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
-  tendV8(config, storeNow);
+  tuneV8(config, storeNow);
   const lowerPriorities = await watchBackgroundThreads();
   setInterval(() => void lowerPriorities(), THREAD_POLL_MS).unref();
   const onPhase = (next: string): void => void (phase = next);
-  // A second look at a process that behaves oddly, without stopping it.
+  // Dumps the raft state for debugging, without stopping the process.
   process.on("SIGUSR2", () => process.stdout.write(served.store?.engine.host.describe() ?? `${phase}\n`));
 
   await superviseStore(config, {
@@ -85,7 +85,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     shutdown: context.shutdown,
     onRunning: (store) => {
       served.store = store;
-      if (store !== undefined) sayReady(config, store, status.address);
+      if (store !== undefined) printReady(config, store, status.address);
     },
   });
   await ballast.close();
@@ -93,7 +93,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   lag.close();
 }
 
-function sayReady({ name }: StoreConfig, { storeId, address }: RunningStore, status: string): void {
+function printReady({ name }: StoreConfig, { storeId, address }: RunningStore, status: string): void {
   process.stdout.write(`rhea-store ${name} ready: store ${storeId}, address ${address}, status ${status}\n`);
 }
 

@@ -13,7 +13,7 @@ import { encodeEntry } from "../format/entry.js";
 import { applyStateKey } from "../format/keys.js";
 import { decodeApplyState } from "../format/region-record.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { rowsInEngine } from "../kept/kept-rows.js";
+import { rowsInEngine } from "../retention/retained-rows.js";
 import {
   REGION,
   bytes,
@@ -110,7 +110,7 @@ describe("the sweep", () => {
     await putFor(subject, "b", 50_000);
     await put(subject, "c", "v");
     await put(subject, "d", "x".repeat(3 << 20));
-    await sweep(subject, { rows: ["da", "db", "dc", "dd", "de"].map(bytes), ends: internal.expiries.walkIndex });
+    await sweep(subject, { rows: ["da", "db", "dc", "dd", "de"].map(bytes), ends: internal.expiries.scanIndex });
     const stored = () => ["a", "b", "c", "d", "e"].filter((key) => isStored(subject, `d${key}`)).join("");
     assert.equal(stored(), "bcde");
     await env.time.advance(1_000);
@@ -122,12 +122,12 @@ describe("the sweep", () => {
     const { expiries, time } = subject.internal;
     await putFor(subject, "a", 100);
     await sweep(subject, { begins: true });
-    const older = expiries.walkIndex;
+    const older = expiries.scanIndex;
     await sweep(subject, { begins: true });
     await putFor(subject, "b", 700);
     await sweep(subject, { ends: older });
     assert.equal(expiries.earliest, time.stamp + 100);
-    await sweep(subject, { ends: expiries.walkIndex, earliest: time.stamp + 900 });
+    await sweep(subject, { ends: expiries.scanIndex, earliest: time.stamp + 900 });
     assert.equal(expiries.earliest, time.stamp + 700);
   });
 
@@ -150,7 +150,7 @@ describe("the sweep", () => {
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));
     for (let second = 0; second < 40; second++) await putFor(subject, `t${second}`, 500 + second * 1_000);
     // Else the size meter would walk it too.
-    subject.engine.meter.close();
+    subject.engine.sizeChecker.close();
     const iterate = kv.iterate.bind(kv);
     let walks = 0;
     kv.iterate = (range) => {

@@ -1,35 +1,35 @@
-/** The background work of a store for rows that expire: it keeps region time in the log, and has expired rows deleted. Only in regions that it leads. */
+/** Background TTL expiry for the regions that this store leads: advances each region's replicated clock and proposes the deletion of expired rows. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { CommandKind, Sweep, type SweepInit } from "@rhea/proto";
-import type { StoreEnvironment } from "../engine/api.js";
-import { createBackgroundPacer, walkCostMs } from "../engine/pacer.js";
-import { execute } from "../engine/region-handle.js";
+import type { StoreEnvironment } from "../base/api.js";
+import { createBackgroundYielder, scanCostMs } from "../base/time-slices.js";
+import { execute } from "../region/region-handle.js";
 import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices } from "../kv/engine.js";
 import { notLeaderError } from "../region/epoch-errors.js";
 import { ENTRY_KEYS } from "../region/proposals.js";
 import type { Region } from "../region/region.js";
-import { STEP_BYTES } from "./sweep-step.js";
+import { STEP_BYTES } from "../region/expiry/sweep-step.js";
 
 /**
- * Time that is in no entry is lost at a restart, and rows would never expire under restarts that come more often than their TTL. So it is pushed
- * when it reaches this share of the wait for the next expiry, or of the time since the start, within these bounds.
+ * Time that no entry records is lost at a restart, so frequent restarts would prevent expiry. A no-op is therefore proposed when unrecorded time reaches
+ * this share of the time to the next expiry, or of the uptime, within these bounds.
  */
 const UNSTAMPED = { share: 1 / 4, leastMs: 2_000, mostMs: 300_000 } as const;
-/** Regions whose time is pushed in one tick: each is woken for it. */
+/** Clock advances per tick. Each wakes a quiesced raft group. */
 const PUSHES_AT_ONCE = 256;
 const SLICE_ROWS = 512;
-/** After a walk its region rests so many times what it cost, and the store as a whole. */
-const REST = { region: 100, regionLeastMs: 5_000, store: 20 } as const;
-/** The store goes on while it owes less rest than this: the time between two ticks. */
-const REST_OWED_MS = 1_000;
+/** After a scan, the region and the whole store are throttled for these multiples of its cost. */
+const THROTTLE_RATIO = { region: 100, regionLeastMs: 5_000, store: 20 } as const;
+/** Scanning continues while the accumulated throttle delay is below one tick. */
+const MAX_THROTTLE_DEBT_MS = 1_000;
 
 export class Sweeper {
   readonly #env: StoreEnvironment;
   readonly #startedMs: number;
-  readonly #regionRestsUntilMs = new WeakMap<Region, number>();
-  #restsUntilMs = 0;
+  readonly #regionThrottledUntilMs = new WeakMap<Region, number>();
+  #throttledUntilMs = 0;
   #isSweeping = false;
 
   constructor(env: StoreEnvironment) {
@@ -47,7 +47,7 @@ export class Sweeper {
       const nextEnd = Math.min(earliest, region.context.keyspaces.earliestLeaseEnd(region));
       if (nextEnd === Infinity || !region.isLeader) continue;
       const [now, stamp] = [region.time.now(), region.time.stamp];
-      if (earliest <= now && (this.#regionRestsUntilMs.get(region) ?? 0) <= nowMs)
+      if (earliest <= now && (this.#regionThrottledUntilMs.get(region) ?? 0) <= nowMs)
         due.push({ region, overdueMs: now - earliest });
       const shareMs = UNSTAMPED.share * Math.min(nextEnd - stamp, nowMs - this.#startedMs);
       const overdueMs = now - stamp - Math.min(Math.max(shareMs, UNSTAMPED.leastMs), UNSTAMPED.mostMs);
@@ -60,15 +60,18 @@ export class Sweeper {
 
   async #sweep(regions: readonly Region[]): Promise<void> {
     const { clock, scheduler } = this.#env;
-    const pace = createBackgroundPacer(clock, scheduler);
+    const maybeYield = createBackgroundYielder(clock, scheduler);
     this.#isSweeping = true;
     for (const region of regions) {
-      if (this.#restsUntilMs > clock.monotonicMs() + REST_OWED_MS) break;
-      const walk = new Walk(region);
-      await walk.run(pace).catch((error: unknown) => this.#onFailed(region, error));
+      if (this.#throttledUntilMs > clock.monotonicMs() + MAX_THROTTLE_DEBT_MS) break;
+      const scan = new SweepScan(region);
+      await scan.run(maybeYield).catch((error: unknown) => this.#onFailed(region, error));
       const nowMs = clock.monotonicMs();
-      this.#regionRestsUntilMs.set(region, nowMs + Math.max(REST.regionLeastMs, REST.region * walk.costMs));
-      this.#restsUntilMs = Math.max(nowMs, this.#restsUntilMs) + REST.store * walk.costMs;
+      this.#regionThrottledUntilMs.set(
+        region,
+        nowMs + Math.max(THROTTLE_RATIO.regionLeastMs, THROTTLE_RATIO.region * scan.costMs),
+      );
+      this.#throttledUntilMs = Math.max(nowMs, this.#throttledUntilMs) + THROTTLE_RATIO.store * scan.costMs;
     }
     this.#isSweeping = false;
   }
@@ -85,9 +88,9 @@ function oldestFirst(items: { region: Region; overdueMs: number }[]): Region[] {
   return items.sort((a, b) => b.overdueMs - a.overdueMs).map(({ region }) => region);
 }
 
-/** One pass over all rows of a region, in one term and one range. It has one entry under way at a time. */
-class Walk {
-  /** Of the rows that stay. Those that go cost their writers as much, so they earn no rest. */
+/** One pass over all rows of a region, in one term and one range. It has one entry in progress at a time. */
+class SweepScan {
+  /** Counts only surviving rows. Expired rows cost their writers as much, so they cause no throttling. */
   costMs = 0;
   readonly #region: Region;
   readonly #descriptor: Region["descriptor"];
@@ -100,12 +103,12 @@ class Walk {
   }
 
   /** Throws what a write throws, and CORRUPTION. */
-  async run(pace: () => Promise<void>): Promise<void> {
+  async run(maybeYield: () => Promise<void>): Promise<void> {
     const region = this.#region;
     const { start, end } = this.#descriptor;
-    // From this entry on every replica notes what is written, which the walk may not see.
+    // From this entry on every replica notes what is written, which the scan may not see.
     await this.#propose({ begins: true });
-    const { walkIndex } = region.expiries;
+    const { scanIndex } = region.expiries;
     let rows: Buffer[] = [];
     let [bytes, earliest] = [0, Infinity];
     for (const namespace of USER_NAMESPACES) {
@@ -117,7 +120,7 @@ class Walk {
           const expiresAt = expiryOf(value);
           if (expiresAt > region.time.stamp) {
             earliest = Math.min(earliest, expiresAt);
-            this.costMs += walkCostMs(1, key.length + value.length);
+            this.costMs += scanCostMs(1, key.length + value.length);
             continue;
           }
           rows.push(fromLatin1(key));
@@ -126,10 +129,10 @@ class Walk {
           await this.#propose({ rows });
           [rows, bytes] = [[], 0];
         }
-        await pace();
+        await maybeYield();
       }
     }
-    await this.#propose({ rows, ends: walkIndex, earliest: earliest === Infinity ? 0 : earliest });
+    await this.#propose({ rows, ends: scanIndex, earliest: earliest === Infinity ? 0 : earliest });
   }
 
   /** After a split the epoch refuses it, so that no region deletes rows of another. */

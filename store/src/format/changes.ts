@@ -1,8 +1,8 @@
-/** What a watched region stores: its changes in chunks, and the record of each log of them (docs/internals/watch.md). */
+/** The on-disk format of a changelog, the event history that watches read: chunks of changes and one metadata record (docs/internals/watch.md). */
 import { ChangeKind } from "@rhea/proto";
 import { sealed, sealedJson, unsealed, unsealedJson } from "./region-record.js";
 
-/** A place among changes, which are ordered by step, then by key. It is the same on every replica. */
+/** A position in a changelog, which is ordered by step and then by key. It is the same on every replica. */
 export interface Mark {
   /** Twice the revision; one less for the expiry of a value that the revision overwrites. */
   readonly step: number;
@@ -28,7 +28,7 @@ export interface Chunk {
 
 /** A log holds all changes from `start` up to `end`. */
 export interface ChangeLogRecord {
-  /** Who writes it. */
+  /** The region that appends to this log. */
   readonly regionId: number;
   readonly start: Mark;
   readonly end: Mark;

@@ -3,13 +3,13 @@ import { RheaError, fromLatin1, toLatin1, type RegionDetail } from "@rhea/common
 import { PeerRole, Region, type Peer } from "@rhea/proto";
 import type { PeerInfo } from "@rhea/raft";
 
-/** +1 `confVer` per membership change, +1 `version` per split, and per merge that is done or taken back. */
+/** As in TiKV: `confVer` rises with each membership change, and `version` with each split and each committed or rolled-back merge. */
 export interface Epoch {
   readonly confVer: number;
   readonly version: number;
 }
 
-/** What a reset by force adds to `confVer`: more than the history that it gives up can have come to unseen. */
+/** Added to `confVer` by a forced membership reset, to exceed anything that the discarded history can have reached. */
 export const FORCED_CONF_VERSIONS = 1_000;
 
 /** A range of user keys, Latin-1; an empty end is the end of the keyspace. */
@@ -78,4 +78,20 @@ export function raftPeersOf({ peers }: RegionDescriptor): PeerInfo[] {
 /** Whether two ranges share a key. */
 export function overlaps(a: KeyRange, b: KeyRange): boolean {
   return (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
+}
+
+/** What is left of `range` without the ranges of `others`, in key order. */
+export function subtractRanges(range: KeyRange, others: readonly KeyRange[]): KeyRange[] {
+  let left: KeyRange[] = [range];
+  for (const other of others) {
+    left = left.flatMap((part) => {
+      if (!overlaps(part, other)) return [part];
+      const parts: KeyRange[] = [];
+      if (part.start < other.start) parts.push({ start: part.start, end: other.start });
+      if (other.end !== "" && (part.end === "" || other.end < part.end))
+        parts.push({ start: other.end, end: part.end });
+      return parts;
+    });
+  }
+  return left;
 }

@@ -2,11 +2,11 @@
 import { RheaError, asBuffer } from "@rhea/common";
 import { EntryPayload, FEATURE_LEVEL, toBytes, type EntryPayloadInit } from "@rhea/proto";
 
-/** Version of entries of feature level 1, and of all above: who speaks only level 1 does not look at the level, but at this. */
+/** Entries above feature level 1 get their own format version, because level-1 builds check only this byte. */
 const FIRST_VERSION = 1;
 const LEVELLED_VERSION = 2;
 
-/** Encodes what one region accepted for one entry. `featureLevel`: the level in force, by which every replica judges the entry. */
+/** Encodes one entry. Every replica applies it under its `featureLevel`. */
 export function encodeEntry(payload: EntryPayloadInit): Buffer {
   const version = (payload.featureLevel ?? 1) > 1 ? LEVELLED_VERSION : FIRST_VERSION;
   return asBuffer(toBytes(EntryPayload, payload, version));

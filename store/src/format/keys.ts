@@ -1,6 +1,6 @@
 /**
- * Where things lie in the engine (docs/internals/formats.md). One byte of namespace, then the raw key: data, locks and sequences of a
- * region lie in the same user-key order and carry no region id, so a split moves nothing. Local keys use big-endian ids.
+ * The key layout in the storage engine (docs/internals/formats.md): one namespace byte, then the user key. Keys carry no region id, so a split moves no
+ * data. Store-local keys use big-endian ids.
  */
 import type { KeyRange } from "./descriptor.js";
 
@@ -18,14 +18,14 @@ export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES] as const;
 const REGION = `${LOCAL}r`;
 const APPLY_STATE = `${LOCAL}a`;
 const SESSION = `${LOCAL}s`;
-const TURN_MARKER = `${LOCAL}m`;
+const BATCH_MARKER = `${LOCAL}m`;
 const PENDING_CLEAR = `${LOCAL}c`;
-const KEPT = `${LOCAL}k`;
-const KEPT_SESSION = `${LOCAL}t`;
+const RETAINED = `${LOCAL}k`;
+const RETAINED_SESSION = `${LOCAL}t`;
 const MERGED = `${LOCAL}g`;
 const CHANGE_LOG = `${LOCAL}v`;
 const CHANGE_CHUNK = `${LOCAL}w`;
-/** Key of the feature level that was in force when this store heard of it last. */
+/** Key of the last known cluster feature level. */
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
@@ -73,15 +73,15 @@ export const applyStateKey = (regionId: number): string => APPLY_STATE + bigEndi
 export const sessionKey = (regionId: number, clientId: string): string =>
   SESSION + bigEndian(regionId) + FIRST_TABLE + clientId;
 /** Key of the marker of engine batch `sequence`. */
-export const turnMarkerKey = (sequence: number): string => TURN_MARKER + bigEndian(sequence);
+export const batchMarkerKey = (sequence: number): string => BATCH_MARKER + bigEndian(sequence);
 /** Key of a range that must still be cleared. */
 export const pendingClearKey = (sequence: number): string => PENDING_CLEAR + bigEndian(sequence);
 
-/** Key of the record of data that no region owns any more and that are kept for a while. */
-export const keptKey = (id: number): string => KEPT + bigEndian(id);
-/** Key of one client's session that is kept with them. `clientId`: Latin-1. Laid out as {@link sessionKey}. */
-export const keptSessionKey = (id: number, clientId: string): string =>
-  KEPT_SESSION + bigEndian(id) + FIRST_TABLE + clientId;
+/** Key of the record of a removed replica's retained data. */
+export const retainedKey = (id: number): string => RETAINED + bigEndian(id);
+/** Key of a client session within retained data. `clientId` is Latin-1. Laid out like {@link sessionKey}. */
+export const retainedSessionKey = (id: number, clientId: string): string =>
+  RETAINED_SESSION + bigEndian(id) + FIRST_TABLE + clientId;
 /** Key of the record of a log of changes. */
 export const changeLogKey = (logId: number): string => CHANGE_LOG + bigEndian(logId);
 /** Key of the chunk of that log which ends before this step and user key. */
@@ -91,31 +91,31 @@ export const changeChunkKey = (logId: number, to: { readonly step: number; reado
 export const RUNNING_TIME_KEY = `${LOCAL}o`;
 
 export const REGION_RANGE = { start: REGION, end: prefixEnd(REGION) } as const;
-export const TURN_MARKER_RANGE = { start: TURN_MARKER, end: prefixEnd(TURN_MARKER) } as const;
+export const BATCH_MARKER_RANGE = { start: BATCH_MARKER, end: prefixEnd(BATCH_MARKER) } as const;
 export const PENDING_CLEAR_RANGE = { start: PENDING_CLEAR, end: prefixEnd(PENDING_CLEAR) } as const;
 export const CHANGE_LOG_RANGE = { start: CHANGE_LOG, end: prefixEnd(CHANGE_LOG) } as const;
-/** All records of kept data. */
-export const KEPT_RANGE = { start: KEPT, end: prefixEnd(KEPT) } as const;
-/** All of the store's own records. Each is sealed. */
+/** All records of retained data. */
+export const RETAINED_RANGE = { start: RETAINED, end: prefixEnd(RETAINED) } as const;
+/** All store-local records. Each has a version and checksum header. */
 export const LOCAL_RANGE = { start: LOCAL, end: prefixEnd(LOCAL) } as const;
-/** The rows that `rheactl offline data verify` knows by their kind. Of any other record it checks the seal. */
+/** The rows that `rheactl offline data verify` can decode. For other records it verifies only the checksum. */
 export const KNOWN_RANGES: readonly KeyRange[] = [
   ...USER_NAMESPACES,
   REGION,
   APPLY_STATE,
   SESSION,
-  TURN_MARKER,
+  BATCH_MARKER,
   PENDING_CLEAR,
-  KEPT,
-  KEPT_SESSION,
+  RETAINED,
+  RETAINED_SESSION,
   CHANGE_LOG,
   CHANGE_CHUNK,
   FEATURE_LEVEL_KEY,
   RESTORE_GATE_KEY,
 ].map((prefix) => ({ start: prefix, end: prefixEnd(prefix) }));
 /** All sessions that are kept with data number `id`. */
-export function keptSessionRange(id: number): KeyRange {
-  return { start: KEPT_SESSION + bigEndian(id), end: KEPT_SESSION + bigEndian(id + 1) };
+export function retainedSessionRange(id: number): KeyRange {
+  return { start: RETAINED_SESSION + bigEndian(id), end: RETAINED_SESSION + bigEndian(id + 1) };
 }
 export function sessionRange(regionId: number): KeyRange {
   return { start: SESSION + bigEndian(regionId), end: SESSION + bigEndian(regionId + 1) };
@@ -123,7 +123,7 @@ export function sessionRange(regionId: number): KeyRange {
 
 /** The client id (Latin-1) in a session's key. */
 export const clientIdOfKey = (key: string): string => key.slice(SESSION.length + 8 + FIRST_TABLE.length);
-/** The number in the key of a region's record, a turn marker, a pending clear, kept data or a log of changes. */
+/** The number in the key of a region's record, a batch marker, a pending clear, retained data or a log of changes. */
 export const sequenceOfKey = (key: string): number => idAt(key, 2);
 /** Where the chunk under this key ends. */
 export const markOfChunkKey = (key: string): { step: number; key: string } => ({

@@ -1,12 +1,12 @@
-/** What is stored and sent of region merges (docs/internals/regions.md). */
+/** Codecs for region merges: the source's tombstone and the wire form of a merge attempt (docs/internals/regions.md). */
 import { RheaError } from "@rhea/common";
 import type { MergeAttempt as WireAttempt, MergeAttemptInit } from "@rhea/proto";
 import { descriptorFromProto, descriptorToProto, type RegionDescriptor } from "./descriptor.js";
 import { mergedKey } from "./keys.js";
 import { unsealedJson } from "./region-record.js";
-import type { MergeAttempt } from "./merge-bond.js";
+import type { MergeAttempt } from "./merge-state.js";
 
-/** Says that a region has ended, and where its keys went. It is written once the merge is committed, and stays. */
+/** Records that a region has ended, and where its keys went. It is written once the merge is committed, and stays. */
 export interface MergeTombstone {
   /** As it was at its end. */
   readonly source: RegionDescriptor;

@@ -1,8 +1,8 @@
-/** A region's two records: what it is (changes rarely, JSON) and how far it has applied (changes with every batch, binary). */
+/** A region's two metadata records, like TiKV's RegionLocalState (JSON, rarely written) and RaftApplyState (binary, written with every batch). */
 import { RheaError, crc32 } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import { descriptorFromBase64, descriptorToBase64, type KeyRange, type RegionDescriptor } from "./descriptor.js";
-import type { MergeBond } from "./merge-bond.js";
+import type { MergeState } from "./merge-state.js";
 
 const VERSION = 1;
 /** An apply state of this version ends with a sequence floor. */
@@ -15,23 +15,23 @@ export interface RegionRecord {
   readonly peerId: number;
   /** As of the apply state's index. */
   readonly confState: ConfState;
-  /** False until the group's record in the log is known durable: a crash before that starts the log anew. */
+  /** False until the group's record in the log is known durable: a crash before that starts the log again. */
   readonly logStarted: boolean;
-  /** True for a peer made by a message: it has no state, the range is only claimed. */
+  /** True for an uninitialized peer, created by a raft message. It has no data and only reserves its range. */
   readonly awaitingSnapshot: boolean;
-  /** While this is the applied index, the next entry deletes a range of which a part may be gone already: nobody reads before. */
+  /** While this equals the applied index, the next entry is a partly executed range deletion, and reads are refused. */
   readonly halfDeletedAt?: number | undefined;
   /** Absent: nobody watches the region. */
   readonly recording?: Recording | undefined;
-  /** Absent: it takes part in no merge. */
-  readonly bond?: MergeBond | undefined;
+  /** The merge state, if a merge is in progress. The field name is part of the stored format. */
+  readonly bond?: MergeState | undefined;
 }
 
 /** For how long a region records its changes, in region time. */
 export interface RecordingLease {
-  /** When it began. Marks carry this, so that one of other data is not taken for a place in these. */
+  /** When recording began. Watch positions carry it, so that a position from another history is detected. */
   readonly since: number;
-  /** The same of regions that were merged into this one: their marks stay good. */
+  /** The `since` values of regions merged into this one, whose positions stay valid. */
   readonly former?: readonly number[] | undefined;
   readonly until: number;
   /** Absent: it does not record previous values. `fromStep`: since when it does. */
@@ -55,14 +55,14 @@ export interface Recording extends RecordingLease {
   readonly segments: readonly Segment[];
 }
 
-/** So many rows were written or deleted since a region was measured, and no row then or since had more bytes than `rowBytes`. */
-export interface SizeDoubt {
+/** The error bound of a region's size: `rows` were written or deleted since the last scan, and no row exceeded `rowBytes`. */
+export interface SizeError {
   readonly rows: number;
   readonly rowBytes: number;
 }
 
-/** From this feature level on the apply state has its {@link SizeDoubt}. */
-export const KEEPS_SIZE_DOUBT = 6;
+/** From this feature level on the apply state has its {@link SizeError}. */
+export const SIZE_ERROR_LEVEL = 6;
 
 /** How far a region has applied, and its counters at that point. */
 export interface ApplyState {
@@ -75,7 +75,7 @@ export interface ApplyState {
   readonly approximateSize: number;
   readonly approximateKeys: number;
   /** How far off those two can be; absent: they are a guess. Replicas may differ in all three. */
-  readonly sizeDoubt?: SizeDoubt | undefined;
+  readonly sizeDoubt?: SizeError | undefined;
   /** No row expires before this region time; absent: none expires at all. A hint, in which replicas may differ. */
   readonly earliestExpiry?: number | undefined;
   /** Where a sequence without a row starts; absent: at 0. */
@@ -96,8 +96,8 @@ export function decodeRegionRecord(bytes: Buffer): RegionRecord {
 
 export function encodeApplyState(state: ApplyState): Buffer {
   const { earliestExpiry, sizeDoubt, sequenceFloor = 0 } = state;
-  const doubtAt = earliestExpiry === undefined ? 48 : 56;
-  const bytes = Buffer.allocUnsafe(doubtAt + (sizeDoubt === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
+  const errorAt = earliestExpiry === undefined ? 48 : 56;
+  const bytes = Buffer.allocUnsafe(errorAt + (sizeDoubt === undefined ? 0 : 16) + (sequenceFloor === 0 ? 0 : 8));
   bytes.writeDoubleLE(state.index, 0);
   bytes.writeDoubleLE(state.term, 8);
   bytes.writeDoubleLE(state.revision, 16);
@@ -106,8 +106,8 @@ export function encodeApplyState(state: ApplyState): Buffer {
   bytes.writeDoubleLE(state.approximateKeys, 40);
   if (earliestExpiry !== undefined) bytes.writeDoubleLE(earliestExpiry, 48);
   if (sizeDoubt !== undefined) {
-    bytes.writeDoubleLE(sizeDoubt.rows, doubtAt);
-    bytes.writeDoubleLE(sizeDoubt.rowBytes, doubtAt + 8);
+    bytes.writeDoubleLE(sizeDoubt.rows, errorAt);
+    bytes.writeDoubleLE(sizeDoubt.rowBytes, errorAt + 8);
   }
   if (sequenceFloor === 0) return sealed(bytes);
   bytes.writeDoubleLE(sequenceFloor, bytes.length - 8);

@@ -4,9 +4,9 @@
  */
 import { sealed, unsealed } from "./region-record.js";
 
-/** What a region remembers of one client. */
+/** A region's deduplication state for one client (raft thesis, section 6.3). */
 export interface SessionRecord {
-  /** Every seq below was answered or given up by the client. */
+  /** The client has acknowledged or abandoned every seq below this. */
   floor: number;
   newestIssuedAt: number;
   /** Commands issued before this may have been in an earlier record of the client, which is forgotten. */
@@ -15,7 +15,7 @@ export interface SessionRecord {
   usedAt: number;
   /** Orders the sessions of a table by their last command; 0: that was below feature level 3. */
   use: number;
-  /** Whose it is, as the entries said; 0: an administrator, or below feature level 3. */
+  /** The owning user's id; 0 for an administrator, or below feature level 3. */
   user: number;
   /**
    * Results by seq in order of application, all at or above `floor`; undefined where it is not kept. Latin-1: a small Buffer would hold on to

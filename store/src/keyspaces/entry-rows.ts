@@ -1,5 +1,8 @@
-/** The rows of the entry under way. The engine must never get a part of them: the entry would be applied again on top of that. */
-import type { ChangedKeys } from "../backup/changed-keys.js";
+/**
+ * Buffers the rows that an etcd keyspace writes during one raft entry. They must reach the engine atomically, or a replay would apply the entry on top
+ * of a part of itself.
+ */
+import type { ChangedKeys } from "../key-tracking/changed-keys.js";
 import type { Overlay } from "../overlay/overlay.js";
 import { PackedLayer } from "../overlay/packed-layer.js";
 

@@ -1,11 +1,14 @@
-/** Keeps a keyspace's replica for each region here that has a keyspace's range, for as long as its rows are whole and its own. */
+/**
+ * Runs an etcd state machine (`@rhea/etcd`) for each healthy local region that holds a keyspace, a virtual etcd cluster, and passes it the committed
+ * entries.
+ */
 import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import type { AdmissionController } from "@rhea/common/admission";
 import { Keyspaces, type Host, type KnownStore, type Replica } from "@rhea/etcd";
 import { KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
-import type { StoreEngineOptions } from "../engine/api.js";
-import type { RangeIndex } from "../engine/range-index.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { RangeIndex } from "../base/range-index.js";
 import type { KeyspaceCommands, Region, RegionKeyspaces } from "../region/region.js";
 import { CallCounters } from "./call-counters.js";
 import { ProposerSink, RegionGroup } from "./region-group.js";
@@ -33,7 +36,7 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 
   /** Call it when a region has begun, ended or changed. */
-  look(region: Region): void {
+  reconcile(region: Region): void {
     const { start, end } = region.descriptor;
     const isWhole = region.state === "live" && region.unfinished !== "snapshot" && region.fault === undefined;
     const name = isWhole && !this.#isClosed ? keyspaceAt(start, end) : undefined;
@@ -52,14 +55,14 @@ export class HostedKeyspaces implements RegionKeyspaces {
   }
 
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined {
-    const { regionId, descriptor, bond } = region;
-    if (bond !== undefined || keyspaceAt(descriptor.start, descriptor.end) === undefined) {
+    const { regionId, descriptor, mergeState } = region;
+    if (mergeState !== undefined || keyspaceAt(descriptor.start, descriptor.end) === undefined) {
       const refusal = new RheaError("PROPOSAL_DROPPED", `region ${regionId} is no keyspace's at present`);
       for (const { pending } of commands) pending?.sink.error(pending.id, refusal);
       region.advance(entry.index, entry.term);
       return undefined;
     }
-    this.look(region);
+    this.reconcile(region);
     const hosted = this.#hosted.get(region);
     if (hosted === undefined) throw new RheaError("SHUTTING_DOWN", `region ${regionId}: its keyspace has stopped here`);
     const { group, replica } = hosted;
@@ -96,10 +99,10 @@ export class HostedKeyspaces implements RegionKeyspaces {
 }
 
 function hostOf(options: StoreEngineOptions, ranges: RangeIndex<Region>): Omit<Host, "featureLevel"> {
-  const { env, clusterId, storeId, storeBook, placeKeyspace, bcrypt, heapLimitBytes = Infinity } = options;
+  const { env, clusterId, storeId, knownStores, placeKeyspace, bcrypt, heapLimitBytes = Infinity } = options;
   const { clock, scheduler, rng, net, logger } = env;
   const stores = (): KnownStore[] =>
-    (storeBook?.() ?? []).map(({ storeId: id = 0, name = "", etcdUrl = "" }) => {
+    (knownStores?.() ?? []).map(({ storeId: id = 0, name = "", etcdUrl = "" }) => {
       return { storeId: id, name, etcdUrl, address: options.resolveStore(id) ?? "" };
     });
   /** The region here that has the keyspace's first key and another range, if it leads. */

@@ -1,4 +1,4 @@
-/** A region as its keyspace sees it. */
+/** Adapts a region to the raft (`Group`) and storage (`Rows`) interfaces on which an etcd keyspace runs. */
 import { RheaError } from "@rhea/common";
 import type { Group, GroupMember, Proposer, RowIterator, Rows } from "@rhea/etcd";
 import { Command, CommandKind, PeerRole, toBytes } from "@rhea/proto";

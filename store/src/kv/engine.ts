@@ -6,7 +6,7 @@ export interface KvEntry {
   readonly value: Buffer;
 }
 
-/** Which keys to walk: [start, end); an empty `end` is the end of the keyspace. */
+/** Which keys to scan: [start, end); an empty `end` is the end of the keyspace. */
 export interface KvRange {
   readonly start: string;
   readonly end: string;
@@ -20,14 +20,14 @@ export interface KvBatch {
   delete(key: string): void;
 }
 
-/** Walks a range of one consistent state, in slices that the caller bounds. */
+/** Scans a range of one consistent state, in slices that the caller bounds. */
 export interface KvIterator {
   /** Resolves to the next 1..`max` entries, or none at the end. Not to be called again before it has resolved. */
   next(max: number): Promise<KvEntry[]>;
   close(): Promise<void>;
 }
 
-/** Gives an iterator's entries in slices of up to `max`, and closes it however the walk ends. */
+/** Gives an iterator's entries in slices of up to `max`, and closes it however the scan ends. */
 export async function* inSlices(iterator: KvIterator, max: number): AsyncGenerator<KvEntry[]> {
   try {
     for (let rows = await iterator.next(max); rows.length > 0; rows = await iterator.next(max)) yield rows;
@@ -53,7 +53,7 @@ export interface KvEngine {
   batch(): KvBatch;
   /** Resolves when the batch is durable; a failure is final for the engine (`DISK_FAILED`). A batch is written once. */
   write(batch: KvBatch): Promise<void>;
-  /** Walks the state of this moment. */
+  /** Scans the state of this moment. */
   iterate(range: KvRange): KvIterator;
   /** Pins the state of this moment. */
   snapshot(): KvSnapshot;

@@ -1,16 +1,16 @@
-/** The target's leader brings an attempt to its end. It keeps nothing that counts: the next leader goes on from the bond. */
+/** Drives a region merge to commit or rollback, on the target's leader. It has no durable state: a new leader resumes from the replicated merge state. */
 import { RheaError, sleep } from "@rhea/common";
 import { CommandKind, MergeMethods, MergeOrder, type MergeStepResponse } from "@rhea/proto";
-import type { MergeAttempt } from "../format/merge-bond.js";
+import type { MergeAttempt } from "../format/merge-state.js";
 import { attemptToProto } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
-import { answerStep } from "./merge-service.js";
+import { handleStep } from "./merge-service.js";
 import { propose, type MergeStore } from "./merge-store.js";
-import { isBoundBy, nextStep } from "./rules.js";
+import { isInAttempt, nextStep } from "../region/merge/rules.js";
 import { CALL_TIMEOUT, StoreCalls } from "./store-calls.js";
 
-/** An attempt that is not committed after so long is taken back. */
-const PATIENCE_MS = 2_500;
+/** An attempt that is not committed after this long is rolled back. */
+const TIMEOUT_MS = 2_500;
 const PAUSE_MS = { first: 2, reserved: 50, refused: 500 } as const;
 const COMMANDS = {
   commit: CommandKind.CMD_MERGE_COMMIT,
@@ -22,19 +22,19 @@ const COMMANDS = {
 export async function drive(store: MergeStore, target: Region, merge: MergeAttempt): Promise<string | undefined> {
   const { clock, scheduler, logger } = store.options.env;
   const fields = { regionId: target.regionId, sourceId: merge.source.regionId };
-  const untilMs = clock.monotonicMs() + PATIENCE_MS;
+  const untilMs = clock.monotonicMs() + TIMEOUT_MS;
   const calls = new StoreCalls(store.options);
-  const isOpen = (): boolean => !store.isClosing() && target.isLeader && isBoundBy(target.bond, merge);
-  const stateNow = () => (target.bond?.state === "refused" ? "refused" : "reserved");
+  const isOpen = (): boolean => !store.isClosing() && target.isLeader && isInAttempt(target.mergeState, merge);
+  const stateNow = () => (target.mergeState?.state === "refused" ? "refused" : "reserved");
   let order: MergeOrder = MergeOrder.MERGE_LOOK;
   let why: string | undefined;
   try {
     for (let pauseMs: number = PAUSE_MS.first; isOpen(); pauseMs = Math.min(2 * pauseMs, PAUSE_MS[stateNow()])) {
-      // Only what this peer has applied is said: a thaw needs the refusal to be committed.
+      // Use only applied state: the source may unfreeze only after the abort has committed.
       if (stateNow() === "refused") order = MergeOrder.MERGE_THAW;
-      const answers = await askAll(store, calls, merge, order);
+      const responses = await askAll(store, calls, merge, order);
       if (!isOpen()) break;
-      const step = nextStep(stateNow(), answers, clock.monotonicMs() >= untilMs);
+      const step = nextStep(stateNow(), responses, clock.monotonicMs() >= untilMs);
       if (step.kind === "ask") {
         if (step.order === order) await sleep(scheduler, pauseMs);
         order = step.order;
@@ -63,7 +63,7 @@ async function askAll(
 ): Promise<Map<number, MergeStepResponse | undefined>> {
   const { clusterId, storeId: own } = store.options;
   const ask = (storeId: number): Promise<MergeStepResponse | undefined> => {
-    if (storeId === own) return answerStep(store, merge, order);
+    if (storeId === own) return handleStep(store, merge, order);
     const request = { clusterId, storeId, merge: attemptToProto(merge), order };
     return calls.ask(storeId, (channel) => channel.unary(MergeMethods.Step, request, CALL_TIMEOUT));
   };

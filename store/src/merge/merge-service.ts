@@ -1,4 +1,7 @@
-/** What a store answers other stores about merges. It says only what its replicas have applied, so only what is committed. */
+/**
+ * The store-to-store RPCs of a region merge. `Step` freezes or unfreezes the source, and `Fates` reports whether regions are live or merged. Responses
+ * reflect only applied state.
+ */
 import { RheaError, type RpcServer } from "@rhea/common";
 import {
   CommandKind,
@@ -7,45 +10,45 @@ import {
   type MergeStepResponse,
   type RegionFatesResponseInit,
 } from "@rhea/proto";
+import { requireCluster } from "../base/protocol.js";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
-import type { MergeAttempt, MergeBond } from "../format/merge-bond.js";
+import type { MergeAttempt, MergeState } from "../format/merge-state.js";
 import { attemptFromProto, readMergeTombstone } from "../format/merge-record.js";
 import type { Region } from "../region/region.js";
-import { requireCluster } from "../service/routes.js";
 import { propose, type MergeStore } from "./merge-store.js";
-import { hasMovedOn, isBoundBy, wasForced } from "./rules.js";
+import { hasMovedOn, isInAttempt, wasForced } from "../region/merge/rules.js";
 import { CALL_TIMEOUT } from "./store-calls.js";
 
-/** Regions in one question for their fates. */
+/** Regions per `Fates` request, at most. */
 export const MAX_FATES = 256;
-/** The source's rows that expire are written anew in the batch of the commit. */
+/** The source's rows that expire are written again in the batch of the commit. */
 const MAX_EXPIRING_BYTES = 128 << 20;
 
 export function addMergeService(server: RpcServer, store: MergeStore): void {
   const { options } = store;
   server.unary(MergeMethods.Step, async ({ clusterId, storeId, merge, order }) => {
     requireCluster(clusterId, options);
-    // Who took over the address of another store must not answer for it.
+    // A store that reuses another store's address must not respond for it.
     if (storeId !== options.storeId)
       throw new RheaError("NOT_FOUND", `store ${options.storeId} answers here, not store ${storeId}`);
-    return answerStep(store, attemptFromProto(merge), order);
+    return handleStep(store, attemptFromProto(merge), order);
   });
   server.unary(MergeMethods.Fates, async ({ clusterId, regionIds }) => {
     requireCluster(clusterId, options);
-    return answerFates(store, regionIds);
+    return handleFates(store, regionIds);
   });
 }
 
-/** Carries out an order if the source is led here, and says where the two replicas stand. */
-export async function answerStep(
+/** Executes the order if this store leads the source, and reports the state of both local replicas. */
+export async function handleStep(
   store: MergeStore,
   merge: MergeAttempt,
   order: MergeOrder,
 ): Promise<MergeStepResponse> {
   const objection = await carryOut(store, merge, order);
-  const [target, source] = [soundReplica(store, merge.target), soundReplica(store, merge.source)];
-  const hasOnDisk = (region: Region | undefined, state: MergeBond["state"]): boolean =>
-    region?.isRecordDurable === true && isBoundBy(region.bond, merge, state);
+  const [target, source] = [healthyReplica(store, merge.target), healthyReplica(store, merge.source)];
+  const hasOnDisk = (region: Region | undefined, state: MergeState["state"]): boolean =>
+    region?.isRecordDurable === true && isInAttempt(region.mergeState, merge, state);
   return {
     reserved: source !== undefined && hasOnDisk(target, "reserved"),
     frozen: hasOnDisk(source, "frozen"),
@@ -57,7 +60,7 @@ export async function answerStep(
 const peerOn = ({ options }: MergeStore, { peers }: RegionDescriptor): number | undefined =>
   peers.find(({ storeId }) => storeId === options.storeId)?.peerId;
 
-function soundReplica(store: MergeStore, descriptor: RegionDescriptor): Region | undefined {
+function healthyReplica(store: MergeStore, descriptor: RegionDescriptor): Region | undefined {
   const region = store.regions.get(descriptor.regionId);
   const isSound = region?.state === "live" && region.fault === undefined && region.peerId === peerOn(store, descriptor);
   return isSound ? region : undefined;
@@ -67,16 +70,16 @@ function soundReplica(store: MergeStore, descriptor: RegionDescriptor): Region |
 async function carryOut(store: MergeStore, merge: MergeAttempt, order: MergeOrder): Promise<string | undefined> {
   const source = store.regions.get(merge.source.regionId);
   if (source?.isLeader !== true || hasMovedOn(source, merge)) return undefined;
-  const isToFreeze = order === MergeOrder.MERGE_FREEZE && source.bond?.state !== "frozen";
+  const isToFreeze = order === MergeOrder.MERGE_FREEZE && source.mergeState?.state !== "frozen";
   // Nobody would thaw a source that no target has reserved.
-  const isReserved = isBoundBy(store.regions.get(merge.target.regionId)?.bond, merge, "reserved");
+  const isReserved = isInAttempt(store.regions.get(merge.target.regionId)?.mergeState, merge, "reserved");
   if (isToFreeze ? !isReserved : order !== MergeOrder.MERGE_THAW) return undefined;
-  if (isToFreeze && source.bond !== undefined) return "the source is the target of another merge";
+  if (isToFreeze && source.mergeState !== undefined) return "the source is the target of another merge";
   const bytes = Math.round(source.load.approximateSize);
   if (isToFreeze && source.expiries.earliest !== undefined && bytes > MAX_EXPIRING_BYTES)
     return `the source has keys that expire and ${bytes} bytes; at most ${MAX_EXPIRING_BYTES} are allowed`;
   const proposed = propose(source, isToFreeze ? CommandKind.CMD_MERGE_PREPARE : CommandKind.CMD_MERGE_ROLLBACK, merge);
-  // However it ends, the answer tells the state, and the order comes again. A source without a quorum must not hold up the target's leader.
+  // The response reports the state whatever the outcome, and the order is retried. A source without quorum must not block the target's leader.
   await new Promise<void>((resolve) => {
     const timer = store.options.env.scheduler.setTimer(CALL_TIMEOUT.timeoutMs / 2, resolve);
     const end = (): void => {
@@ -98,7 +101,7 @@ function isPast(store: MergeStore, merge: MergeAttempt): boolean {
   return lifecycle?.state === "destroyed" && lifecycle.peerId >= peerId && !wasForced(epoch, lifecycle);
 }
 
-export function answerFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
+export function handleFates({ regions, overlay }: MergeStore, regionIds: readonly number[]): RegionFatesResponseInit {
   if (regionIds.length > MAX_FATES)
     throw new RheaError("BATCH_TOO_LARGE", `${regionIds.length} regions are asked about; at most ${MAX_FATES} may be`);
   const here = regionIds.flatMap((regionId) => regions.get(regionId) ?? []);

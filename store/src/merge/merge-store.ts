@@ -1,11 +1,11 @@
-/** What merges need of their store, and the little that they share. */
+/** The store dependencies of the region merge code, and its helper for proposing merge commands. */
 import { MergeAttempt as WireAttempt, type CommandKind } from "@rhea/proto";
 import type { RaftLog } from "@rhea/raft";
-import type { RegionFault, StoreEngineOptions } from "../engine/api.js";
-import type { PeerEnds } from "../engine/peer-ends.js";
-import type { RangeIndex } from "../engine/range-index.js";
-import { execute } from "../engine/region-handle.js";
-import type { MergeAttempt } from "../format/merge-bond.js";
+import type { RegionFault, StoreEngineOptions } from "../base/api.js";
+import type { PeerDestroyer } from "../peers/peer-destroyer.js";
+import type { RangeIndex } from "../base/range-index.js";
+import { execute } from "../region/region-handle.js";
+import type { MergeAttempt } from "../format/merge-state.js";
 import { attemptToProto } from "../format/merge-record.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { Region } from "../region/region.js";
@@ -15,7 +15,7 @@ export interface MergeStore {
   readonly log: RaftLog;
   readonly overlay: Overlay;
   readonly level: { readonly level: number };
-  readonly ends: PeerEnds;
+  readonly destroyer: PeerDestroyer;
   readonly ranges: RangeIndex<Region>;
   readonly regions: ReadonlyMap<number, Region>;
   /** Peers that the log knows, and of which there are no records. */

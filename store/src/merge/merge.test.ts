@@ -13,10 +13,10 @@ import {
   type StepResultInit,
 } from "@rhea/proto";
 import { descriptorToProto } from "../format/descriptor.js";
-import { sessionRange, turnMarkerKey, TURN_MARKER_RANGE, sequenceOfKey } from "../format/keys.js";
-import type { MergeAttempt } from "../format/merge-bond.js";
+import { sessionRange, batchMarkerKey, BATCH_MARKER_RANGE, sequenceOfKey } from "../format/keys.js";
+import type { MergeAttempt } from "../format/merge-state.js";
 import { attemptToProto } from "../format/merge-record.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
+import { openBatchMarkers } from "../overlay/batch-markers.js";
 import { RegionReports } from "../pd-client/region-reports.js";
 import { StepExecutor } from "../pd-client/step-executor.js";
 import { admitCommand } from "../service/admit.js";
@@ -25,7 +25,7 @@ import { bytes, execute, openAtLevel, refused } from "../testing/test-engine.js"
 import { createVirtualEnv } from "../testing/virtual-env.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 import { propose } from "./merge-store.js";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions } from "../base/api.js";
 
 const { CMD_MERGE_PREPARE, CMD_MERGE_COMMIT, CMD_MERGE_ROLLBACK, CMD_MERGE_REFUSE, CMD_MERGE_RESERVE } = CommandKind;
 const ALL = [1, 2, 3];
@@ -52,7 +52,7 @@ async function untilFrozenUnheard(stores: VirtualStores): Promise<MergeAttempt> 
   await stores.time.until("the prepare", () => ALL.every((storeId) => stores.replica(2, storeId).isFrozen));
   stores.isolate(3);
   await stores.time.advance(100);
-  return stores.replica(1, 1).bond ?? assert.fail("the merge is over");
+  return stores.replica(1, 1).mergeState ?? assert.fail("the merge is over");
 }
 
 /** Has the log of a region cut behind what a store that is away has. */
@@ -85,7 +85,7 @@ describe("a merge", function () {
         assert.deepEqual(stores.replica(target, storeId).descriptor.epoch, { confVer: 1, version: 3 });
         assert.deepEqual([engine.kept.list(), engine.pendingClears, engine.wasDestroyed(source)], [[], 0, true]);
         assert.deepEqual(await stores.kv(storeId).iterate(sessionRange(source)).next(1), []);
-        assert.deepEqual(engine.merges.counts, { merged: 1, takenBack: 0 });
+        assert.deepEqual(engine.merges.counts, { merged: 1, rolledBack: 0 });
       }
       await stores.restart(...ALL);
       await stores.becomes(`${target}[,)`);
@@ -178,7 +178,7 @@ describe("a merge", function () {
     // As if store 4 had not answered when the leader asked whether all replicas had landed.
     const [target, source] = [stores.replica(1, 1), stores.replica(2, 1).descriptor];
     void propose(target, CMD_MERGE_RESERVE, { target: target.descriptor, source, attempt: 0 });
-    await stores.time.until("the reservation", () => stores.replica(1, 4).bond !== undefined);
+    await stores.time.until("the reservation", () => stores.replica(1, 4).mergeState !== undefined);
     assert.equal(stores.replica(2, 4).state, "awaiting");
     await stores.becomes("1[,)", [...ALL, 4]);
     await stores.verify(1);
@@ -198,7 +198,7 @@ describe("a merge", function () {
       await stores.lead(1, leader);
       // Raft counts a peer as caught up once its snapshot is staged, so PD goes on before the rows have landed.
       let land = (): void => undefined;
-      stores.replica(1, 4).context.merges.makeWay = () => new Promise((resolve) => (land = resolve));
+      stores.replica(1, 4).context.merges.freeRange = () => new Promise((resolve) => (land = resolve));
       await move(2);
       assert.equal(stores.replica(2, 4).state, "awaiting");
       const progress = stores.replica(2, 1).node?.status().progress;
@@ -263,7 +263,7 @@ describe("a merge", function () {
     it("is taken back without the missing store, whose frozen replica is no leftover; late commands of it change nothing", async () => {
       const stores = await twoRegions();
       const merge = await untilFrozenUnheard(stores);
-      await stores.time.until("the refusal", () => stores.replica(1, 1).bond?.state === "refused");
+      await stores.time.until("the refusal", () => stores.replica(1, 1).mergeState?.state === "refused");
       await refused(stores.time.finish(propose(stores.replica(1, 1), CMD_MERGE_COMMIT, merge)), "OPERATION_REFUSED");
       await stores.becomes(APART, [1, 2]);
       for (const [regionId, kind] of [
@@ -278,7 +278,7 @@ describe("a merge", function () {
       assert.equal(stores.shape(3), "1[,m)reserved 2[m,)frozen");
       stores.net.heal();
       await stores.becomes(APART);
-      assert.deepEqual([stores.engine(3).merges.leftovers.collected, stores.engine(3).kept.list()], [0, []]);
+      assert.deepEqual([stores.engine(3).merges.staleReplicas.collected, stores.engine(3).kept.list()], [0, []]);
       await stores.merge(1, 2);
       await stores.verify(1);
     });
@@ -288,8 +288,8 @@ describe("a merge", function () {
     const stores = await twoRegions();
     stores.isolate(3);
     const { outcome } = await stores.beginMerge(1, 2);
-    await stores.time.until("the reservation", () => stores.replica(1, 1).bond !== undefined);
-    const merge = stores.replica(1, 1).bond!;
+    await stores.time.until("the reservation", () => stores.replica(1, 1).mergeState !== undefined);
+    const merge = stores.replica(1, 1).mergeState!;
     await stores.time.finish(outcome);
     await refused(stores.time.finish(propose(stores.replica(2, 1), CMD_MERGE_PREPARE, merge)), "OPERATION_REFUSED");
   });
@@ -363,7 +363,7 @@ describe("a merge", function () {
   it("is still taken back when all stores lose power after the refusal", async () => {
     const stores = await twoRegions();
     await untilFrozenUnheard(stores);
-    await stores.time.until("the refusal", () => stores.replica(1, 1).bond?.state === "refused");
+    await stores.time.until("the refusal", () => stores.replica(1, 1).mergeState?.state === "refused");
     await stores.restart(...ALL);
     stores.net.heal();
     await stores.becomes(APART);
@@ -406,7 +406,7 @@ describe("a merge", function () {
         await stores.start(3);
         await stores.becomes(shape);
         await stores.time.advance(3_000);
-        assert.deepEqual([stores.engine(3).merges.counts.merged, stores.engine(3).merges.leftovers.collected], [0, 1]);
+        assert.deepEqual([stores.engine(3).merges.counts.merged, stores.engine(3).merges.staleReplicas.collected], [0, 1]);
         for (const { regionId } of stores.engine(3).regions()) await stores.verify(regionId);
       });
     }
@@ -536,13 +536,13 @@ describe("a merge", function () {
     await stores.time.advance(5_000);
     await stores.put(2, "o", "lost");
     await stores.time.advance(1_000);
-    const [newest] = await kv.iterate({ ...TURN_MARKER_RANGE, reverse: true }).next(1);
+    const [newest] = await kv.iterate({ ...BATCH_MARKER_RANGE, reverse: true }).next(1);
     await stores.merge(1, 2);
     await stores.becomes("1[,)");
     const batch = kv.batch();
-    batch.delete(turnMarkerKey(sequenceOfKey(newest!.key)));
+    batch.delete(batchMarkerKey(sequenceOfKey(newest!.key)));
     await stores.time.finish(kv.write(batch));
-    const { check } = await openTurnMarkers(kv);
+    const { check } = await openBatchMarkers(kv);
     assert.deepEqual(check.kind === "lost" && [...check.regions], [2, 1]);
   });
 

@@ -1,6 +1,6 @@
-/** Calls to other stores for one piece of work. Silence and errors are no answer. */
+/** Short-lived connections to other stores for one merge operation. A timeout or error yields undefined. */
 import type { RpcChannel } from "@rhea/common";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions } from "../base/api.js";
 
 export const CALL_TIMEOUT = { timeoutMs: 1_000 } as const;
 

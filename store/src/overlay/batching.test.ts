@@ -47,7 +47,7 @@ describe("overlay: writes that gather", () => {
   });
 
   it("include the records of a region that wrote no row", async () => {
-    overlay.blame(7);
+    overlay.attributeTo(7);
     overlay.endTurn();
     assert.deepEqual([await batchesAfter(0), await batchesAfter(BATCH_MS)], [0, 1]);
   });

@@ -1,4 +1,4 @@
-/** One layer of the overlay: the writes of one or more turns. Changes until it is sealed, never after. */
+/** One layer of the overlay, the write-back buffer over the storage engine. Like a memtable, it is immutable once sealed. */
 
 export interface Layer {
   /** Keys that it writes or deletes. */

@@ -1,4 +1,4 @@
-/** Walks layers and engine as one ordered map, as of the moment it was made: it pins the layers and the engine's state. */
+/** Merges the in-memory write buffer's layers and the storage engine into one ordered, point-in-time iterator. */
 import type { KvEntry, KvIterator, KvRange } from "../kv/engine.js";
 import { placeIn, type Layer } from "./layer.js";
 
@@ -6,14 +6,14 @@ interface LayerCursor {
   readonly layer: Layer;
   /** Next key's place; runs down when reversed. */
   at: number;
-  /** First place outside the range in walking direction. */
+  /** First place outside the range in scan direction. */
   readonly stop: number;
 }
 
 /** A slice ends here, whatever the number of its rows: the engine's slices are bounded likewise. */
 const SLICE_BYTES = 256 << 10;
 
-/** `layers`: oldest first, none of them changing any more. `engine`: a walk of the same range, begun in the same moment. */
+/** `layers`: oldest first, none of them changing any more. `engine`: a scan of the same range, begun in the same moment. */
 export function mergeIterator(layers: readonly Layer[], engine: KvIterator, range: KvRange): KvIterator {
   const isReverse = range.reverse === true;
   const step = isReverse ? -1 : 1;
@@ -25,7 +25,7 @@ export function mergeIterator(layers: readonly Layer[], engine: KvIterator, rang
 
   const comesBefore = (a: string, b: string): boolean => (isReverse ? a > b : a < b);
 
-  /** The next key of the layers with the newest layer's word on it. */
+  /** The next key in any layer, with its value from the newest layer. */
   const nextWritten = (): { key: string; value: Buffer | undefined } | undefined => {
     let best: string | undefined;
     let value: Buffer | undefined;

@@ -5,7 +5,7 @@ import { inSlices } from "../kv/engine.js";
 import { createFakeKv, openOverlay, type FakeKv } from "../testing/fake-kv.js";
 import type { Overlay } from "./overlay.js";
 import { PackedLayer } from "./packed-layer.js";
-import { openTurnMarkers, type TurnMarkers } from "./turn-markers.js";
+import { openBatchMarkers, type BatchMarkers } from "./batch-markers.js";
 
 const ALL = { start: "d", end: "e" };
 
@@ -138,7 +138,7 @@ describe("overlay", () => {
     const kv = createFakeKv();
     const overlay = await openOverlay(kv, { maxBytes: 1_000 });
     kv.hold();
-    const apply = (key: string) => overlay.whenRoom(() => overlay.put(key, Buffer.alloc(1_001)));
+    const apply = (key: string) => overlay.whenWritable(() => overlay.put(key, Buffer.alloc(1_001)));
     assert.equal(apply("d1"), undefined);
     overlay.endTurn();
     assert.equal(overlay.isFull, true);
@@ -159,7 +159,7 @@ describe("overlay", () => {
     let most = 0;
     const order: number[] = [];
     const apply = (region: number) =>
-      overlay.whenRoom(() => {
+      overlay.whenWritable(() => {
         order.push(region);
         overlay.put(`d${region}`, Buffer.alloc(1_000));
         most = Math.max(most, overlay.bytes);
@@ -180,7 +180,7 @@ describe("overlay", () => {
     kv.hold();
     overlay.put("d1", Buffer.alloc(100));
     overlay.endTurn();
-    const failed = overlay.whenRoom(() => {
+    const failed = overlay.whenWritable(() => {
       throw new Error("unreadable entry");
     });
     kv.release();
@@ -272,7 +272,7 @@ describe("overlay", () => {
 
 describe("turn markers", () => {
   const participant = (regionId: number) => ({ regionId, collect: () => () => undefined });
-  async function write(kv: FakeKv, regions: number[][], markers?: TurnMarkers): Promise<void> {
+  async function write(kv: FakeKv, regions: number[][], markers?: BatchMarkers): Promise<void> {
     const overlay = await openOverlay(kv, markers && { markers });
     for (const turn of regions) {
       for (const region of turn) overlay.markDirty(participant(region));
@@ -284,20 +284,20 @@ describe("turn markers", () => {
     const kv = createFakeKv();
     await write(kv, [[1], [2]]);
     await write(kv, [[3]]);
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 
   it("name the regions of a batch that the engine lost", async () => {
     const kv = createFakeKv();
     await write(kv, [[1], [2, 3], [4], [5]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    const { check } = await openTurnMarkers(kv);
+    const { check } = await openBatchMarkers(kv);
     assert.deepEqual(check, { kind: "lost", regions: new Set([2, 3]), sequence: 2 });
   });
 
   it("blame a lost batch also on what split off later, but not on what had split off before", async () => {
     const kv = createFakeKv();
-    const { markers } = await openTurnMarkers(kv);
+    const { markers } = await openBatchMarkers(kv);
     const split = async (child: number, parent: number): Promise<void> => {
       markers.markSplit(child, parent);
       await write(kv, [[child, parent]], markers);
@@ -308,18 +308,18 @@ describe("turn markers", () => {
     await split(13, 12);
     await split(21, 2);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "lost", regions: new Set([1, 12, 13]), sequence: 2 });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "lost", regions: new Set([1, 12, 13]), sequence: 2 });
   });
 
   it("blame a lost batch on no peer that came after it was dealt with", async () => {
     const kv = createFakeKv();
     await write(kv, [[1], [2], [3]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    const { check, markers } = await openTurnMarkers(kv);
+    const { check, markers } = await openBatchMarkers(kv);
     assert.equal(check.kind, "lost");
     markers.settle(check);
     await write(kv, [[2]], markers);
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 
   it("stay few while batches hold nothing but local records, and go only once the engine has no log of them", async () => {
@@ -333,20 +333,20 @@ describe("turn markers", () => {
     await write(kv, Array<number[]>(31_000).fill([1]));
     assert.ok((await count()) < 20_100, `${await count()} markers`);
     assert.deepEqual(reclaimed, ["Lm", "Lm"]);
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 
   it("miss the very first batches too, which leave no gap between others", async () => {
     const kv = createFakeKv();
     await write(kv, [[1], [2], [3], [4]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x01");
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "lost", regions: new Set([1]), sequence: 1 });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "lost", regions: new Set([1]), sequence: 1 });
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
-    const { check, markers } = await openTurnMarkers(kv);
+    const { check, markers } = await openBatchMarkers(kv);
     assert.deepEqual(check, { kind: "lostAny", sequence: 2 });
     markers.settle(check);
     await write(kv, [[5]], markers);
-    assert.deepEqual((await openTurnMarkers(kv)).check, { kind: "whole" });
+    assert.deepEqual((await openBatchMarkers(kv)).check, { kind: "whole" });
   });
 
   it("trust no region when two batches in a row are lost", async () => {
@@ -354,6 +354,6 @@ describe("turn markers", () => {
     await write(kv, [[1], [2], [3], [4]]);
     kv.lose("Lm\0\0\0\0\0\0\0\x02");
     kv.lose("Lm\0\0\0\0\0\0\0\x03");
-    assert.equal((await openTurnMarkers(kv)).check.kind, "lostAny");
+    assert.equal((await openBatchMarkers(kv)).check.kind, "lostAny");
   });
 });

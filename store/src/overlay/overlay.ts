@@ -1,6 +1,6 @@
 /**
- * Results first, engine behind: applied writes are visible here at once and go to the engine in the background, one batch at a time, each
- * with the writes of many turns. The engine's durable state is therefore always a whole prefix of turns.
+ * A write-back buffer over the storage engine. Applied writes are readable at once, and are flushed in the background, one atomic batch at a time,
+ * together with each region's apply state. After a crash, the raft log replays what was not flushed.
  */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import {
@@ -14,12 +14,12 @@ import {
 } from "../kv/engine.js";
 import { MapLayer, joinLayers, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
-import type { TurnMarkers } from "./turn-markers.js";
+import type { BatchMarkers } from "./batch-markers.js";
 
 /** A record's bytes, or what makes them when the batch has time for it; undefined deletes it. */
 export type LocalRecord = Buffer | (() => Buffer) | undefined;
 
-/** Someone whose local records ride with its writes: a region. */
+/** A region or changelog whose metadata is flushed atomically with its writes. */
 export interface OverlayParticipant {
   readonly regionId: number;
   /**
@@ -31,10 +31,10 @@ export interface OverlayParticipant {
 
 export interface OverlayOptions {
   readonly kv: KvEngine;
-  readonly markers: TurnMarkers;
+  readonly markers: BatchMarkers;
   /** Over this many bytes {@link Overlay.isFull}; over twice as many apply has to wait. */
   readonly maxBytes: number;
-  /** How long writes gather for a batch; 0: for one turn. The log has them meanwhile, and each batch costs an fsync. */
+  /** How long writes gather for a batch; 0: for one event-loop iteration. The log has them meanwhile, and each batch costs an fsync. */
   readonly batchMs: number;
   readonly scheduler: Scheduler;
   /** Awaited between the slices in which a large batch is made. */
@@ -51,7 +51,7 @@ const BATCH = { bytes: 2 << 20, keys: 640 } as const;
 /** Waiting layers are joined beyond this many, so that a lookup stays short while the disk is slow. */
 const MAX_WAITING_LAYERS = 8;
 
-/** Bytes that go into a batch in one turn; each key counts as so many more. */
+/** Bytes that go into a batch in one event-loop iteration; each key counts as this many more. */
 const SLICE_BYTES = 2 << 20;
 const KEY_BYTES = 1_024;
 
@@ -67,7 +67,7 @@ interface Cleared {
 /** The writes that are applied and not yet durable in the engine, over the engine. */
 export class Overlay {
   readonly #kv: KvEngine;
-  readonly #markers: TurnMarkers;
+  readonly #markers: BatchMarkers;
   readonly #maxBytes: number;
   readonly #batchMs: number;
   readonly #scheduler: Scheduler;
@@ -76,7 +76,7 @@ export class Overlay {
   readonly #onFailed: (error: RheaError) => void;
   /** All that is sealed and not durable, oldest first. */
   #sealed: readonly Layer[] = [];
-  /** So many of the oldest are being written to the engine; undefined: no batch is. */
+  /** This many of the oldest are being written to the engine; undefined: no batch is. */
   #writing: number | undefined;
   #current = new MapLayer();
   #dirty = new Set<OverlayParticipant>();
@@ -118,7 +118,7 @@ export class Overlay {
     return this.#batches;
   }
 
-  /** Turns since the start at whose end it was full: it is so for moments, which a look now and then would miss. */
+  /** How many apply cycles ended with a full buffer. Sampling `isFull` would miss these short episodes. */
   get fullTurns(): number {
     return this.#fullTurns;
   }
@@ -138,24 +138,24 @@ export class Overlay {
     this.#current.put(key, value);
   }
 
-  /** As {@link Overlay.put} for each of its rows, without a look at them. It must not change afterwards. */
+  /** Adds a whole layer without copying it. The layer must not change afterwards. */
   putAll(layer: Layer): void {
     this.#seal();
     this.#sealed = [...this.#sealed, layer];
     this.hurry();
   }
 
-  /** Says that a participant's local records have to go with the next batch. */
+  /** Records that a participant's local records have to go with the next batch. */
   markDirty(participant: OverlayParticipant): void {
     this.#dirty.add(participant);
   }
 
-  /** Says that what was put just now belongs to a region whose local records stay: it is to be blamed if the engine loses the next batch. */
-  blame(regionId: number): void {
+  /** Attributes the next batch to a region without rewriting its metadata, so that losing the batch marks the region corrupt. */
+  attributeTo(regionId: number): void {
     this.markDirty({ regionId, collect: () => () => undefined });
   }
 
-  /** Says that the next batch makes `child` out of a part of `parent`: what the engine lost of that before is lost to both. */
+  /** Records that the next batch makes `child` out of a part of `parent`: what the engine lost of that before is lost to both. */
   markSplit(child: number, parent: number): void {
     this.#markers.markSplit(child, parent);
   }
@@ -171,7 +171,7 @@ export class Overlay {
         cleared.keyBytes += key.length;
       }
       cleared.keys += rows.length;
-      this.blame(regionId);
+      this.attributeTo(regionId);
       deleted += rows.length;
       if (deleted < CLEAR_SLICE && (onSlice === undefined || this.bytes < BATCH.bytes)) continue;
       await this.flush();
@@ -186,7 +186,7 @@ export class Overlay {
     this.#dirty.delete(participant);
   }
 
-  /** Walks a range as applied at this moment. */
+  /** Scans a range as applied at this moment. */
   iterate(range: KvRange): KvIterator {
     return mergeIterator(this.#sealedLayers(), this.#kv.iterate(range), range);
   }
@@ -206,7 +206,7 @@ export class Overlay {
     this.#isDue = true;
   }
 
-  /** Starts a batch if one is due and none is being written, else sees to it that one will be. */
+  /** Call it after each apply cycle. Starts a flush if one is due, and otherwise schedules one. */
   endTurn(): void {
     if (this.isFull) this.#fullTurns++;
     const isLarge = this.#current.size >= BATCH.keys || this.bytes >= Math.min(BATCH.bytes, this.#maxBytes / 2);
@@ -229,8 +229,8 @@ export class Overlay {
     return done;
   }
 
-  /** Runs `apply`: at once unless twice the bound is exceeded or others wait for that, else in its turn. */
-  whenRoom(apply: () => void | Promise<void>): void | Promise<void> {
+  /** Backpressure on apply: runs `apply` at once, or queues it while the buffer exceeds twice its limit or others are queued. */
+  whenWritable(apply: () => void | Promise<void>): void | Promise<void> {
     if (this.#waitingApplies.length === 0 && this.bytes <= 2 * this.#maxBytes) return apply();
     const run = async (): Promise<void> => {
       await apply();
@@ -323,7 +323,7 @@ export class Overlay {
     for (const { resolve } of flushes) resolve();
   }
 
-  /** Lets those who wait apply, one after the other, until the bound is exceeded again: the next batch makes room for the rest. */
+  /** Runs queued applies until the buffer is full again. */
   #applyWaiting(): void {
     while (!this.isFull) {
       const apply = this.#waitingApplies.shift();

@@ -29,14 +29,14 @@ export class PdChannel {
   #learned: readonly string[] = [];
   #channel: RpcChannel | undefined;
   #isClosed = false;
-  /** What was found at a wrong address last: said once. */
-  #stranger = "";
+  /** The last foreign endpoint that was logged, to avoid repeating the warning. */
+  #lastForeign = "";
 
   constructor(options: PdChannelOptions) {
     this.#options = options;
   }
 
-  /** Calls until PD's leader answers or `timeoutMs` have passed. Throws PD's own errors at once; at the end UNAVAILABLE, or what a stranger said. */
+  /** Retries until PD's leader responds or `timeoutMs` passes. Throws PD's own errors at once; on timeout, UNAVAILABLE or a foreign endpoint's error. */
   async call<ReqInit, Req, ResInit, Res>(
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     request: ReqInit,
@@ -63,8 +63,8 @@ export class PdChannel {
   }
 
   /**
-   * Turns to another member where the error says that this one cannot answer; false for an answer in its own right. Another cluster's PD, or
-   * what is no PD, has merely taken an address: it says nothing about this store. `at`: the turn in which the call began.
+   * Fails over to another member if the error means that this one cannot serve, or that the address now belongs to something else. Returns false for an
+   * application error. `at` is the failover count when the call began.
    */
   moveOn(error: RheaError, at = this.#at): boolean {
     const isElsewhere = error.code === "PD_NOT_LEADER" || error.code === "NOT_LEADER";
@@ -73,11 +73,11 @@ export class PdChannel {
       error.code === "DEADLINE_EXCEEDED" ||
       error.code === "SHUTTING_DOWN" ||
       error.code === "CANCELLED";
-    const isStranger = isWrongEndpoint(error);
-    if (!isElsewhere && !isBroken && !isStranger) return false;
-    // Another call has moved on already. A step for each could lead all round, and would drop its hint.
+    const isForeign = isWrongEndpoint(error);
+    if (!isElsewhere && !isBroken && !isForeign) return false;
+    // A concurrent call has failed over already. Doing so again would discard its leader hint.
     if (at !== this.#at) return true;
-    if (isStranger) this.#tellStranger(error);
+    if (isForeign) this.#warnForeign(error);
     this.#channel?.close();
     this.#channel = undefined;
     this.#hint = isElsewhere ? error.details.leader?.address : undefined;
@@ -108,11 +108,11 @@ export class PdChannel {
     });
   }
 
-  #tellStranger({ message }: RheaError): void {
+  #warnForeign({ message }: RheaError): void {
     const address = this.#channel?.address ?? "";
     const found = `${address}: ${message}`;
-    if (found === this.#stranger) return;
-    this.#stranger = found;
+    if (found === this.#lastForeign) return;
+    this.#lastForeign = found;
     this.#options.logger.log("warn", "another cluster's PD is at this address, trying the others", {
       address,
       why: message,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { PdToStore, StoreToPd, type StoreToPdInit } from "@rhea/proto";
-import { SizeMeter } from "../engine/size-meter.js";
+import { SizeChecker } from "../maintenance/size-checker.js";
 import { HotRanges } from "../region/hot-ranges.js";
 import { RegionLoad } from "../region/load.js";
 import { createVirtualEnv } from "../testing/virtual-env.js";
@@ -37,7 +37,7 @@ describe("PdClient", () => {
       internal: () => internal,
       featureLevel: 1,
       hasHistory: () => true,
-      meter: new SizeMeter(env),
+      sizeChecker: new SizeChecker(env),
       heldPeers: () => [{ regionId: 1, peerId: 1, confVer: 1 }],
     };
     const sent: StoreToPd[] = [];
@@ -95,10 +95,10 @@ describe("PdClient", () => {
       hotRanges: new HotRanges(env.clock),
     };
     const said: (number | undefined)[] = [];
-    let hear: (message: PdToStore) => void = () => undefined;
+    let updateUnverified: (message: PdToStore) => void = () => undefined;
     const stream = {
       send: ({ stats }: StoreToPdInit) => stats && said.push(stats.peers?.count),
-      listen: ({ onMessage }: { onMessage: typeof hear }) => (hear = onMessage),
+      listen: ({ onMessage }: { onMessage: typeof updateUnverified }) => (updateUnverified = onMessage),
       close: () => undefined,
     };
     const options = {
@@ -107,7 +107,7 @@ describe("PdClient", () => {
       clusterId: 1,
       store: { storeId: 1 },
       dataDirectory: "data",
-      addresses: { all: () => [], hear: () => [] },
+      addresses: { all: () => [], updateUnverified: () => [] },
       learners: {},
       timestamps: { endMs: 0, update: () => undefined },
       pd: {
@@ -129,7 +129,7 @@ describe("PdClient", () => {
     await env.time.advance(20);
     assert.deepEqual(said, [1, 0], "nothing is new");
     const region = { regionId: 7, epoch: { confVer: 2, version: 1 } };
-    hear(PdToStore.decode(PdToStore.encode({ destroy: [{ region, peerId: 8 }] }).finish()));
+    updateUnverified(PdToStore.decode(PdToStore.encode({ destroy: [{ region, peerId: 8 }] }).finish()));
     await env.time.advance(20);
     assert.deepEqual(said, [1, 0, 0]);
     engine.durableFrame = () => 9;

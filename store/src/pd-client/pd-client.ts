@@ -1,4 +1,4 @@
-/** The store's side of its heartbeat stream with PD: registers, reports, carries out what PD answers; reconnects for ever. */
+/** The store's heartbeat stream to the placement driver (PD): registers, reports statistics, executes scheduling steps, and reconnects indefinitely. */
 import {
   RheaError,
   isUnknownCall,
@@ -20,49 +20,49 @@ import {
   type StoreStatsInit,
   type StoreToPdInit,
 } from "@rhea/proto";
-import type { StoreEnvironment } from "../engine/api.js";
+import type { StoreEnvironment } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto } from "../format/descriptor.js";
-import type { AddressBook } from "./address-book.js";
-import type { LearnerBook } from "./learner-book.js";
+import type { AddressCache } from "./address-cache.js";
+import type { LearnerCache } from "./learner-cache.js";
 import type { PdChannel } from "./pd-channel.js";
 import { RegionReports } from "./region-reports.js";
 import { joinCluster } from "./registration.js";
 import { StepExecutor } from "./step-executor.js";
-import type { TimestampBook } from "./timestamp-book.js";
+import type { TimestampCache } from "./timestamp-cache.js";
 
 export interface PdClientOptions {
   readonly env: StoreEnvironment;
   readonly pd: PdChannel;
   readonly engine: StoreEngineCore;
-  readonly addresses: AddressBook;
-  readonly learners: LearnerBook;
-  readonly timestamps: TimestampBook;
+  readonly addresses: AddressCache;
+  readonly learners: LearnerCache;
+  readonly timestamps: TimestampCache;
   readonly clusterId: number;
   /** This store as PD lists it. */
   readonly store: StoreInit;
   readonly dataDirectory: string;
   /** Measures the store; `reset` takes the counters of the interval. */
   readonly measure: () => Promise<StoreStatsInit>;
-  /** Told the cluster's settings, at each connection and when they change. */
+  /** Called with the cluster's settings, at each connection and when they change. */
   readonly onConfig?: (config: ClusterConfig) => void;
-  /** PD refuses this store for good: the process must stop. */
+  /** PD refuses this store permanently: the process must stop. */
   readonly onRefused: (error: RheaError) => void;
 }
 
-type News = Omit<StoreToPdInit, "regions"> & { readonly regions?: Iterable<RegionStatsInit> };
+type Heartbeat = Omit<StoreToPdInit, "regions"> & { readonly regions?: Iterable<RegionStatsInit> };
 
 /** Reports leave this long after a change, so that changes of one moment share a message. */
 const CHANGE_DELAY_MS = 10;
 const ROUND_MS = 250;
-/** Store statistics: each this many rounds while things change, else at rest. */
+/** Rounds between store statistics, when busy and when idle. */
 const STATS_ROUNDS_BUSY = 4;
-const STATS_ROUNDS_REST = STORE_REPORT_MS / ROUND_MS;
+const STATS_ROUNDS_IDLE = STORE_REPORT_MS / ROUND_MS;
 const FULL_ROUND_ROUNDS = 120;
 const RECONNECT_MS = 200;
 /** Far below PD's 16 MiB, so that the reports of a full round are garbage while they are young. */
 const REGIONS_PER_MESSAGE = 100;
-/** Answers of its own PD after which this store must not go on. Whatever another cluster says at PD's address is none of them. */
+/** Errors from this cluster's PD that stop the store. */
 const FINAL = new Set(["DISK_LOST", "STALE_IDENTITY", "VERSION_UNSUPPORTED"]);
 
 /** One store's connection with PD. */
@@ -80,9 +80,9 @@ export class PdClient {
   #wasBusy = true;
   #isClosed = false;
   #isDraining = false;
-  /** PD has not heard yet that the last peer here has ended: a drained store waits for that. */
-  #owesFarewell = true;
-  /** Up to here PD knows this store's log: an image that is younger passes there for the newest disk. */
+  /** PD has not been told yet that the last peer is gone, which decommissioning waits for. */
+  #mustReportEmpty = true;
+  /** The last log frame reported. PD can only detect a disk rollback to before this frame. */
   #toldFrame = 0;
   #isHeard = false;
   #hasJoined = false;
@@ -138,7 +138,7 @@ export class PdClient {
     const { pd, engine, store, clusterId, env, dataDirectory, onRefused } = this.#options;
     while (this.#isOpen()) {
       try {
-        const isRecorded = await joinOrSpeak(() =>
+        const isRecorded = await tryJoin(() =>
           joinCluster({ pd, engine, store, clusterId, disk: env.disk, dataDirectory }),
         );
         // Closed while it registered: a stream opened now would never end.
@@ -213,10 +213,10 @@ export class PdClient {
   #take(message: PdToStore, isRecorded: boolean): void {
     const { addresses, engine, pd } = this.#options;
     if (isRecorded) addresses.update(message.stores);
-    else addresses.hear(message.stores);
+    else addresses.updateUnverified(message.stores);
     // It fails only if the key-value engine does, which stops the process.
     engine.raiseFeatureLevel(message.featureLevel).catch(() => undefined);
-    // So that an older disk of a store is known here too, though the two have never spoken.
+    // Lets the stale-disk check cover stores that this one has never contacted.
     if (isRecorded)
       engine.host.meet(
         message.stores.map((store) => ({
@@ -233,7 +233,7 @@ export class PdClient {
     for (const { region, peerId } of message.destroy) {
       if (region === null) continue;
       // Whatever was said before does not count any more, also where that peer has ended already.
-      this.#owesFarewell = true;
+      this.#mustReportEmpty = true;
       this.regionChanged(region.regionId);
       engine.destroyPeer(region.regionId, peerId, descriptorFromProto(region)).catch((error: unknown) => {
         this.#logger.log("error", "could not destroy a removed peer", {
@@ -246,8 +246,8 @@ export class PdClient {
 
   #takeConfig(config: ClusterConfig): void {
     const { engine, onConfig } = this.#options;
-    const isFirst = engine.meter.limit.bytes === Infinity;
-    engine.meter.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
+    const isFirst = engine.sizeChecker.limit.bytes === Infinity;
+    engine.sizeChecker.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
     engine.hotRanges.configure(config.loadSplitKeysPerSecond ?? 0, config.loadSplitAfterMs ?? 0);
     // Until now sizes were told only where they were measured.
     if (isFirst) this.#send({ regions: this.#reports.full() });
@@ -262,18 +262,18 @@ export class PdClient {
       const hotRanges = this.#options.engine.hotRanges.take();
       if (hotRanges.length > 0) this.#send({ hotRanges });
       const isBusy = this.#wasBusy || this.#options.engine.durableFrame() > this.#toldFrame;
-      if (this.#round % (isBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_REST) === 0) void this.#sendStats();
+      if (this.#round % (isBusy ? STATS_ROUNDS_BUSY : STATS_ROUNDS_IDLE) === 0) void this.#sendStats();
       this.#nextRound();
     });
   }
 
-  #fullRound(): News {
+  #fullRound(): Heartbeat {
     return { fullRound: true, regions: this.#reports.full(), heldPeers: this.#options.engine.heldPeers() };
   }
 
   #sendChanges(): void {
     if (this.#stream === undefined) return;
-    if (this.#owesFarewell && this.#options.engine.peerCount === 0) void this.#sendStats();
+    if (this.#mustReportEmpty && this.#options.engine.peerCount === 0) void this.#sendStats();
     const regions = this.#reports.round();
     const stepResults = this.#results;
     if (regions.length === 0 && stepResults.length === 0) return;
@@ -293,15 +293,15 @@ export class PdClient {
     }
     this.#wasBusy = (stats.keysWritten ?? 0) > 0 || (stats.keysRead ?? 0) > 0;
     this.#toldFrame = stats.logFrame ?? 0;
-    this.#owesFarewell = (stats.peers?.count ?? 0) > 0;
+    this.#mustReportEmpty = (stats.peers?.count ?? 0) > 0;
     this.#send({ stats: { ...stats, drainingLeaders: this.#isDraining } });
   }
 
   /**
-   * Sends regions in slices. The first says that a full round begins, so that PD forgets what it heard before and takes the others in as news; the last has
-   * the results of steps, which PD judges by the regions.
+   * Sends regions in chunks. The first carries the full-report flag, which resets PD's view. The last carries the step results, which PD checks against
+   * the regions.
    */
-  #send({ regions = [], stepResults = [], ...more }: News): void {
+  #send({ regions = [], stepResults = [], ...more }: Heartbeat): void {
     const header = { clusterId: this.#options.clusterId };
     let message = { ...more, header, regions: [] as RegionStatsInit[] };
     for (const region of regions) {
@@ -316,7 +316,7 @@ export class PdClient {
 }
 
 /** Joins; false where PD has lost its records: it cannot accept the store, but must hear what it holds to get them back. */
-async function joinOrSpeak(join: () => Promise<void>): Promise<boolean> {
+async function tryJoin(join: () => Promise<void>): Promise<boolean> {
   try {
     await join();
     return true;

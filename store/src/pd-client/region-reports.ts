@@ -1,31 +1,31 @@
-/** What PD hears of the regions that this store leads: changes at once, progress while a peer catches up, load now and then. */
+/** Builds region heartbeats for the regions that this store leads: immediately on changes, often while a peer catches up, and periodically for load. */
 import type { Clock } from "@rhea/common";
 import { PeerRole, type Extent, type RegionStatsInit } from "@rhea/proto";
 import type { PeerStatus } from "@rhea/raft";
-import type { RegionHandle } from "../engine/api.js";
+import type { RegionHandle } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { NO_LOAD } from "../engine/summaries.js";
+import { NO_LOAD } from "../peers/summaries.js";
 import { descriptorToProto } from "../format/descriptor.js";
 import type { RegionLoad } from "../region/load.js";
-import { partnerOf } from "../merge/rules.js";
+import { partnerOf } from "../region/merge/rules.js";
 
 /** A peer that was silent for this long is reported as down. */
 const DOWN_AFTER_MS = 10_000;
 /** A region with traffic is reported at least this often. */
 const LOAD_INTERVAL_MS = 5_000;
-/** Regions looked at per round for silent changes (a peer that went down, one that caught up). */
-const LOOKS_PER_ROUND = 200;
-/** Few regions are not looked at more often for being few. */
-const ROUNDS_PER_LOOK = 4;
+/** Regions examined per round for silent changes (a peer that went down, one that caught up). */
+const CHECKS_PER_ROUND = 200;
+/** Few regions are not examined more often for being few. */
+const ROUNDS_PER_CHECK = 4;
 
 interface Reported {
-  /** What of the report is news when it changes. */
+  /** The fields whose change triggers a report. */
   fingerprint: string;
   /** When the counters were taken last; monotonic ms. */
   sinceMs: number;
   /** They were not zero: PD takes them for the present until it hears others. */
   hadTraffic: boolean;
-  /** All peers had caught up: while the group rests, that is still so. */
+  /** All peers were caught up, which stays true while the group is quiesced. */
   isWhole: boolean;
 }
 
@@ -35,7 +35,7 @@ export class RegionReports {
   readonly #clock: Clock;
   readonly #reported = new Map<number, Reported>();
   readonly #changed = new Set<number>();
-  /** Regions of which a peer is down or behind: they are looked at in each round. */
+  /** Regions of which a peer is down or behind: they are examined in each round. */
   readonly #unsettled = new Set<number>();
   #cursor = this.#reported.entries();
 
@@ -58,9 +58,9 @@ export class RegionReports {
     }
   }
 
-  /** News since the last call. */
+  /** Reports for the regions that changed since the last call. */
   round(): RegionStatsInit[] {
-    const due = new Set([...this.#changed, ...this.#unsettled, ...this.#nextToLookAt()]);
+    const due = new Set([...this.#changed, ...this.#unsettled, ...this.#nextToCheck()]);
     const forced = new Set(this.#changed);
     this.#changed.clear();
     return [...due].flatMap((regionId) => {
@@ -75,8 +75,8 @@ export class RegionReports {
   }
 
   /** Of the regions whose turn it is, those in which something may have changed. */
-  *#nextToLookAt(): Generator<number> {
-    for (let left = Math.min(LOOKS_PER_ROUND, this.#reported.size / ROUNDS_PER_LOOK); left > 0; left--) {
+  *#nextToCheck(): Generator<number> {
+    for (let left = Math.min(CHECKS_PER_ROUND, this.#reported.size / ROUNDS_PER_CHECK); left > 0; left--) {
       const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;
       if (next === undefined) return;
       const [regionId, { isWhole, hadTraffic }] = next;
@@ -90,17 +90,17 @@ export class RegionReports {
     if (!region.isLeader || internal?.node === undefined) return undefined;
     const { progress } = internal.node.status();
     const nowMs = this.#clock.monotonicMs();
-    // A new leader, or one with a new peer, has not had the time to hear of everyone.
-    const heedingMs = nowMs - internal.membersSinceMs;
-    const state = peersOf(progress, region.peerId, heedingMs);
+    // A new leader, or one with a new peer, has not had the time to learn of everyone.
+    const observedMs = nowMs - internal.membersSinceMs;
+    const state = peersOf(progress, region.peerId, observedMs);
     const { epoch, peers, start, end } = region.descriptor;
-    const mergingWith = internal.bond === undefined ? 0 : partnerOf(internal.bond);
+    const mergingWith = internal.mergeState === undefined ? 0 : partnerOf(internal.mergeState);
     const fingerprint = JSON.stringify([epoch, peers, start, end, region.term, state, mergingWith]);
     const before = this.#reported.get(region.regionId);
     const nowWallMs = Math.floor(this.#clock.wallMs());
     const isLoadDue = before === undefined || nowMs - before.sinceMs >= LOAD_INTERVAL_MS;
-    const isNews = isForced || before?.fingerprint !== fingerprint;
-    if (!isNews && !(isLoadDue && (internal.load.hasTraffic || before.hadTraffic))) return undefined;
+    const hasChanged = isForced || before?.fingerprint !== fingerprint;
+    if (!hasChanged && !(isLoadDue && (internal.load.hasTraffic || before.hadTraffic))) return undefined;
     const taken = internal.load.take();
     // A new leader's counts are of all its time as a follower, which is in no interval.
     const counts = before === undefined ? NO_LOAD : taken;
@@ -108,7 +108,7 @@ export class RegionReports {
       const found = peers.find((member) => member.peerId === peerId);
       return { peerId, storeId: found?.storeId ?? 0, role: found?.role ?? PeerRole.VOTER };
     };
-    // A learner that has caught up may stay for good.
+    // A learner that has caught up may stay permanently.
     const isOnItsWay = ({ peerId, role }: (typeof peers)[number]) =>
       role === PeerRole.LEARNER ? !state.caughtUp.includes(peerId) : role !== PeerRole.VOTER;
     this.#reported.set(region.regionId, {
@@ -129,11 +129,11 @@ export class RegionReports {
         .filter(({ peerId }) => state.down.includes(peerId))
         .map(({ peerId, lastActiveMs }) => ({
           peer: peer(peerId),
-          downSeconds: Math.floor(Math.min(lastActiveMs, heedingMs) / 1_000),
+          downSeconds: Math.floor(Math.min(lastActiveMs, observedMs) / 1_000),
         })),
       pendingPeers: state.pending.map(peer),
       ...counts,
-      ...sizeOf(internal.load, this.#engine.meter.limit),
+      ...sizeOf(internal.load, this.#engine.sizeChecker.limit),
       intervalStart: Math.max(0, nowWallMs - Math.round(nowMs - (before?.sinceMs ?? nowMs))),
       intervalEnd: nowWallMs,
       progress: progress.map(({ peerId, match, isCaughtUp: caughtUp, snapshotBytes }) => ({
@@ -149,14 +149,14 @@ export class RegionReports {
 /** A guess is never told as above `limit`, for PD would split by it. A limit that is not known yet may be any. */
 function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
   const told = (size: number, most: number): number =>
-    load.doubt !== undefined ? size : Math.min(Math.ceil(size), most === Infinity ? 0 : most);
+    load.sizeError !== undefined ? size : Math.min(Math.ceil(size), most === Infinity ? 0 : most);
   return {
     approximateSize: told(load.approximateSize, limit.bytes),
     approximateKeys: told(load.approximateKeys, limit.keys),
   };
 }
 
-/** Which peers are silent and which lack data, as their leader sees them. `sinceMs`: how long it could have heard of them. */
+/** Which peers are silent and which lack data, as their leader sees them. `sinceMs`: how long it could have learned of them. */
 function peersOf(
   progress: readonly PeerStatus[],
   self: number,
@@ -169,7 +169,7 @@ function peersOf(
     if (peerId === self) continue;
     if (Math.min(lastActiveMs, sinceMs) >= DOWN_AFTER_MS) down.push(peerId);
     if (isCaughtUp) caughtUp.push(peerId);
-    // A voter that is a few entries behind is no news; one that needs a snapshot, or cannot serve yet, is.
+    // A slightly lagging voter is not pending. One that needs a snapshot or is still loading is.
     if (state === "snapshot" || isLoading || (!isCaughtUp && state === "probe")) pending.push(peerId);
   }
   return { pending, down, caughtUp };

@@ -4,7 +4,7 @@ import { FEATURE_LEVEL, StoreState, type Region } from "@rhea/proto";
 import { readIdentity } from "@rhea/raft";
 import { createRandom, TestDisk } from "@rhea/testkit";
 import { leave, openStore, settled } from "../testing/test-engine.js";
-import { enlist, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
+import { registerStore, joinCluster, whenPdHasRecords, type PdCalls } from "./registration.js";
 
 /** A PD that knows `stores` and gives the first region to whoever asks first, or to nobody. */
 function scriptedPd(
@@ -52,20 +52,20 @@ describe("registration", () => {
 
   it("gives a new store an id from PD and an identity in both directories", async () => {
     const { pd } = scriptedPd();
-    await enlist(pd, places(), { clusterId: 1, name: "a" }, createRandom(1));
+    await registerStore(pd, places(), { clusterId: 1, name: "a" }, createRandom(1));
     assert.equal((await readIdentity(places()))?.data.storeId, 100);
   });
 
   it("is DISK_LOST for a name that PD knows, unless that store is a tombstone", async () => {
     const known = (state: StoreState) => scriptedPd({ stores: [{ storeId: 5, name: "a", state }] });
     await assert.rejects(
-      enlist(known(StoreState.STORE_DOWN).pd, places(), { clusterId: 1, name: "a" }, createRandom(1)),
+      registerStore(known(StoreState.STORE_DOWN).pd, places(), { clusterId: 1, name: "a" }, createRandom(1)),
       {
         code: "DISK_LOST",
       },
     );
     assert.equal(await readIdentity(places()), undefined);
-    await enlist(known(StoreState.STORE_TOMBSTONE).pd, places(), { clusterId: 1, name: "a" }, createRandom(1));
+    await registerStore(known(StoreState.STORE_TOMBSTONE).pd, places(), { clusterId: 1, name: "a" }, createRandom(1));
   });
 
   type Store = Awaited<ReturnType<typeof openStore>>;

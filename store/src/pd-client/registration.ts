@@ -1,4 +1,4 @@
-/** A store's way into the cluster: its id, its entry in PD's list, and the race for the first region. */
+/** Joins a store to its cluster: allocates its id, registers it with PD, and competes to bootstrap the first region. */
 import { RheaError, readWholeFile, replaceFile, type Disk, type Rng } from "@rhea/common";
 import { PdMethods, PeerRole, StoreState, type StoreInit } from "@rhea/proto";
 import { createIdentity, type IdentityDirectories } from "@rhea/raft";
@@ -8,7 +8,7 @@ import type { PdChannel } from "./pd-channel.js";
 /** A first start waits this long for PD before it gives up. */
 const FIRST_CONTACT_MS = 120_000;
 const CALL_MS = 10_000;
-const RECORDS_LOOK_MS = 1_000;
+const RECORDS_POLL_MS = 1_000;
 /** The part of a channel to PD that registration uses. */
 export type PdCalls = Pick<PdChannel, "call">;
 
@@ -20,7 +20,7 @@ const BEGUN = "cluster-has-begun";
  * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that answers. Throws DISK_LOST if PD knows a store of this name: then this disk
  * was lost, and going on would mean a second vote.
  */
-export async function enlist(
+export async function registerStore(
   pd: PdCalls,
   places: IdentityDirectories,
   who: {
@@ -65,7 +65,7 @@ export async function whenPdHasRecords(
       if (code !== "PD_RECORDS_LOST") throw thrown;
       onWait(message);
     }
-    await pd.pause(RECORDS_LOOK_MS);
+    await pd.pause(RECORDS_POLL_MS);
   }
 }
 
@@ -79,10 +79,10 @@ export interface JoinOptions {
 }
 
 /**
- * Announces the store and, where the cluster has no region yet, asks for the first one. Repeatable at every start.
+ * Registers the store and bootstraps the cluster if needed. Idempotent.
  *
- * The region is made only after PD has recorded it as the cluster's first: who loses the race has made nothing and gives nothing up. A store
- * that holds or ever held a region, or has heard of one, never asks, whatever PD knows: its cluster has begun, and a second beginning would lie over the data.
+ * The first region is created only after PD has recorded it, so a store that loses the race has nothing to undo. A store that has ever held or seen a
+ * region never bootstraps, whatever PD says, because a second first region would overlap existing data.
  */
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { pd, store, clusterId, engine } = options;
@@ -96,7 +96,7 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   const noted = engine.hasHistory() ? undefined : await readPreparing(options);
   const info = await pd.call(PdMethods.ClusterInfo, { header }, CALL_MS);
   if (info.restore) engine.restoreGate.set(true);
-  // A PD that does not know of the cluster's beginning knows nothing of this store's lives either.
+  // A PD that has lost the bootstrap record has also lost this store's incarnations, so it cannot vouch for the disk.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
     if (info.bootstrapped && noted === undefined) return noteBeginning(options);
@@ -134,7 +134,7 @@ interface Preparing {
   readonly peerId: number;
 }
 
-/** The note with which ids this store asks for the first region: after a crash it asks for the same one, which it may have won. */
+/** The ids of an earlier bootstrap attempt. After a crash the store retries with them, because it may have won. */
 async function readPreparing({ disk, dataDirectory }: JoinOptions): Promise<Preparing | undefined> {
   const path = `${dataDirectory}/${PREPARING}`;
   if ((await disk.stat(path)) === undefined) return undefined;

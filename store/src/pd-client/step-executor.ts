@@ -1,7 +1,7 @@
 /** Carries out the steps that PD sends for regions led here. PD repeats a step until the region's report shows it done. */
 import { RheaError, fromLatin1, type Logger, errorToWire } from "@rhea/common";
 import { StepKind, childrenFor, type OperationStep, type SplitChild, type StepResultInit } from "@rhea/proto";
-import type { RegionHandle } from "../engine/api.js";
+import type { RegionHandle } from "../base/api.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorFromProto } from "../format/descriptor.js";
 import { epochError, mergingError, notLeaderError } from "../region/epoch-errors.js";
@@ -20,7 +20,7 @@ export class StepExecutor {
     this.#onResult = onResult;
   }
 
-  /** Starts a step unless it is under way; its result goes to `onResult`. */
+  /** Starts a step unless it is in progress; its result goes to `onResult`. */
   start(step: OperationStep): void {
     const key = `${step.operationId}:${step.stepIndex}:${step.kind}`;
     if (this.#running.has(key)) return;
@@ -51,8 +51,8 @@ export class StepExecutor {
       throw new RheaError("REGION_NOT_FOUND", `region ${step.regionId} is not on store ${this.#engine.storeId}`);
     }
     if (!region.isLeader) throw notLeaderError(internal);
-    if (internal.bond !== undefined && step.kind !== StepKind.MERGE && step.kind !== StepKind.TRANSFER_LEADER)
-      throw mergingError(step.regionId, internal.bond);
+    if (internal.mergeState !== undefined && step.kind !== StepKind.MERGE && step.kind !== StepKind.TRANSFER_LEADER)
+      throw mergingError(step.regionId, internal.mergeState);
     const { epoch } = region.descriptor;
     const isSameEpoch = step.epoch?.confVer === epoch.confVer && step.epoch.version === epoch.version;
     if (!isSameEpoch && step.kind !== StepKind.TRANSFER_LEADER) {
@@ -94,9 +94,13 @@ export class StepExecutor {
     const children: SplitChild[] = [step, ...step.furtherChildren];
     const region = this.#engine.internal(step.regionId);
     if (step.splitKey.length > 0 || region === undefined) return children;
-    const { meter } = this.#engine;
-    const survey = await meter.measure(region);
-    const keys = dividingKeys(survey, Math.min(children.length, childrenFor(survey, meter.limit)), meter.limit);
+    const { sizeChecker } = this.#engine;
+    const survey = await sizeChecker.measure(region);
+    const keys = dividingKeys(
+      survey,
+      Math.min(children.length, childrenFor(survey, sizeChecker.limit)),
+      sizeChecker.limit,
+    );
     return children.slice(0, keys.length).map(({ childRegionId, childPeerIds }, i) => ({
       splitKey: fromLatin1(keys[i] ?? ""),
       childRegionId,

@@ -1,11 +1,11 @@
-/** A store's figures for PD, all measured. docs/operating/monitoring.md says what each means. */
+/** Collects the statistics for a store heartbeat to PD. docs/operating/monitoring.md describes them. */
 import type { Clock, Disk } from "@rhea/common";
 import type { FollowerReadsInit, StoreStatsInit } from "@rhea/proto";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { Region } from "../region/region.js";
 import { createPressureMeasure } from "./store-pressure.js";
 
-/** So many regions at most are named with the reads that were served here as a follower. */
+/** This many regions at most are named with the reads that were served here as a follower. */
 const FOLLOWER_READS = 256;
 
 /** Makes the function that measures a store; its counters cover the time since the call before. */
@@ -19,18 +19,18 @@ export function createStoreMeasure(options: {
 }): () => Promise<StoreStatsInit> {
   const { engine, disk, clock, dataDirectory } = options;
   const startTime = Math.floor(clock.wallMs());
-  const look = () => ({
+  const sample = () => ({
     ...engine.totals(),
     fullTurns: engine.overlayCounts.fullTurns,
     atMs: Math.floor(clock.monotonicMs()),
   });
   const takeFollowerReads = countFollowerReads(engine);
   const measurePressure = createPressureMeasure(engine, options.activeMs);
-  let last = look();
+  let last = sample();
   return async () => {
     const space = await disk.space(dataDirectory);
     const host = engine.host.stats();
-    const [before, now] = [last, look()];
+    const [before, now] = [last, sample()];
     last = now;
     const growth = (name: keyof typeof now): number => now[name] - before[name];
     const busyReasons = new Set(engine.busyReasons());

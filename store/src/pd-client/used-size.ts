@@ -1,15 +1,15 @@
-/** The bytes that a store's files take. */
+/** Measures a store's disk usage with throttled background scans of its data directory. */
 import type { Clock, Disk } from "@rhea/common";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 
-/** A walk is followed by so long a rest for each name that it met: a terabyte of tables is walked every few minutes, a small store at every look. */
-const REST_MS_PER_NAME = 5;
+/** Delay after a scan, per file. A terabyte is scanned every few minutes, and a small store at every call. */
+const DELAY_MS_PER_FILE = 5;
 /** Deeper than anything that a store makes: links may lead in a circle. */
 const MAX_DEPTH = 6;
 
 /**
  * Makes the function that says how many bytes the data directory and the log have. It never waits for the disk, as a heartbeat must not: it gives what
- * the last walk found, and begins the next.
+ * the last scan found, and begins the next.
  */
 export function watchUsedSize(
   { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
@@ -18,16 +18,16 @@ export function watchUsedSize(
 ): () => number {
   let dataBytes = 0;
   let dueMs = -Infinity;
-  const walk = async (): Promise<void> => {
+  const scan = async (): Promise<void> => {
     dueMs = Infinity;
     const found = { bytes: 0, names: 0 };
     await addFiles(disk, dataDirectory, MAX_DEPTH, found);
     dataBytes = found.bytes;
-    dueMs = clock.monotonicMs() + REST_MS_PER_NAME * found.names;
+    dueMs = clock.monotonicMs() + DELAY_MS_PER_FILE * found.names;
   };
-  void walk();
+  void scan();
   return () => {
-    if (clock.monotonicMs() >= dueMs) void walk();
+    if (clock.monotonicMs() >= dueMs) void scan();
     return dataBytes + engine.logStats().fileBytes;
   };
 }

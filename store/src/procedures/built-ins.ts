@@ -1,15 +1,15 @@
 /**
- * The built-in functions that a procedure has, and what they cost. Listed is only what the language defines to the last bit, and what Node 20 has: no clock,
- * randomness, locale, Unicode table or approximated function. Changing the list or a price takes a feature level.
+ * The allowlist of JavaScript built-ins for stored procedures, and their cost in steps. It has only what the language specifies exactly and Node 20
+ * supports: no clock, randomness, locale, Unicode tables or approximated math. Changing the list or a cost needs a feature level.
  */
 import { CHAR, ITEM, PLAIN_CHAR, isObject, lengthOf, type Meter } from "./meter.js";
 
-/** Calls a built-in function, and pays for it: before, where that could take long. */
-export type Price = (meter: Meter, call: () => unknown, self: unknown, args: unknown[]) => unknown;
+/** Calls a built-in and charges the meter, in advance if the call could be slow. */
+export type Cost = (meter: Meter, call: () => unknown, self: unknown, args: unknown[]) => unknown;
 
 const SHORT_TEXT = 16;
 
-const linear: Price = (meter, call, self, args) => {
+const linear: Cost = (meter, call, self, args) => {
   meter.pass(self);
   for (const one of args) meter.pass(one);
   const result = call();
@@ -18,7 +18,7 @@ const linear: Price = (meter, call, self, args) => {
 };
 
 /** Like {@link linear}, with more steps that the arguments ask for. */
-function sized(steps: (self: unknown, first: unknown) => number): Price {
+function sized(steps: (self: unknown, first: unknown) => number): Cost {
   return (meter, call, self, args) => {
     meter.spend(steps(self, args[0]));
     return linear(meter, call, self, args);
@@ -30,18 +30,18 @@ const search = sized((self, wanted) => lengthOf(self) * String(wanted).length * 
 /** So does one in a list, with each item. */
 const lookUp = sized((self, wanted) => (typeof wanted === "string" ? lengthOf(self) * wanted.length * PLAIN_CHAR : 0));
 /** It takes constant time, but for hashing its arguments or reading them as numbers. */
-const quick: Price = (meter, call, _, args) => {
+const quick: Cost = (meter, call, _, args) => {
   for (const one of args) meter.seen(one);
   return call();
 };
 /** It makes an item of each character of a string. */
-const listing: Price = (meter, call, self, args) => {
+const listing: Cost = (meter, call, self, args) => {
   for (const one of args) if (typeof one === "string") meter.spend(one.length * ITEM);
   return linear(meter, call, self, args);
 };
 
-/** A short text is soon looked for, so the search pays afterwards, for as far as it has gone: a loop over the lines of a value stays cheap. */
-const indexOf: Price = (meter, call, self, args) => {
+/** A short text is soon looked for, so the search is charged afterwards, for as far as it has gone: a loop over the lines of a value stays cheap. */
+const indexOf: Cost = (meter, call, self, args) => {
   const [wanted, from = 0] = args;
   if (typeof self !== "string" || typeof wanted !== "string" || wanted.length > SHORT_TEXT || typeof from !== "number")
     return search(meter, call, self, args);
@@ -50,17 +50,17 @@ const indexOf: Price = (meter, call, self, args) => {
   return at;
 };
 /** It goes through no more than it returns. */
-const slice: Price = (meter, call, self, args) => {
+const slice: Cost = (meter, call, self, args) => {
   const result = quick(meter, call, self, args);
   meter.pass(result);
   return result;
 };
 /** The engine hashes all but strings without a secret, so numbers can be chosen that all collide. */
-const keyed: Price = (meter, call, self, [key]) => {
+const keyed: Cost = (meter, call, self, [key]) => {
   if (typeof meter.seen(key) !== "string") meter.spend(lengthOf(self) * 2 * PLAIN_CHAR);
   return call();
 };
-const fromEntries: Price = (meter, call, _, args) => {
+const fromEntries: Cost = (meter, call, _, args) => {
   // The engine only makes the empty object.
   const [entries] = args.splice(0, args.length, []);
   const made = call() as Record<string, unknown>;
@@ -70,7 +70,7 @@ const fromEntries: Price = (meter, call, _, args) => {
   }
   return made;
 };
-const assign: Price = (meter, _, __, [target, ...sources]) => {
+const assign: Cost = (meter, _, __, [target, ...sources]) => {
   if (!isObject(target)) meter.stop("Object.assign needs an object to assign to");
   for (const source of sources) {
     meter.spend(lengthOf(source) * ITEM);
@@ -79,13 +79,13 @@ const assign: Price = (meter, _, __, [target, ...sources]) => {
   return target;
 };
 
-const join: Price = (meter, call, self, [separator]) => {
+const join: Cost = (meter, call, self, [separator]) => {
   meter.passDeep(self);
   meter.spend(lengthOf(self) * String(separator).length * CHAR);
   return meter.seen(meter.made(call()));
 };
 
-const parse: Price = (meter, call, _, [text, reviver]) => {
+const parse: Cost = (meter, call, _, [text, reviver]) => {
   if (typeof reviver === "function") meter.stop("JSON.parse takes no reviver here");
   meter.pass(text);
   const result = call();
@@ -93,14 +93,14 @@ const parse: Price = (meter, call, _, [text, reviver]) => {
   return result;
 };
 
-const stringify: Price = (meter, call, _, [value, replacer]) => {
+const stringify: Cost = (meter, call, _, [value, replacer]) => {
   if (typeof replacer === "function" || Array.isArray(replacer)) meter.stop("JSON.stringify takes no replacer here");
   meter.passDeep(value);
   return meter.made(call());
 };
 
 /** An engine may choose how often it compares, which would show in the steps. */
-const sort: Price = (meter, _, self, [given]) => {
+const sort: Cost = (meter, _, self, [given]) => {
   const compare = (given ?? byText) as (a: unknown, b: unknown) => unknown;
   const sorted = (items: unknown[]): unknown[] => {
     meter.pass(items);
@@ -122,18 +122,18 @@ function byText(a: unknown, b: unknown): number {
   return -Number(String(a) < String(b));
 }
 
-const priced = (price: Price | undefined, names: string): Record<string, Price | undefined> =>
-  Object.fromEntries(names.split(" ").map((name) => [name, price]));
-const free = (names: string) => priced(undefined, names);
+const withCost = (cost: Cost | undefined, names: string): Record<string, Cost | undefined> =>
+  Object.fromEntries(names.split(" ").map((name) => [name, cost]));
+const free = (names: string) => withCost(undefined, names);
 const COLLECTION = {
   ...free("clear size"),
-  ...priced(keyed, "has delete"),
-  ...priced(linear, "keys values entries forEach"),
+  ...withCost(keyed, "has delete"),
+  ...withCost(linear, "keys values entries forEach"),
 };
 
-/** By the expression that gives an object: the properties that it keeps. Those without a price take constant time. */
-export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price | undefined>>>> = {
-  Object: { ...priced(quick, "hasOwn is"), ...priced(listing, "keys values entries freeze"), assign, fromEntries },
+/** By the expression that gives an object: the properties that it keeps. Those without a cost take constant time. */
+export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Cost | undefined>>>> = {
+  Object: { ...withCost(quick, "hasOwn is"), ...withCost(listing, "keys values entries freeze"), assign, fromEntries },
   "Object.prototype": free("toString valueOf"),
   "Function.prototype": {},
   Array: {
@@ -145,36 +145,36 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
   "Array.prototype": {
     ...free("constructor push pop toString"),
     at: quick,
-    ...priced(lookUp, "includes indexOf lastIndexOf"),
-    ...priced(linear, "concat every fill filter find findIndex findLast findLastIndex forEach keys values entries"),
-    ...priced(linear, "map reduce reduceRight reverse shift some splice unshift"),
+    ...withCost(lookUp, "includes indexOf lastIndexOf"),
+    ...withCost(linear, "concat every fill filter find findIndex findLast findLastIndex forEach keys values entries"),
+    ...withCost(linear, "map reduce reduceRight reverse shift some splice unshift"),
     slice,
     join,
     sort,
   },
-  String: priced(quick, "fromCharCode fromCodePoint"),
+  String: withCost(quick, "fromCharCode fromCodePoint"),
   "String.prototype": {
     ...free("toString valueOf"),
-    ...priced(quick, "at charAt charCodeAt codePointAt slice substring startsWith endsWith"),
-    ...priced(linear, "concat trim trimEnd trimStart"),
-    ...priced(search, "includes lastIndexOf split"),
+    ...withCost(quick, "at charAt charCodeAt codePointAt slice substring startsWith endsWith"),
+    ...withCost(linear, "concat trim trimEnd trimStart"),
+    ...withCost(search, "includes lastIndexOf split"),
     indexOf,
-    ...priced(
+    ...withCost(
       sized((_, length) => Number(length) * CHAR),
       "padStart padEnd",
     ),
     repeat: sized((self, count) => lengthOf(self) * Number(count) * CHAR),
   },
-  Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...priced(quick, "parseFloat parseInt") },
-  "Number.prototype": priced(quick, "toFixed toString valueOf"),
+  Number: { ...free("isFinite isInteger isNaN isSafeInteger"), ...withCost(quick, "parseFloat parseInt") },
+  "Number.prototype": withCost(quick, "toFixed toString valueOf"),
   Boolean: {},
   "Boolean.prototype": free("toString valueOf"),
   BigInt: {},
-  "BigInt.prototype": priced(quick, "toString valueOf"),
-  Math: priced(quick, "abs ceil clz32 floor fround imul max min round sign trunc"),
+  "BigInt.prototype": withCost(quick, "toString valueOf"),
+  Math: withCost(quick, "abs ceil clz32 floor fround imul max min round sign trunc"),
   JSON: { parse, stringify },
   Map: {},
-  "Map.prototype": { ...COLLECTION, ...priced(keyed, "get set") },
+  "Map.prototype": { ...COLLECTION, ...withCost(keyed, "get set") },
   Set: {},
   "Set.prototype": { ...COLLECTION, add: keyed },
   // Without `stackTraceLimit` an error has no stack. A frozen `message` could not be set on an error of one's own.
@@ -184,7 +184,7 @@ export const PROPERTIES: Readonly<Record<string, Readonly<Record<string, Price |
 };
 
 /** What calling a global costs. */
-export const CONSTRUCTORS: Readonly<Record<string, Price>> = {
+export const CONSTRUCTORS: Readonly<Record<string, Cost>> = {
   Array: sized((_, length) => (typeof length === "number" ? length * ITEM : 0)),
   Map: linear,
   Set: listing,

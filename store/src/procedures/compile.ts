@@ -1,19 +1,19 @@
-/** From the text of a module to code that counts its steps. What cannot be the same on every replica is refused here, with its line. */
+/**
+ * Compiles a stored procedure: instruments its JavaScript to count steps, and rejects known nondeterministic constructs.
+ *
+ * Warning: every replica runs the code, and the sandbox does not guarantee determinism. A procedure that escapes it can make replicas diverge
+ * (docs/internals/procedures.md#known-limits).
+ */
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as Acorn from "acorn";
 import { RheaError, requireDecoded } from "@rhea/common";
-import { flawOfName, type ProcedureCode } from "@rhea/proto";
+import { flawOfName } from "@rhea/proto";
+import type { Procedure } from "../base/api.js";
 import { PROPERTIES } from "./built-ins.js";
 import { isObject } from "./meter.js";
 import { HOOKS } from "./realm.js";
 import { runProcedure } from "./run.js";
-
-/** A procedure that this store has loaded. */
-export interface Procedure extends ProcedureCode {
-  /** SHA-256 of its module, hexadecimal. */
-  readonly digest: string;
-}
 
 interface Source {
   readonly file: string;

@@ -1,4 +1,4 @@
-/** Counts the work of one call. No clock is asked, so every replica stops a call at the same place. All numbers here are replicated state. */
+/** Meters a stored procedure's work in steps instead of time, so that replicas abort it at the same point. Changing a constant needs a feature level. */
 import { types } from "node:util";
 import { PROCEDURE_LIMITS } from "@rhea/proto";
 
@@ -15,7 +15,7 @@ export const ITEM = 1 / 4;
 export const PLAIN_CHAR = 1 / 1_024;
 /** Joining strings copies nothing, but their next use may. */
 const JOINED_CHAR = 1 / 2_048;
-/** An object may take room for a thousand items when it gets a number as a new key. */
+/** V8 may allocate a thousand slots when an object gets a new numeric key. */
 const NUMBER_KEY_STEPS = 16;
 /** Reading such a string as a BigInt takes more than linear time. */
 const LONG_NUMBER = /^\s*[-+]?\d{400}/;
@@ -69,12 +69,12 @@ export class Meter {
     this.#depth--;
   }
 
-  /** Pays for going through a value once. */
+  /** Charges for going through a value once. */
   pass(value: unknown): void {
     this.spend(lengthOf(value) * (typeof value === "string" ? CHAR : ITEM));
   }
 
-  /** Pays for all that is in a value. Built-in functions recurse, and where their stack ends differs between machines. */
+  /** Charges for all that is in a value. Built-in functions recurse, and where their stack ends differs between machines. */
   passDeep(value: unknown, depth = 0): void {
     this.spend(1 + (typeof value === "string" ? value.length * CHAR : 0));
     if (!isObject(value)) return;
@@ -87,20 +87,20 @@ export class Meter {
       }
   }
 
-  /** Pays for a string that is compared, hashed or read as a number. */
+  /** Charges for a string that is compared, hashed or read as a number. */
   seen<T>(value: T): T {
     if (typeof value === "string") this.spend(value.length * (LONG_NUMBER.test(value) ? 1 : CHAR));
     return value;
   }
 
-  /** Looks at how far a BigInt is to be shifted, before the memory for that is taken. */
+  /** Examines how far a BigInt is to be shifted, before the memory for that is taken. */
   shift<T>(bits: T): T {
     if (typeof bits === "bigint" && (bits > BIGINT_BITS || bits < -BIGINT_BITS))
       this.stop(`a BigInt is shifted by more than ${BIGINT_BITS} bits`);
     return this.seen(bits);
   }
 
-  /** Sets a property. Invariant: each place of an array has been paid for, so that a walk over one is never longer than a call may be. */
+  /** Sets a property. Invariant: each place of an array has been paid for, so that a scan over one is never longer than a call may be. */
   set(target: Record<string, unknown>, key: string, value: unknown): void {
     if (Array.isArray(target)) {
       const given = key === "length" ? Number(value) : value;
@@ -115,7 +115,7 @@ export class Meter {
     else Object.defineProperty(target, key, { value, writable: true, enumerable: true, configurable: true });
   }
 
-  /** Looks at the result of an operator, which can double a size in one step. */
+  /** Examines the result of an operator, which can double a size in one step. */
   made<T>(value: T): T {
     if (typeof value === "string") {
       if (value.length > MAX_CHARS) this.stop(`a string has more than ${MAX_CHARS} characters`);

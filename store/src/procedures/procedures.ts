@@ -1,24 +1,23 @@
 /**
- * The procedures of this store, and what the others have said of theirs. No replica's state depends on any of it, as code travels in the entries: it keeps a
- * name and version from meaning one thing under this leader, and another or nothing under the next.
+ * The registry of this store's stored procedures. Before a call is proposed, it checks that the region's other stores have the same code, so that a name
+ * and version mean the same under every leader. Apply does not use it, because entries carry their code.
  */
 import { RheaError, type RpcServer } from "@rhea/common";
 import { PeerRole, VerifyMethods, type Command, type ProcedureDigest, type ProcedureName } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions, Procedure } from "../base/api.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
-import type { Procedure } from "./compile.js";
 
-/** While calls come, a store is asked again after so long. They wait for its answer if the last one is older than {@link FRESH_MS}. */
+/** While calls come, a store is asked again after this long. They wait for its response if the last one is older than {@link FRESH_MS}. */
 const REFRESH_MS = 2_000;
 const FRESH_MS = 3_000;
-const ANSWER_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 const RETRY_MS = 5;
 
-/** How asking a store ended last. */
-interface Word {
+/** The result of the last query to a store. */
+interface StoreStatus {
   readonly atMs: number;
   readonly isSilent: boolean;
-  /** Its last answer, however old; undefined: it has never given one. */
+  /** Its last response, however old; undefined: it has never given one. */
   readonly procedures: readonly ProcedureDigest[] | undefined;
 }
 
@@ -31,7 +30,7 @@ function find<P extends ProcedureName>(all: readonly P[] | undefined, { name, ve
 export class Procedures {
   readonly #options: Options;
   readonly #own: readonly Procedure[];
-  readonly #words = new Map<number, Word>();
+  readonly #statuses = new Map<number, StoreStatus>();
   readonly #asking = new Set<number>();
 
   constructor(options: Options) {
@@ -87,14 +86,14 @@ export class Procedures {
   }
 
   #stateOf(storeId: number, own: Procedure): "same" | "absent" | "differs" | "asked" | "unknown" {
-    const word = this.#words.get(storeId);
-    const ageMs = this.#options.env.clock.monotonicMs() - (word?.atMs ?? -Infinity);
+    const status = this.#statuses.get(storeId);
+    const ageMs = this.#options.env.clock.monotonicMs() - (status?.atMs ?? -Infinity);
     if (ageMs > REFRESH_MS && !this.#asking.has(storeId)) void this.#ask(storeId);
-    if (word === undefined) return "asked";
-    if (word.procedures === undefined) return "unknown";
-    const digest = find(word.procedures, own)?.digest;
+    if (status === undefined) return "asked";
+    if (status.procedures === undefined) return "unknown";
+    const digest = find(status.procedures, own)?.digest;
     // Waiting for a silent store again would hold up every rare call.
-    if (digest === own.digest) return ageMs <= FRESH_MS || word.isSilent ? "same" : "asked";
+    if (digest === own.digest) return ageMs <= FRESH_MS || status.isSilent ? "same" : "asked";
     if (ageMs > FRESH_MS) return "asked";
     return digest === undefined ? "absent" : "differs";
   }
@@ -103,8 +102,8 @@ export class Procedures {
     this.#asking.add(storeId);
     const answer = await this.#answerOf(storeId).catch(() => undefined); // any failure is silence
     this.#asking.delete(storeId);
-    const procedures = answer ?? this.#words.get(storeId)?.procedures;
-    this.#words.set(storeId, {
+    const procedures = answer ?? this.#statuses.get(storeId)?.procedures;
+    this.#statuses.set(storeId, {
       atMs: this.#options.env.clock.monotonicMs(),
       isSilent: answer === undefined,
       procedures,
@@ -118,7 +117,7 @@ export class Procedures {
     const channel = env.net.connect(address);
     try {
       const request = { clusterId, storeId };
-      return (await channel.unary(VerifyMethods.Procedures, request, { timeoutMs: ANSWER_MS })).procedures;
+      return (await channel.unary(VerifyMethods.Procedures, request, { timeoutMs: RESPONSE_TIMEOUT_MS })).procedures;
     } finally {
       channel.close();
     }

@@ -1,6 +1,9 @@
-/** The JavaScript world that procedures run in: a context of their own, with few built-ins, all frozen, so that one call leaves nothing for the next. */
+/**
+ * The sandbox for stored procedures: a `node:vm` context with a few frozen built-ins, so that calls share no state. It is no security boundary, and code
+ * that escapes its limits can make replicas diverge.
+ */
 import { createContext, runInContext } from "node:vm";
-import { CONSTRUCTORS, PROPERTIES, type Price } from "./built-ins.js";
+import { CONSTRUCTORS, PROPERTIES, type Cost } from "./built-ins.js";
 import { Meter, isObject, lengthOf } from "./meter.js";
 
 /** The name under which compiled code finds its {@link Hooks}. */
@@ -27,7 +30,7 @@ interface Hooks {
   readonly caught: (thrown: unknown) => unknown;
 }
 
-/** Evaluates a module anew, and gives its function `run`. */
+/** Evaluates a module again, and gives its function `run`. */
 export type Module = () => (keys: unknown, args: string) => unknown;
 
 type Callable = (...args: unknown[]) => unknown;
@@ -83,7 +86,7 @@ export class Realm {
   /** By the prototype of the engine's errors. */
   readonly #errorNames = new Map<unknown, string>();
   readonly #modules = new Map<string, Module>();
-  /** Copies a list into this world. */
+  /** Copies a list into the sandbox. */
   readonly listOf = this.#evaluate("(items) => [...items]") as (items: readonly unknown[]) => unknown;
 
   constructor() {
@@ -97,11 +100,11 @@ export class Realm {
     const iterators = this.#evaluate(ITERATORS);
     const owners = Object.entries(PROPERTIES).map(([path, kept]) => [this.#evaluate(path) as object, kept] as const);
     for (const [owner, kept] of owners) this.#trim(owner, kept);
-    for (const [name, price] of Object.entries(CONSTRUCTORS)) {
+    for (const [name, cost] of Object.entries(CONSTRUCTORS)) {
       globals[name] = new Proxy(globals[name] as Callable, {
-        apply: (target, _, args: unknown[]) => price(this.meter, () => target(...args), undefined, args),
+        apply: (target, _, args: unknown[]) => cost(this.meter, () => target(...args), undefined, args),
         construct: (target, args: unknown[], made) =>
-          price(this.meter, () => Reflect.construct(target, args, made), undefined, args) as object,
+          cost(this.meter, () => Reflect.construct(target, args, made), undefined, args) as object,
       });
     }
     freezeAll([globals, iterators, ...owners.map(([owner]) => owner)]);
@@ -110,7 +113,7 @@ export class Realm {
     Object.freeze(this.#context);
   }
 
-  /** Makes a frozen object of this world, with methods that are ours. */
+  /** Creates a frozen sandbox object with host methods. */
   prototypeWith(methods: Record<string, Callable>): object {
     for (const method of Object.values(methods)) Object.setPrototypeOf(method, this.#functionPrototype);
     freezeAll([Object.setPrototypeOf(methods, this.#objectPrototype)]);
@@ -123,7 +126,7 @@ export class Realm {
   }
 
   /** Replaces an error of the engine by one that is the same on every replica. */
-  tame(thrown: unknown): unknown {
+  normalizeError(thrown: unknown): unknown {
     if (!isObject(thrown)) return thrown;
     const name = thrown instanceof Error ? thrown.name : this.#errorNames.get(Object.getPrototypeOf(thrown));
     if (name === undefined) return thrown;
@@ -157,21 +160,21 @@ export class Realm {
       this.meter.spend(lengthOf(value) * SPREAD_STEPS);
       return value;
     },
-    caught: (thrown) => this.tame(thrown),
+    caught: (thrown) => this.normalizeError(thrown),
   };
 
   #evaluate(source: string): unknown {
     return runInContext(source, this.#context);
   }
 
-  #trim(owner: object, kept: Readonly<Record<string, Price | undefined>>): void {
+  #trim(owner: object, kept: Readonly<Record<string, Cost | undefined>>): void {
     const { meter } = this;
     for (const name of Object.getOwnPropertyNames(owner)) {
-      const price = Object.hasOwn(kept, name) ? kept[name] : void Reflect.deleteProperty(owner, name);
-      if (price === undefined) continue;
+      const cost = Object.hasOwn(kept, name) ? kept[name] : void Reflect.deleteProperty(owner, name);
+      if (cost === undefined) continue;
       const native = Reflect.get(owner, name) as Callable;
       const paid = function (this: unknown, ...args: unknown[]): unknown {
-        return price(meter, () => Reflect.apply(native, this, args), this, args);
+        return cost(meter, () => Reflect.apply(native, this, args), this, args);
       };
       Reflect.set(owner, name, Object.setPrototypeOf(paid, this.#functionPrototype));
       paid.prototype = undefined;

@@ -1,4 +1,7 @@
-/** One call of a procedure: a pure function from code, rows and arguments to writes and a result. Its words end up in sessions, so they are replicated state. */
+/**
+ * Runs one stored procedure call: maps code, rows and arguments to writes and a result. Error messages are cached in client sessions, so their wording
+ * is replicated state.
+ */
 import { isUtf8 } from "node:buffer";
 import { asBuffer, fromLatin1 } from "@rhea/common";
 import { LIMITS, PROCEDURE_LIMITS } from "@rhea/proto";
@@ -61,7 +64,7 @@ class Runner {
       meter.spend(0);
       return { kind: "done", result: this.#resultOf(returned), writes: this.#writes(), steps: meter.steps };
     } catch (thrown) {
-      return { kind: "failed", why: meter.overrun ?? messageOf(realm.tame(thrown)), steps: meter.steps };
+      return { kind: "failed", why: meter.overrun ?? messageOf(realm.normalizeError(thrown)), steps: meter.steps };
     } finally {
       this.#slots.clear();
     }

@@ -1,22 +1,22 @@
 /**
- * A file that holds room on a store's volume for its next start. LevelDB writes before it can serve, and deletes half-written tables only
- * then: on a volume that others have filled up, a store without room of its own would never start again.
+ * A ballast file, as in CockroachDB, reserves disk space for the next start. LevelDB must write before it can serve or delete anything, so a store on a
+ * full volume could otherwise never restart.
  */
 import type { Disk, Rng, Scheduler, TimerHandle } from "@rhea/common";
 
 const NAME = "room-to-start";
-/** So much of a volume at most: small ones are for data too. */
+/** The largest fraction of the volume that the ballast takes. */
 const VOLUME_RATIO = 1 / 16;
-/** What a start can need. A short store writes all of it before it serves, so it must not grow with the reserve. */
+/** Enough for one start. A store that is low on space rewrites the ballast before serving, so it must not grow with the reserve. */
 const MAX_BYTES = 128 << 20;
 /** Written and made durable piece by piece, so that the log's own syncs do not wait long. */
 const PIECE_BYTES = 1 << 20;
 /** Between the pieces of a serving store. All at once they would take a second of its time, and hold up its log. */
 const PAUSE_MS = 1_000;
 /** With less free space than this there is no time for pauses. */
-const ROOMY_BYTES = 8 * 2 ** 30;
-/** From a start to the first look, and between two looks. */
-const LOOK_INTERVAL_MS = 10_000;
+const AMPLE_FREE_BYTES = 8 * 2 ** 30;
+/** The interval between size checks. */
+const POLL_INTERVAL_MS = 10_000;
 
 export interface BallastOptions {
   readonly env: { readonly disk: Disk; readonly rng: Rng; readonly scheduler: Scheduler };
@@ -26,7 +26,7 @@ export interface BallastOptions {
   readonly reserveBytes: number;
 }
 
-/** Gives the room back when a start has none, and takes it again when there is some. */
+/** Deletes the ballast when a start needs the space, and recreates it afterwards. */
 export class Ballast {
   readonly #options: BallastOptions;
   readonly #path: string;
@@ -39,7 +39,7 @@ export class Ballast {
     this.#path = `${options.directory}/${NAME}`;
   }
 
-  /** Runs `open`, with the room given back if the volume is short of space. */
+  /** Runs `open`, with the space given back if the volume is short of space. */
   async during<T>(open: () => Promise<T>): Promise<T> {
     const { disk } = this.#options.env;
     await this.close();
@@ -48,21 +48,24 @@ export class Ballast {
     const isShort = freeBytes < this.#options.reserveBytes;
     if (isShort) await disk.remove(this.#path);
     const opened = await open();
-    // At once: a compaction may fill the volume and end the process, and the next start needs room as well.
+    // At once: a compaction may fill the volume and end the process, and the next start needs space as well.
     if (isShort) await this.grow();
     this.#growLater();
     return opened;
   }
 
-  /** Holds as much as it should, but never more than it leaves free; on a roomy volume it adds `mostBytes` at most. Says whether it wants more. */
+  /**
+   * Grows the file towards its target, never beyond the space left free, and by at most `mostBytes` if space is ample. Returns whether it is still too
+   * small.
+   */
   grow(mostBytes = Infinity): Promise<boolean> {
-    // A failure is no reason to stop: what could be written is held, and the next look tries again.
+    // A failure is harmless: the next poll retries.
     return (this.#growing ??= this.#grow(mostBytes)
       .catch(() => false)
       .finally(() => (this.#growing = undefined)));
   }
 
-  /** Ends looking after it; the file stays. */
+  /** Stops maintaining the file, and leaves it in place. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -77,8 +80,8 @@ export class Ballast {
     const { freeBytes, totalBytes } = await disk.space(directory);
     const wanted = Math.floor(Math.min(MAX_BYTES, reserveBytes / 2, totalBytes * VOLUME_RATIO, (size + freeBytes) / 2));
     if (size >= wanted) return false;
-    const until = freeBytes > ROOMY_BYTES ? Math.min(wanted, size + mostBytes) : wanted;
-    const piece = env.rng.bytes(PIECE_BYTES); // zeros would take no room on a volume that compresses
+    const until = freeBytes > AMPLE_FREE_BYTES ? Math.min(wanted, size + mostBytes) : wanted;
+    const piece = env.rng.bytes(PIECE_BYTES); // zeros would take no space on a volume that compresses
     const file = await disk.open(this.#path, { create: true });
     try {
       while (size < until && !this.#isClosed) {
@@ -93,10 +96,10 @@ export class Ballast {
     return size < wanted;
   }
 
-  #growLater(delayMs = LOOK_INTERVAL_MS): void {
+  #growLater(delayMs = POLL_INTERVAL_MS): void {
     this.#timer = this.#options.env.scheduler.setTimer(delayMs, () => {
       void this.grow(PIECE_BYTES).then((wantsMore) => {
-        if (!this.#isClosed) this.#growLater(wantsMore ? PAUSE_MS : LOOK_INTERVAL_MS);
+        if (!this.#isClosed) this.#growLater(wantsMore ? PAUSE_MS : POLL_INTERVAL_MS);
       });
     });
   }

@@ -1,4 +1,4 @@
-/** The engine's directory says whose it is: clusters that were built alike have the same ids, so another store's rows would pass for this one's. */
+/** Marks the engine's directory with its store's UUID. Similar clusters have the same ids, so a swapped directory would otherwise go unnoticed. */
 import { RheaError, readWholeFile, replaceFile, type Disk } from "@rhea/common";
 
 const FILE = "OWNER";

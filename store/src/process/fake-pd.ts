@@ -1,6 +1,6 @@
-/** Fake PD: stores and regions fixed in a JSON file, for embedding and tests. No scheduling. */
+/** Parses the `fakePd` file: a static list of stores and regions that replaces the placement driver, for embedding and tests. Nothing is scheduled. */
 import { RheaError } from "@rhea/common";
-import type { InitialRegion } from "../engine/api.js";
+import type { InitialRegion } from "../base/api.js";
 
 /** What the file says. Keys are UTF-8 text. */
 export interface FakePd {
@@ -15,7 +15,7 @@ export interface FakePd {
   readonly regions: readonly InitialRegion[];
   /** `new`: a store without identity makes it and writes the first state. `existing`: such a store lost its disk. */
   readonly initialState: "new" | "existing";
-  /** A level that every store is known to speak: it is in force before a port opens. Not in the file. Default: the stores are asked. */
+  /** A level that every store is known to speak: it is in effect before a port opens. Not in the file. Default: the stores are asked. */
   readonly featureLevel?: number;
 }
 

@@ -1,7 +1,4 @@
-/**
- * A store from its directories to serving: identity, engine, services, PD. Runs on any environment; the Node main and the simulator call
- * it. Closes in reverse order.
- */
+/** Starts a store in order (identity, engine, services, PD client) and closes it in reverse. The Node entry point and the simulator call it. */
 import { RheaError, openMemberPorts, rateLimitedLogger, withClosers, type Closers, type Disk } from "@rhea/common";
 import { FEATURE_LEVEL, PdMethods, Store, type ClusterConfig, type StoreInit } from "@rhea/proto";
 import {
@@ -17,29 +14,29 @@ import {
   type ClaimedIdentity,
   type IdentityDirectories,
 } from "@rhea/raft";
-import type { InitialRegion, StoreEngineOptions, StoreEnvironment } from "../engine/api.js";
+import type { InitialRegion, StoreEngineOptions, StoreEnvironment } from "../base/api.js";
 import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { REGION_RANGE } from "../format/keys.js";
 import type { KvEngine } from "../kv/engine.js";
-import { AddressBook } from "../pd-client/address-book.js";
-import { LearnerBook } from "../pd-client/learner-book.js";
+import { AddressCache } from "../pd-client/address-cache.js";
+import { LearnerCache } from "../pd-client/learner-cache.js";
 import { PdChannel } from "../pd-client/pd-channel.js";
 import { PdClient, type PdClientOptions } from "../pd-client/pd-client.js";
-import { enlist, whenPdHasRecords } from "../pd-client/registration.js";
+import { registerStore, whenPdHasRecords } from "../pd-client/registration.js";
 import { createStoreMeasure } from "../pd-client/store-stats.js";
-import { TimestampBook } from "../pd-client/timestamp-book.js";
+import { TimestampCache } from "../pd-client/timestamp-cache.js";
 import { watchUsedSize } from "../pd-client/used-size.js";
-import { UserBook } from "../pd-client/user-book.js";
+import { UserCache } from "../pd-client/user-cache.js";
 import { readMarker } from "../recovery/marker.js";
-import { ISOLATED, openRecoveryPort } from "../recovery/recovery-port.js";
+import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
-import { deleteOlderLater, finishSettingAside, forgetNote } from "./older-data.js";
+import { deleteStaleDataLater, finishSettingAside, forgetNote } from "./stale-data.js";
 import { serveEtcd, type OpenEtcdPort } from "./etcd-port.js";
 import type { FakePd } from "./fake-pd.js";
-import { startLevelSurvey } from "./level-survey.js";
+import { startFeatureLevelPoll } from "./feature-level-poll.js";
 
 /** What a store needs beside its configuration. */
 export interface StoreDependencies {
@@ -60,7 +57,7 @@ export interface StoreDependencies {
   readonly statusAddress: string;
   /** The level that the cluster wants logged, "" for the process's own. */
   readonly onLogLevel?: (level: string) => void;
-  /** Told what the start is at, for the status pages. */
+  /** Called with what the start is at, for the status pages. */
   readonly onPhase?: (phase: string) => void;
   /** The process must stop with this error's exit code, at once. */
   readonly onFatal: (error: RheaError) => void;
@@ -73,7 +70,7 @@ export interface StoreDependencies {
 export interface RunningStore {
   readonly storeId: number;
   readonly identity: ClaimedIdentity;
-  /** Who it is, as PD hears it. */
+  /** The store as registered with PD. */
   readonly registered: StoreInit;
   /** Bound `host:port`. */
   readonly address: string;
@@ -84,12 +81,12 @@ export interface RunningStore {
   readonly usedSize: () => number;
   /** Where its identity is. */
   readonly places: IdentityDirectories;
-  readonly users: Pick<UserBook, "tenants">;
+  readonly users: Pick<UserCache, "tenants">;
   /** Whether PD (or the fake) has accepted the store. */
   readonly hasJoined: () => boolean;
   /** Stops taking part at once and releases the directories: for a store that was refused. */
   abandon(): Promise<void>;
-  /** Hands leaders away, stops accepting, makes everything durable, releases the directories. */
+  /** Transfers leadership, stops serving, flushes, and releases the directories. */
   close(): Promise<void>;
 }
 
@@ -116,13 +113,13 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
     const { identity } = claimed;
     const { clusterId, storeId } = identity;
     const watch = closers.keep(watchIdentity(identityVerifier(places, identity), scheduler, dependencies.onFatal));
-    const books = await loadBooks(dependencies, dataDirectory);
-    closers.add(() => books.addresses.flush());
+    const caches = await loadCaches(dependencies, dataDirectory);
+    closers.add(() => caches.addresses.flush());
     let client: PdClient | undefined = undefined;
     onPhase?.("recovering its log");
     const marker = dependencies.onRestart && (await readMarker(places));
     const engine = await openEngine({
-      ...engineOptions(config, dependencies, claimed, books),
+      ...engineOptions(config, dependencies, claimed, caches),
       kv,
       isPdAway: () => client?.isHeard === false,
       onRegionChanged: (regionId) => client?.regionChanged(regionId),
@@ -131,23 +128,23 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       ...(marker && ISOLATED),
     });
     closers.keep(engine);
-    books.users.applyWeightsTo(engine.admission);
+    caches.users.applyWeightsTo(engine.admission);
     if (fakePd?.featureLevel !== undefined) await engine.raiseFeatureLevel(fakePd.featureLevel);
     const files = { dataDirectory, usedSize: watchUsedSize(env, engine, dataDirectory) };
     const hasJoined = (): boolean => client?.hasJoined ?? pd === undefined;
-    const recovery = new RecoveryService({ ...dependencies, ...claimed, ...books, engine, marker, hasJoined });
-    const parts = { storeId, identity, engine, recovery, ...files, places, hasJoined, users: books.users };
+    const recovery = new RecoveryService({ ...dependencies, ...claimed, ...caches, engine, marker, hasJoined });
+    const parts = { storeId, identity, engine, recovery, ...files, places, hasJoined, users: caches.users };
     if (marker) return { ...parts, ...(await serveRecovery(config, dependencies, claimed, parts, closers)) };
     const { ports, etcd, store } = await openPorts(config, dependencies, claimed, parts);
-    books.addresses.update([fullStore(store)]);
+    caches.addresses.update([fullStore(store)]);
     onPhase?.("registering with PD");
-    client = pd && createPdClient(dependencies, books, { pd, engine, clusterId, store, ...files });
+    client = pd && createPdClient(dependencies, caches, { pd, engine, clusterId, store, ...files });
     closers.add(() => client?.close());
     const joined = client?.start();
     if (claimed.isNew) await joined;
-    const endSurvey = fakePd && startLevelSurvey({ net, scheduler, engine, clusterId, stores: fakePd.stores });
+    const stopLevelPoll = fakePd && startFeatureLevelPoll({ net, scheduler, engine, clusterId, stores: fakePd.stores });
     const retention = { keepMs: config["kept.ms"], reserveBytes: config["disk.reserveBytes"] };
-    closers.keep(await deleteOlderLater({ places, scheduler, logger, ...retention }));
+    closers.keep(await deleteStaleDataLater({ places, scheduler, logger, ...retention }));
     const stop = async (graceMs: number): Promise<void> => {
       await etcd.close(graceMs > 0);
       client?.close();
@@ -160,7 +157,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
       address: ports.bound,
       abandon: () => stop(0),
       close: async () => {
-        endSurvey?.();
+        stopLevelPoll?.();
         client?.drainLeaders();
         await engine.host.transferAllLeaders(config["shutdown.transferMs"]);
         await stop(SERVER_GRACE_MS);
@@ -169,7 +166,7 @@ export async function startStore(config: StoreConfig, dependencies: StoreDepende
   });
 }
 
-/** Whose the directories are, in this life. */
+/** The identity under which this incarnation owns the directories. */
 interface Claimed {
   readonly places: IdentityDirectories;
   readonly identity: ClaimedIdentity;
@@ -179,11 +176,11 @@ interface Claimed {
 }
 
 /** What PD has told of stores, users, learners and timestamps, kept on disk for starts without PD. */
-interface Books {
-  readonly addresses: AddressBook;
-  readonly users: UserBook;
-  readonly learners: LearnerBook;
-  readonly timestamps: TimestampBook;
+interface Caches {
+  readonly addresses: AddressCache;
+  readonly users: UserCache;
+  readonly learners: LearnerCache;
+  readonly timestamps: TimestampCache;
 }
 
 /** Returns the id of the store whose data were set aside here, if any. */
@@ -236,15 +233,18 @@ async function claim(
   return { places, identity, bootNonce, isNew };
 }
 
-async function loadBooks({ env: { disk, logger }, fakePd }: StoreDependencies, dataDirectory: string): Promise<Books> {
-  const addresses = new AddressBook(disk, dataDirectory, logger);
+async function loadCaches(
+  { env: { disk, logger }, fakePd }: StoreDependencies,
+  dataDirectory: string,
+): Promise<Caches> {
+  const addresses = new AddressCache(disk, dataDirectory, logger);
   await addresses.load();
   addresses.update((fakePd?.stores ?? []).map(fullStore));
-  const users = new UserBook(disk, dataDirectory, logger);
+  const users = new UserCache(disk, dataDirectory, logger);
   await users.load();
-  const learners = new LearnerBook(disk, dataDirectory, logger);
+  const learners = new LearnerCache(disk, dataDirectory, logger);
   await learners.load();
-  const timestamps = new TimestampBook(disk, dataDirectory, logger);
+  const timestamps = new TimestampCache(disk, dataDirectory, logger);
   await timestamps.load();
   return { addresses, users, learners, timestamps };
 }
@@ -253,7 +253,7 @@ function engineOptions(
   config: StoreConfig,
   dependencies: StoreDependencies,
   { places, identity, bootNonce }: Claimed,
-  { addresses, users }: Books,
+  { addresses, users }: Caches,
 ): Omit<StoreEngineOptions, "kv" | "onFatal"> {
   const { env, fakePd, onPhase } = dependencies;
   const { dataDirectory } = places;
@@ -274,7 +274,7 @@ function engineOptions(
     logDirectory: places.logDirectory,
     snapshotDirectory: `${dataDirectory}/snapshots`,
     initialRegions: initialRegions(fakePd, identity.storeId),
-    keptDirectory: `${dataDirectory}/kept`,
+    retainedDirectory: `${dataDirectory}/kept`,
     limits: {
       overlayBytes: config["overlay.maxBytes"],
       reserveBytes: config["disk.reserveBytes"],
@@ -293,13 +293,13 @@ function engineOptions(
     resolveStore: (storeId) => addresses.resolve(storeId),
     clientAddress: (storeId) => addresses.clientAddress(storeId),
     storeName: (storeId) => addresses.nameOf(storeId),
-    storeBook: () => addresses.all(),
-    reachOf: (user) => users.reachOf(user),
+    knownStores: () => addresses.all(),
+    permissionsOf: (user) => users.permissionsOf(user),
     onRecovering: (segment, segments) => onPhase?.(`recovering its log, segment ${segment} of ${segments}`),
   };
 }
 
-/** Returns the ports, and who is to be found behind them. */
+/** Opens the listeners, and returns them with the store's description for PD. */
 async function openPorts(
   config: StoreConfig,
   { env, fakePd, statusAddress, openEtcdPort }: StoreDependencies,
@@ -366,7 +366,7 @@ async function placeKeyspace(pd: PdChannel, clusterId: number, name: string): Pr
 
 function createPdClient(
   { env, activeMs, onLogLevel, onFatal }: StoreDependencies,
-  { addresses, users, learners, timestamps }: Books,
+  { addresses, users, learners, timestamps }: Caches,
   options: Pick<PdClientOptions, "pd" | "engine" | "clusterId" | "store"> &
     Pick<RunningStore, "dataDirectory" | "usedSize">,
 ): PdClient {
@@ -417,7 +417,7 @@ async function makeIdentity(
     const logger = rateLimitedLogger(env.logger, env.clock);
     await whenPdHasRecords(
       pd,
-      () => enlist(pd, places, who, env.rng),
+      () => registerStore(pd, places, who, env.rng),
       (why) => {
         onPhase?.(`waiting for a store id: ${why}`);
         logger.log("warn", "waiting for a store id", { why });

@@ -1,7 +1,7 @@
 /** Runs a store until shutdown, and restarts it within the process after a rejection and around a forced recovery. */
 import { RheaError } from "@rhea/common";
-import { openRecoveryPort } from "../recovery/recovery-port.js";
-import { beginAnew } from "./begin-anew.js";
+import { openRecoveryPort } from "./recovery-port.js";
+import { reinitialize } from "./reinitialize.js";
 import type { StoreConfig } from "./config.js";
 import { startStore, type RunningStore, type StoreDependencies } from "./start-store.js";
 
@@ -59,7 +59,7 @@ async function waitAsRejected(
   const port = await openRecoveryPort(config, env, store, "has a stale disk");
   try {
     const who = { pd: config.pd, places, identity, isPinned, store: registered, refusal };
-    await beginAnew({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
+    await reinitialize({ env, ...who, isStopped: () => isStopped() || recovery.isRestarting, onPhase });
   } catch (error) {
     // A recovery that began meanwhile overrides the refusal.
     if (!recovery.isRestarting) throw error;

@@ -1,4 +1,4 @@
-/** The file that keeps a store in recovery mode across restarts. */
+/** The file that keeps a store in recovery mode (unsafe recovery after quorum loss) across restarts. */
 import { RheaError, readWholeFile, replaceFile } from "@rhea/common";
 import type { RecoveryMarker } from "@rhea/proto";
 import type { IdentityDirectories } from "@rhea/raft";

@@ -1,4 +1,7 @@
-/** Answers `rheactl recover`, whether the store is serving, was rejected, or is in recovery mode. */
+/**
+ * The RPCs behind `rheactl recover`, the unsafe recovery after quorum loss. They work while the store serves, was rejected as stale, or is in recovery
+ * mode.
+ */
 import { RheaError, type RpcServer } from "@rhea/common";
 import {
   RecoveryMethods,
@@ -16,11 +19,11 @@ import {
   type StoreReportRequest,
 } from "@rhea/proto";
 import { LifeBook, noteTakingPart, type Identity, type IdentityDirectories } from "@rhea/raft";
-import type { StoreEnvironment } from "../engine/api.js";
+import type { StoreEnvironment } from "../base/api.js";
+import { requireCluster } from "../base/protocol.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import type { AddressBook } from "../pd-client/address-book.js";
-import type { LearnerBook } from "../pd-client/learner-book.js";
-import { requireCluster } from "../service/routes.js";
+import type { AddressCache } from "../pd-client/address-cache.js";
+import type { LearnerCache } from "../pd-client/learner-cache.js";
 import { removeMarker, writeMarker } from "./marker.js";
 import { repairReplicas } from "./repair-replicas.js";
 import { describeReplicas } from "./replica-reports.js";
@@ -33,8 +36,8 @@ interface Dependencies {
   readonly engine: StoreEngineCore;
   readonly identity: Identity;
   readonly places: IdentityDirectories;
-  readonly addresses: AddressBook;
-  readonly learners: LearnerBook;
+  readonly addresses: AddressCache;
+  readonly learners: LearnerCache;
   /** Set in recovery mode. */
   readonly marker: RecoveryMarker | undefined;
   readonly hasJoined: () => boolean;
@@ -80,11 +83,11 @@ export class RecoveryService {
   addTo(server: RpcServer): void {
     if (this.#dependencies.onRestart === undefined) return;
     server.unary(RecoveryMethods.Report, (request) => this.#report(request));
-    server.unary(RecoveryMethods.Enter, (request) => this.#inTurn(request, () => this.#enter(request)));
-    server.unary(RecoveryMethods.Abort, (request) => this.#inTurn(request, () => this.#abort()));
-    server.unary(RecoveryMethods.Commit, (request) => this.#inTurn(request, () => this.#commit()));
-    server.unary(RecoveryMethods.Repair, (request) => this.#inTurn(request, () => this.#repair(request)));
-    server.unary(RecoveryMethods.Leave, (request) => this.#inTurn(request, () => this.#leave(request)));
+    server.unary(RecoveryMethods.Enter, (request) => this.#serialized(request, () => this.#enter(request)));
+    server.unary(RecoveryMethods.Abort, (request) => this.#serialized(request, () => this.#abort()));
+    server.unary(RecoveryMethods.Commit, (request) => this.#serialized(request, () => this.#commit()));
+    server.unary(RecoveryMethods.Repair, (request) => this.#serialized(request, () => this.#repair(request)));
+    server.unary(RecoveryMethods.Leave, (request) => this.#serialized(request, () => this.#leave(request)));
   }
 
   #check({ clusterId, storeId }: StoreReportRequest): void {
@@ -97,7 +100,7 @@ export class RecoveryService {
   }
 
   /** Runs changes one at a time, since a repeated command may overtake an interrupted one. */
-  async #inTurn(request: StoreReportRequest, change: () => Promise<void>): Promise<RecoveryAckInit> {
+  async #serialized(request: StoreReportRequest, change: () => Promise<void>): Promise<RecoveryAckInit> {
     const done = this.#lastChange.then(() => this.#check(request)).then(change);
     this.#lastChange = done.catch(() => undefined); // its caller gets the error
     await done;
@@ -124,7 +127,7 @@ export class RecoveryService {
   async #mayBeStale(): Promise<boolean> {
     const { engine, hasJoined } = this.#dependencies;
     if (this.#rejected !== undefined) return true;
-    return engine.host.waitingGroups().length > 0 && (!hasJoined() || (await this.#openLives()).doubt.isCopy);
+    return engine.host.waitingGroups().length > 0 && (!hasJoined() || (await this.#openIncarnations()).doubt.isCopy);
   }
 
   async #enter({ marker }: EnterRecoveryRequest): Promise<void> {
@@ -171,7 +174,7 @@ export class RecoveryService {
     );
     addresses.update([...survivors, ...tombstones]);
     await addresses.flush();
-    await (await this.#openLives()).resetAfterRecovery(lost);
+    await (await this.#openIncarnations()).resetAfterRecovery(lost);
     // Advances the incarnation at the next start, so that an image from before the recovery is stale.
     await noteTakingPart(places, identity, false);
     await removeMarker(places);
@@ -179,7 +182,7 @@ export class RecoveryService {
     this.#restart();
   }
 
-  #openLives(): Promise<LifeBook> {
+  #openIncarnations(): Promise<LifeBook> {
     const { places, onFatal } = this.#dependencies;
     return LifeBook.open({ disk: places.disk, directory: places.logDirectory, onFailed: onFatal });
   }

@@ -1,10 +1,9 @@
 /** Changes replicas in recovery mode. Every change is repeatable, and durable when it resolves. */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { CommandKind, RAISE_LEVEL, Raise, toBytes, type RepairReplicasRequest } from "@rhea/proto";
-import { execute } from "../engine/region-handle.js";
+import { execute } from "../region/region-handle.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { descriptorFromProto, type RegionDescriptor } from "../format/descriptor.js";
-import { subtractRanges } from "../kept/pending-clears.js";
+import { descriptorFromProto, type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
 import { notLeaderError } from "../region/epoch-errors.js";
 import type { Region } from "../region/region.js";
 
@@ -13,7 +12,7 @@ const VERSION_MARGIN = 1_000;
 
 export async function repairReplicas(engine: StoreEngineCore, request: RepairReplicasRequest): Promise<void> {
   await engine.raiseFeatureLevel(RAISE_LEVEL);
-  const { ends } = engine.recoveryParts();
+  const { destroyer } = engine.recoveryParts();
   // A merge may have absorbed a replica. The caller sees that in its next survey.
   const change = async (regionId: number, run: (region: Region) => Promise<void>): Promise<void> => {
     const region = engine.internal(regionId);
@@ -24,7 +23,7 @@ export async function repairReplicas(engine: StoreEngineCore, request: RepairRep
   const [discarded, finished] = [request.discard.map(descriptorFromProto), request.finish.map(descriptorFromProto)];
   const results = await Promise.allSettled([
     ...request.reset.map((regionId) => change(regionId, reset)),
-    ...discarded.map(({ regionId, epoch }) => change(regionId, (region) => ends.discard(region, epoch))),
+    ...discarded.map(({ regionId, epoch }) => change(regionId, (region) => destroyer.discard(region, epoch))),
     ...finished.map((wanted) => change(wanted.regionId, (region) => finish(region, wanted, request))),
   ]);
   for (const result of results) if (result.status === "rejected") throw RheaError.from(result.reason);
@@ -50,7 +49,7 @@ async function finish(region: Region, wanted: RegionDescriptor, counters: Repair
   const stored = region.stored();
   const { start, end } = wanted;
   const epoch = { ...descriptor.epoch, version: descriptor.epoch.version + VERSION_MARGIN };
-  region.setBond(undefined);
+  region.setMergeState(undefined);
   region.setDescriptor({ ...descriptor, start, end, epoch });
   for (const range of subtractRanges(descriptor, [wanted])) {
     const record = { ...stored.record, descriptor: { ...descriptor, ...range } };

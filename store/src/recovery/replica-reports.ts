@@ -3,7 +3,7 @@ import type { ReplicaReportInit } from "@rhea/proto";
 import type { GroupLog } from "@rhea/raft";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import { descriptorToProto } from "../format/descriptor.js";
-import { partnerOf } from "../merge/rules.js";
+import { partnerOf } from "../region/merge/rules.js";
 import type { Region } from "../region/region.js";
 
 const PAGE_BYTES = 1 << 20;
@@ -19,7 +19,7 @@ export function describeReplicas(engine: StoreEngineCore): ReplicaReportInit[] {
 }
 
 function report(region: Region, log: GroupLog | undefined): ReplicaReportInit {
-  const { peerId, revision, bond, isFrozen, appliedIndex } = region;
+  const { peerId, revision, mergeState, isFrozen, appliedIndex } = region;
   const known = { region: descriptorToProto(region.descriptor), peerId, revision, regionTimeMs: region.time.stamp };
   if (region.fault !== undefined || log === undefined) return { ...known, isBroken: true };
   const isSplitting = !region.isRecordDurable;
@@ -30,7 +30,7 @@ function report(region: Region, log: GroupLog | undefined): ReplicaReportInit {
     hasData: region.state === "live",
     isApplying: isSplitting || appliedIndex < Math.max(log.hardState.commit, log.pendingInstall?.index ?? 0),
     hasPendingConfChange: hasConfChangeAfter(log, appliedIndex),
-    mergingWith: bond === undefined ? 0 : partnerOf(bond),
+    mergingWith: mergeState === undefined ? 0 : partnerOf(mergeState),
     isFrozen,
   };
 }

@@ -10,14 +10,14 @@ import {
   type ProcedureCode,
 } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
-import { SLICE_MS, nextTurn } from "../engine/pacer.js";
-import { findExpired } from "../expiry/sweep-step.js";
+import { SLICE_MS, nextTurn } from "../base/time-slices.js";
+import { findExpired } from "./expiry/sweep-step.js";
 import { encodeApplied, encodeResult } from "../format/command-result.js";
 import type { Epoch } from "../format/descriptor.js";
 import { decodeEntry } from "../format/entry.js";
 import { encodeEnvelope } from "../format/value-envelope.js";
-import { APPLY_MERGE } from "../merge/apply-merge.js";
-import { strayKey, touchedKeys } from "./commands/command-range.js";
+import { APPLY_MERGE } from "./merge/apply-merge.js";
+import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { APPLIED, type Change, type Decision } from "./commands/decision.js";
 import {
   ROWS_EXPIRE,
@@ -34,20 +34,20 @@ import { epochError, frozenError, keyError, mergingError } from "./epoch-errors.
 import { ENTRY_KEYS, isCheckedFor } from "./proposals.js";
 import { prepareRaise } from "./raise.js";
 import type { Region } from "./region.js";
-import { answerToRepeat } from "./repeats.js";
+import { responseToDuplicate } from "./duplicates.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
 import { writeRevision, type Row } from "./write-revision.js";
-import { applyQuarantine, applyVerify } from "../verify/apply-verify.js";
+import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
 
-/** From this feature level on a region refuses a command with a key that it does not own. Entries below it are judged by their version alone. */
-const JUDGES_KEYS = 2;
-/** Bytes of remembered results that one entry answers with. */
+/** From this feature level on, apply rejects a command whose key is outside the region. Older entries are checked by epoch version only. */
+const KEY_CHECK_LEVEL = 2;
+/** Limit on the bytes of cached results that one entry returns for duplicate commands. */
 const REPEATED_BYTES = 2 << 20;
 
-/** One command of an entry, with its caller if that is here. */
+/** One command of an entry. `pending` is set if the command was proposed on this store. */
 interface Application {
-  /** Of the entry, not the one in force here: else replicas that learn of it at different times would differ for good. */
+  /** The entry's level, not the store's: replicas learn of a new level at different times and would diverge. */
   readonly featureLevel: number;
   /** From the entry, for the same reason. */
   readonly procedures: readonly ProcedureCode[];
@@ -58,7 +58,7 @@ interface Application {
   readonly stray: Uint8Array | undefined;
 }
 
-/** An entry as all replicas see it: the leader from memory, the others from its bytes. */
+/** A decoded entry. The proposer takes it from memory, and other replicas decode the log. */
 interface ReadEntry {
   readonly epoch: Epoch;
   readonly stamp: number;
@@ -66,8 +66,8 @@ interface ReadEntry {
 }
 
 /**
- * Applies entries in order. A promise stands for an entry that takes long, or a pause for other work; later entries wait for it. Where applying ends
- * early, by an error or because the peer is gone, whoever proposed the rest here is told: other replicas may apply it.
+ * Applies entries in order. Returns a promise if an entry is slow or the time slice is used up; later entries wait for it. If apply stops early (an
+ * error, or the peer was destroyed), local proposers of the remaining entries get an unknown outcome, because other replicas may apply them.
  */
 export function applyEntries(region: Region, entries: readonly CommittedEntry[], from = 0): void | Promise<void> {
   const { clock, scheduler } = region.context.env;
@@ -117,7 +117,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   const { epoch, stamp, applications } = readEntry(region, entry, proposed);
   if (proposed !== undefined) region.proposals.settle(proposed);
   const first = applications[0];
-  // Each replica of a frozen region has applied another number of entries when its target takes it over: not even time may move.
+  // A frozen merge source must not change, not even its clock: its replicas are at different applied indexes when the merge commits.
   if (!region.isFrozen) region.time.advance(stamp, proposed !== undefined);
   else if (first?.command.kind !== CommandKind.CMD_MERGE_ROLLBACK) {
     proposed?.fail(frozenError(region));
@@ -149,7 +149,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   done();
 }
 
-/** Reads what the commands look at, and goes on with that. Throws VERSION_UNSUPPORTED or CORRUPTION before any command has changed anything. */
+/** Prefetches the values that the commands read, then calls `then`. Throws VERSION_UNSUPPORTED or CORRUPTION before anything has changed. */
 function withView(
   region: Region,
   entry: CommittedEntry,
@@ -171,7 +171,7 @@ function withView(
 
 function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntry | undefined): ReadEntry {
   const { context, descriptor } = region;
-  const judge = (
+  const toApplication = (
     { featureLevel, procedures }: Pick<Application, "featureLevel" | "procedures">,
     command: Command,
     user: number,
@@ -182,16 +182,20 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
     procedures,
     command,
     pending,
-    stray: featureLevel < JUDGES_KEYS ? undefined : strayKey(command, descriptor),
+    stray: featureLevel < KEY_CHECK_LEVEL ? undefined : keyOutOfRange(command, descriptor),
   });
   if (proposed !== undefined) {
     const { stamp, epoch, pending } = proposed;
-    return { stamp, epoch, applications: pending.map((one) => judge(proposed, one.command, one.user ?? 0, one)) };
+    return {
+      stamp,
+      epoch,
+      applications: pending.map((one) => toApplication(proposed, one.command, one.user ?? 0, one)),
+    };
   }
   const payload = decodeEntry(entry.data, entry.index);
   const { stamp, version, confVer, featureLevel, commands, user } = payload;
   if (featureLevel > context.featureLevel) context.onFeatureLevel(featureLevel);
-  const applications = commands.map((bytes) => judge(payload, decodeLoggedCommand(bytes, featureLevel), user));
+  const applications = commands.map((bytes) => toApplication(payload, decodeLoggedCommand(bytes, featureLevel), user));
   return { stamp, epoch: { version, confVer }, applications };
 }
 
@@ -207,7 +211,7 @@ function applyUserCommands(
   for (const application of applications) {
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
-    else if (position === 0 && !view.admits(command, 0)) putOff(region, application, view);
+    else if (position === 0 && !view.admits(command, 0)) rejectForRetry(region, application, view);
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
     else if (answeredFromSession(region, application, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
     else applyUserCommand(region, application, view);
@@ -221,8 +225,8 @@ function tooMuchRead({ regionId }: Region, maybeApplied = false): RheaError {
   return new RheaError("PROPOSAL_DROPPED", `region ${regionId}: ${why}`, { details: { regionId, maybeApplied } });
 }
 
-/** Refuses a command that has met too many expired values, and deletes those: its next attempt gets further, and nobody reads them again. */
-function putOff(region: Region, { command, pending }: Application, view: EntryView): void {
+/** Rejects a command that read too many expired values, and deletes them so that its retry makes progress. */
+function rejectForRetry(region: Region, { command, pending }: Application, view: EntryView): void {
   const keys = view.expiredKeys(command);
   for (const key of keys) view.forget(key);
   writeRevision(region, keys.map(deletion));
@@ -251,7 +255,7 @@ function decideAndCount(region: Region, view: EntryView, application: Applicatio
     sequenceFloor: region.sequenceFloor,
   });
   pending?.sink.onValuesRead?.(Math.max(view.viewedBytes - before, decision.copiedBytes ?? 0));
-  // Builds of earlier levels have logged a TTL without heeding it.
+  // Builds at earlier feature levels logged a TTL but ignored it.
   return featureLevel < ROWS_EXPIRE ? decision : withExpiry(decision, command, view, region.time.stamp);
 }
 
@@ -278,7 +282,7 @@ function takesLong({ data }: CommittedEntry, { entries }: Command): boolean {
   return entries.length > ENTRY_KEYS || data.length > LONG_STEP_BYTES;
 }
 
-/** Makes the rows in steps, between which others have their turn; then all of them show at once. */
+/** Encodes a large command's rows in chunks, yielding to the event loop between them, then publishes them atomically. */
 async function applyInSteps(
   region: Region,
   entry: CommittedEntry,
@@ -287,7 +291,7 @@ async function applyInSteps(
 ): Promise<void> {
   const { env } = region.context;
   if (!view.admits(application.command, 0)) {
-    putOff(region, application, view);
+    rejectForRetry(region, application, view);
     region.advance(entry.index, entry.term);
     return;
   }
@@ -307,7 +311,7 @@ async function applyInSteps(
   region.advance(entry.index, entry.term);
 }
 
-/** Answers a retry with the first attempt's result. `repeated`: what the entry has answered so; only the leader counts, as no state depends on it. */
+/** Responds to a retry with the cached result. `repeated` counts the bytes returned this way; it is leader-local and affects no state. */
 function answeredFromSession(
   region: Region,
   { command, user, pending }: Application,
@@ -318,7 +322,7 @@ function answeredFromSession(
   if (known.kind === "new") return false;
   if (pending === undefined) return true;
   const answer =
-    repeated.bytes > REPEATED_BYTES ? tooMuchRead(region, true) : answerToRepeat(region, command, user, known);
+    repeated.bytes > REPEATED_BYTES ? tooMuchRead(region, true) : responseToDuplicate(region, command, user, known);
   if (answer instanceof RheaError) pending.sink.error(pending.id, answer);
   else {
     repeated.bytes += answer.length;
@@ -328,7 +332,7 @@ function answeredFromSession(
   return true;
 }
 
-/** Encodes, remembers and answers a command's result. */
+/** Encodes a command's result, caches it in the client's session, and responds. */
 function finish(region: Region, application: Application, result: CommandResultInit): void {
   const { command, pending } = application;
   const { revision, sessions } = region;
@@ -358,8 +362,8 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  if (region.bond !== undefined && command.kind === CommandKind.CMD_SPLIT) {
-    pending?.sink.error(pending.id, mergingError(region.regionId, region.bond));
+  if (region.mergeState !== undefined && command.kind === CommandKind.CMD_SPLIT) {
+    pending?.sink.error(pending.id, mergingError(region.regionId, region.mergeState));
     region.advance(entry.index, entry.term);
     return;
   }
@@ -373,7 +377,7 @@ async function applyAlone(
 
 type ApplyAlone = (region: Region, entry: CommittedEntry, application: Application) => void | Promise<void>;
 
-/** Each sets the applied index itself. */
+/** Handlers for commands that have an entry to themselves. Each advances the applied index. */
 const ALONE: Record<AloneKind, ApplyAlone> = {
   ...APPLY_MERGE,
   [CommandKind.CMD_SPLIT]: (region, entry, { command, pending }) => applySplit(region, entry, command, pending),

@@ -1,4 +1,4 @@
-/** Applies a range deletion: a few rows go at once like any other write, more in slices that the region waits for. */
+/** Applies a range deletion. A small range is an ordinary write; a large one is deleted in batches while the region's other work waits. */
 import { toLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { DATA, namespaceRange } from "../format/keys.js";
@@ -7,12 +7,12 @@ import { inSlices, type KvEntry, type KvRange } from "../kv/engine.js";
 import type { Region } from "./region.js";
 import { writeRevision } from "./write-revision.js";
 
-/** Rows with more bytes do not go at once, however few they are. */
+/** Above this size, even a few rows are deleted in batches. */
 const FEW_BYTES = 256 << 10;
-/** A walk that takes so long is heavy work of its user. */
+/** A scan that takes this long is charged to its user. */
 const SLOW_MS = 50;
 
-/** Resolves with what makes it the region's next revision; call that in the turn in which the entry counts as applied. Throws CORRUPTION. */
+/** Resolves to a function that publishes the deletion as the next revision. Call it synchronously with advancing the applied index. Throws CORRUPTION. */
 export async function deleteRange(
   region: Region,
   { key, endKey }: Command,
@@ -21,15 +21,15 @@ export async function deleteRange(
 ): Promise<() => void> {
   const { env, overlay, rangeDeletions } = region.context;
   const range = namespaceRange(DATA, toLatin1(key), toLatin1(endKey));
-  const walk = <T>(work: () => Promise<T>): Promise<T> =>
-    rangeDeletions.inLine(user, async () => {
+  const scan = <T>(work: () => Promise<T>): Promise<T> =>
+    rangeDeletions.enqueue(user, async () => {
       const beganMs = env.clock.monotonicMs();
       const result = await work();
       const tookMs = env.clock.monotonicMs() - beganMs;
       if (tookMs >= SLOW_MS) onSlowWork(tookMs);
       return result;
     });
-  const few = region.context.limits.rangeRows === 0 ? undefined : await walk(() => fewRows(region, range));
+  const few = region.context.limits.rangeRows === 0 ? undefined : await scan(() => fewRows(region, range));
   if (region.state === "destroyed") return () => undefined;
   const before = region.changes.beginEntry();
   if (few !== undefined) {
@@ -45,7 +45,7 @@ export async function deleteRange(
   }
   const onSlice = before && ((rows: readonly KvEntry[]) => record(region, rows));
   await region.runExclusive(async () => {
-    const { keys, keyBytes } = await walk(() => overlay.clearRange(region.regionId, range, onSlice));
+    const { keys, keyBytes } = await scan(() => overlay.clearRange(region.regionId, range, onSlice));
     region.load.wrote(keys, keyBytes);
   });
   return () => {

@@ -1,13 +1,13 @@
-/** The values that the commands of one entry look at, and how much of them an entry may look at. The same on every replica. */
+/** Prefetches and caches the values that one raft entry's commands read, and limits their total size. Deterministic across replicas. */
 import type { Command } from "@rhea/proto";
-import type { StoreEnvironment } from "../engine/api.js";
-import { eachInSlices } from "../engine/pacer.js";
+import type { StoreEnvironment } from "../base/api.js";
+import { eachInSlices } from "../base/time-slices.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { View } from "./commands/decision.js";
 import { ruleOf } from "./commands/table.js";
 
-/** From this feature level on an entry looks at no further value when it has read, or returned, so many bytes: a thousand small commands could each ask for 6 MiB. */
+/** From this feature level on, an entry stops reading after MAX_BYTES read or returned: a thousand small commands could each read 6 MiB. */
 const BOUNDS_READS = 3;
 const MAX_BYTES = 2 << 20;
 
@@ -21,9 +21,9 @@ export class EntryView {
   readonly #stamp: number;
   /** Values that were read and not written since, by engine key. */
   readonly #known = new Map<string, Buffer | undefined>();
-  /** Of those of them that expire, or have: when, and how long they are. */
+  /** Expiry time and length of the cached values that have a TTL. */
   #expiring: Map<string, { readonly expiresAt: number; readonly bytes: number }> | undefined;
-  /** Keys for which the bound left no room. */
+  /** Keys that were skipped because the limit was reached. */
   readonly #unread = new Set<string>();
   #returnedBytes = 0;
   #isFirstRefused = false;
@@ -36,8 +36,8 @@ export class EntryView {
   }
 
   /**
-   * Reads what the commands will look at (undefined: one that is refused anyway), in key order, and in slices where that takes long. Nothing is applied
-   * before: whoever replays an entry that failed here, with a disk that reads well again, must not find half of it done. Throws CORRUPTION.
+   * Prefetches the commands' keys in key order, yielding if that is slow. Undefined commands were already rejected. All reads precede all writes, so a
+   * read error never leaves an entry half applied. Throws CORRUPTION.
    */
   readAhead(
     env: StoreEnvironment,
@@ -70,12 +70,12 @@ export class EntryView {
     return eachInSlices(env, [...ofFirst, ...[...ofOthers].sort()], read, onPause);
   }
 
-  /** Whether the command at this position of the entry is decided; else it is refused for now. */
+  /** Whether the command at this position is within the read limit. If not, its client must retry. */
   admits(command: Command, position: number): boolean {
-    const hasRoom = this.#returnedBytes <= this.#maxBytes;
+    const hasCapacity = this.#returnedBytes <= this.#maxBytes;
     if (position === 0) return !this.#isFirstRefused;
-    if (hasRoom && this.#unread.size === 0) return true;
-    return viewedKeys(command).every((key) => hasRoom && !this.#unread.has(key));
+    if (hasCapacity && this.#unread.size === 0) return true;
+    return viewedKeys(command).every((key) => hasCapacity && !this.#unread.has(key));
   }
 
   readonly get: View = (key) => {
@@ -90,12 +90,12 @@ export class EntryView {
     return this.#known.get(key) === undefined ? undefined : this.#expiring?.get(key)?.expiresAt;
   }
 
-  /** What was read ahead for a command, which costs time even if it turns out to be a repetition. */
+  /** What was read ahead for a command, which costs time even if it turns out to be a duplicate. */
   bytesFor(command: Command): number {
     return viewedKeys(command).reduce((sum, key) => sum + (this.#known.get(key)?.length ?? 0), 0);
   }
 
-  /** Says that a command's result has a value of so many bytes, or that it has copied as many. */
+  /** Records that a command's result has a value of this many bytes, or that it has copied as many. */
   noteReturned(bytes: number): void {
     this.#returnedBytes += bytes;
   }
@@ -105,7 +105,7 @@ export class EntryView {
     return viewedKeys(command).filter((key) => this.#known.get(key) === undefined && this.#expiring?.has(key));
   }
 
-  /** Says that a command has written the key. */
+  /** Records that a command has written the key. */
   forget(key: string): void {
     if (this.#known.size > 0) this.#known.delete(key);
     this.#expiring?.delete(key);

@@ -1,11 +1,11 @@
-/** The errors of a request that speaks of a region as it no longer is; they carry the regions as they are. */
+/** Routing errors, like TiKV's region errors. They carry the current regions or leader so that the client can update its route cache. */
 import { RheaError, fromLatin1, type RegionDetail } from "@rhea/common";
 import { descriptorToProto, type Epoch } from "../format/descriptor.js";
-import type { MergeBond } from "../format/merge-bond.js";
-import { partnerOf } from "../merge/rules.js";
+import type { MergeState } from "../format/merge-state.js";
+import { partnerOf } from "./merge/rules.js";
 import type { RegionView } from "./view.js";
 
-/** Holders of keys that an error names, at most: each may take 8 KiB. The client asks again for the rest. */
+/** Limit on the regions listed in one error, each up to 8 KiB. The client looks up the others. */
 const MAX_HOLDERS = 16;
 
 /** EPOCH_NOT_MATCH with the region and, for what it lost by a split, its neighbours on this store. `keys`: Latin-1. */
@@ -27,7 +27,7 @@ export function keyError(region: RegionView, key: string): RheaError {
   );
 }
 
-/** REGION_NOT_FOUND of a peer that is here, but has not begun or has left. */
+/** REGION_NOT_FOUND for a peer that is uninitialized or was removed. */
 export function notServedError({ regionId, context }: RegionView): RheaError {
   const message = `region ${regionId} is not served by store ${context.storeId}`;
   return new RheaError("REGION_NOT_FOUND", message, { details: { regionId } });
@@ -41,8 +41,8 @@ export function frozenError({ regionId }: RegionView): RheaError {
 }
 
 /** The refusal of a split, a change of members or another merge. */
-export function mergingError(regionId: number, bond: MergeBond): RheaError {
-  const message = `region ${regionId} is merging with region ${partnerOf(bond)}; retry when that has finished`;
+export function mergingError(regionId: number, mergeState: MergeState): RheaError {
+  const message = `region ${regionId} is merging with region ${partnerOf(mergeState)}; retry when that has finished`;
   return new RheaError("OPERATION_REFUSED", message, { details: { regionId } });
 }
 
@@ -56,10 +56,7 @@ export function notLeaderError(region: RegionView): RheaError {
   });
 }
 
-/**
- * What clients hear when this peer failed to do something for them. A failure of this peer alone is no answer to their request: another replica may
- * well serve them. Those that they act on by themselves pass.
- */
+/** Turns a failure of this peer into a retryable error, because another replica may be able to serve. Errors that clients already handle pass through. */
 export function peerError(region: RegionView, failure: RheaError): RheaError {
   if (failure.code === "NOT_LEADER") return withHint(region, failure);
   if (failure.retryable || failure.code === "CORRUPTION" || failure.code === "DISK_FAILED") return failure;

@@ -1,18 +1,18 @@
 /**
- * Finds the replicas of a store that stay hot, and the key that halves their load (docs/internals/regions.md). One countdown for the whole store
- * picks the samples, so a read or write costs a subtraction, and a region that nobody uses costs nothing.
+ * Load-based splitting: finds replicas that stay hot and the key that halves their load (docs/internals/regions.md). One store-wide countdown picks the
+ * samples, so an operation costs a subtraction and an idle region costs nothing.
  */
 import { fromLatin1, type Clock } from "@rhea/common";
 import { loadOf, type HotRangeInit } from "@rhea/proto";
 import type { RegionDescriptor } from "../format/descriptor.js";
 
-/** The time for which a region has to be hot is cut into so many windows. */
+/** The time for which a region has to be hot is cut into this many windows. */
 const WINDOWS = 5;
-/** Of one window: what a region gets that is just hot; below how many nothing is concluded; the most of the whole store. */
+/** Samples per window: for a region at the threshold, the minimum for a decision, and the store-wide maximum. */
 const SAMPLES = { whenHot: 128, least: 32, most: 2_048 } as const;
 /** The share of the load that each side of the key must have: over all windows, and in every single one. */
 const LEAST_SHARE = { overall: 0.25, always: 0.15 } as const;
-/** Its multiples spread evenly and never repeat, so that the samples do not fall in step with a client's loop. */
+/** Multiples of the golden ratio spread evenly, so sampling does not synchronize with a client's access pattern. */
 const GOLDEN = (Math.sqrt(5) - 1) / 2;
 
 interface Sampled {
@@ -39,7 +39,7 @@ export class HotRanges {
   #untilSample = Infinity;
   #phase = 0;
   #samples: { readonly of: Sampled["descriptor"]; readonly key: string }[] = [];
-  /** The newest windows of those that were hot in the last one, without a gap. */
+  /** The latest consecutive hot windows of each region that is currently hot. */
   #streaks = new Map<string, readonly Window[]>();
 
   constructor(clock: Clock) {

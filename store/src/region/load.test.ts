@@ -31,7 +31,7 @@ describe("the size of a region", () => {
           } else if (kind === "delete") {
             rows.delete(key);
             load.delete(1);
-          } else if (kind === "begin") walks.push(load.beginWalk().bind(undefined, truth()));
+          } else if (kind === "begin") walks.push(load.beginScan().bind(undefined, truth()));
           else walks.pop()?.();
           if (load.isDue) continue;
           assert.ok(Math.abs(truth().bytes - load.approximateSize) <= load.approximateSize / 16);
@@ -54,7 +54,7 @@ describe("the size of a region", () => {
 
   it("is not taken from a walk that began before the range changed", () => {
     const load = measured(990, 10);
-    const take = load.beginWalk();
+    const take = load.beginScan();
     load.estimate(5, 1);
     assert.equal(take({ bytes: 9_900, keys: 990, rowBytes: 10 }), false);
     assert.deepEqual([load.approximateKeys, load.isDue], [1, true]);
@@ -63,7 +63,7 @@ describe("the size of a region", () => {
   it("takes no walk from before a split, also if the region was empty at the walk before", () => {
     const load = new RegionLoad({ approximateSize: 0, approximateKeys: 0, revision: 0 });
     load.put(10);
-    const take = load.beginWalk();
+    const take = load.beginScan();
     load.divide(2);
     assert.deepEqual([take({ bytes: 10, keys: 1, rowBytes: 10 }), load.isDue], [false, true]);
   });

@@ -1,6 +1,6 @@
 /** How much a region is read and written, and how large it is: what PD schedules by (docs/internals/regions.md). */
 import type { Extent } from "@rhea/proto";
-import type { ApplyState, SizeDoubt } from "../format/region-record.js";
+import type { ApplyState, SizeError } from "../format/region-record.js";
 
 /** Counts since the last {@link RegionLoad.take}. */
 export interface LoadCounts {
@@ -10,22 +10,23 @@ export interface LoadCounts {
   readonly keysWritten: number;
 }
 
-/** What a walk over all rows of a region found. */
+/** What a scan over all rows of a region found. */
 export interface Measurement extends Extent {
   /** Bytes of the largest row. */
   readonly rowBytes: number;
 }
 
-/** Size and keys may be off by this share before the region is walked again. */
+/** Relative error in size or key count that triggers a new scan. */
 const TOLERANCE = 1 / 16;
-/** Up to this size a walk is cheap, and the figures are made exact. */
+/** Up to this size a scan is cheap, and the figures are made exact. */
 const EXACT_BYTES = 1 << 20;
-/** A region just below its limit is in no hurry before this share of the limit was written: overwrites look like growth. */
+/** A scan of a region near its limit is not urgent until this fraction of the limit was written, because overwrites look like growth. */
 const GROWTH_RATIO = 1 / 4;
 
 /**
- * One region's counters and size. The size is what the last walk found; a write does not know what it replaces, so it only adds doubt.
- * Invariant, unless the size is a guess: the keys are off by at most `doubt.rows`, the bytes by at most `doubt.rows * doubt.rowBytes`.
+ * One region's traffic counters and approximate size. The size comes from the last scan. A write does not know what it replaces, so it only widens the
+ * error bound.
+ * Invariant, unless the size is a guess: the key count is off by at most `sizeError.rows`, and the bytes by at most that times `sizeError.rowBytes`.
  */
 export class RegionLoad {
   readonly #total = { bytesRead: 0, keysRead: 0, bytesWritten: 0, keysWritten: 0 };
@@ -33,13 +34,13 @@ export class RegionLoad {
   #bytes: number;
   #keys: number;
   #isGuess: boolean;
-  /** No row that the last walk saw, or that was written since, is larger. */
+  /** No row that the last scan saw, or that was written since, is larger. */
   #rowBytes: number;
-  // What was written since the last walk began.
+  // What was written since the last scan began.
   #puts: number;
   #putBytes = 0;
   #deletes = 0;
-  /** Rises with everything that makes a walk under way worthless. */
+  /** Incremented whenever a running scan's result becomes invalid. */
   #generation = 0;
 
   constructor(stored: Pick<ApplyState, "approximateSize" | "approximateKeys" | "sizeDoubt" | "revision">) {
@@ -59,18 +60,18 @@ export class RegionLoad {
   }
 
   /** How far off the size can be; undefined: it is a guess. */
-  get doubt(): SizeDoubt | undefined {
+  get sizeError(): SizeError | undefined {
     return this.#isGuess ? undefined : { rows: this.#puts + this.#deletes, rowBytes: this.#rowBytes };
   }
 
-  /** Whether the size can be further off than it may be. Where the bytes are within the tolerance the keys are too, as no row is above `rowBytes`. */
+  /** Whether the error bound exceeds the tolerance. Checking bytes is enough, because no row exceeds `rowBytes`. */
   get isDue(): boolean {
     if (this.#isGuess) return true;
     const rows = this.#puts + this.#deletes;
     return rows > 0 && (this.#bytes <= EXACT_BYTES || rows * this.#rowBytes > this.#bytes * TOLERANCE);
   }
 
-  /** Whether a split or a merge may be waiting for the walk: the size is a guess, the region may have been emptied or be empty no longer, or `limit` may be passed. */
+  /** Whether a split or a merge may be waiting for the scan: the size is a guess, the region may have been emptied or be empty no longer, or `limit` may be passed. */
   isUrgent(limit: Extent): boolean {
     const mayHavePassed = (found: number, added: number, most: number): boolean =>
       found <= most && added > Math.max(most - found, most * GROWTH_RATIO);
@@ -108,13 +109,13 @@ export class RegionLoad {
     this.#total.bytesWritten += bytes;
   }
 
-  /** Says that rows were deleted which nobody counted: it may be all of them. */
+  /** Records that rows were deleted which nobody counted: it may be all of them. */
   deleteUncounted(): void {
     this.#deletes += this.#keys + this.#puts;
   }
 
-  /** Call it in the turn in which a walk fixes its view. The result takes what that walk found, and says whether it still counted. */
-  beginWalk(): (found: Measurement) => boolean {
+  /** Call it synchronously with opening the scan's iterators. The returned function stores the result, or returns false if it is outdated. */
+  beginScan(): (found: Measurement) => boolean {
     const [generation, puts, putBytes, deletes] = [this.#generation, this.#puts, this.#putBytes, this.#deletes];
     return (found) => {
       if (generation !== this.#generation) return false;
@@ -130,12 +131,12 @@ export class RegionLoad {
     };
   }
 
-  /** Takes figures that need no walk: a keyspace counts its rows as it goes. */
+  /** Sets an exact size. An etcd keyspace counts its own rows and needs no scan. */
   know(size: Measurement): void {
-    this.beginWalk()(size);
+    this.beginScan()(size);
   }
 
-  /** Says that the range or all its rows were replaced: the size is a guess until the next walk. */
+  /** Records that the range or all its rows were replaced: the size is a guess until the next scan. */
   invalidate(): void {
     this.#isGuess = true;
     this.#generation++;
@@ -143,7 +144,7 @@ export class RegionLoad {
 
   /** Takes the size of one of `count` parts of a split. That is a guess, unless the whole is known to be empty. */
   divide(count: number): void {
-    if (this.#keys > 0 || this.doubt?.rows !== 0) this.estimate(this.#bytes / count, this.#keys / count);
+    if (this.#keys > 0 || this.sizeError?.rows !== 0) this.estimate(this.#bytes / count, this.#keys / count);
   }
 
   /** Takes a guess: the figures of a snapshot or a merge, or a share of those of a region that split. */

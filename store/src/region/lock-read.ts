@@ -1,7 +1,7 @@
-/** Reads who holds a lock, or waits until nobody does. */
+/** Serves READ_LOCK on the leader: returns a lock's owner, or long-polls until the lock is free. */
 import { prefixedLatin1 } from "@rhea/common";
 import type { Read, ReadResultInit } from "@rhea/proto";
-import type { Sight } from "../expiry/sight.js";
+import type { ExpiryFilter } from "./expiry/expiry-filter.js";
 import { LOCKS } from "../format/keys.js";
 import { decodeLock, ownerOf } from "../format/lock-record.js";
 import { decodeEnvelope, valueIn } from "../format/value-envelope.js";
@@ -15,19 +15,19 @@ export function readLock(
   { key, lockWait }: Pick<Read, "key" | "lockWait">,
   id: number,
   sink: ReplySink,
-  sight: Sight,
+  expiryFilter: ExpiryFilter,
 ): ReadResultInit | undefined {
-  // A follower hears of a release late, and its region time is not the one that decides.
+  // A follower learns of a release late, and its region time is not the one that decides.
   if (!region.isLeader) throw notLeaderError(region);
   const engineKey = prefixedLatin1(LOCKS, key);
   const envelope = region.context.overlay.get(engineKey);
   region.load.read(1, envelope === undefined ? 0 : key.length + valueIn(envelope).length);
   if (lockWait === null) {
-    // As with any row that expires, only the log ends a lease: this leader's own time may be lost, or it may have been deposed while it stood still.
-    const value = envelope && sight.open(engineKey, envelope);
+    // Only a log entry can expire a lease: this leader's local time may be lost, or it may have been deposed during a pause.
+    const value = envelope && expiryFilter.open(engineKey, envelope);
     if (value === undefined) return { exists: false };
     const record = decodeLock(value);
-    return { exists: true, lockOwner: ownerOf(record, record.endsAt - sight.ttlMs) };
+    return { exists: true, lockOwner: ownerOf(record, record.endsAt - expiryFilter.ttlMs) };
   }
   const held = envelope && decodeLock(decodeEnvelope(engineKey, envelope));
   if (held === undefined || held.endsAt <= region.time.now()) return { exists: false };

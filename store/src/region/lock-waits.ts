@@ -1,13 +1,10 @@
-/**
- * Reads that wait for a lock of one region, at its leader. An answer is only a hint that asking is worth it: the lock command decides. Nothing
- * here is replicated.
- */
+/** The leader's wait queues for a region's locks. Waking a waiter is only a hint to retry; the lock command decides. Nothing here is replicated. */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 import { LIMITS, LOCK_LIMITS, type LockWait } from "@rhea/proto";
 import { expiryOf } from "../format/value-envelope.js";
 import type { ParkedRead, ReplySink } from "./reply-sink.js";
 
-/** One who is woken may have given up, or died. If the lock is still free after so long, twice as many are woken. */
+/** A woken waiter may be gone. If the lock is still free after this delay, twice as many are woken. */
 const GRACE_MS = 50;
 const FREE = { exists: false } as const;
 const ASK_AGAIN = { exists: true } as const;
@@ -25,8 +22,8 @@ interface Waiter {
   readonly timer: TimerHandle;
 }
 
-/** Those who wait for one lock. Invariant: there is at least one, and the timer runs. */
-interface Line {
+/** The waiters for one lock. Invariant: it is not empty, and the timer runs. */
+interface WaitQueue {
   readonly key: string;
   /** The longest waiting first. */
   readonly waiters: Waiter[];
@@ -39,25 +36,25 @@ interface Line {
 
 export class LockWaits {
   readonly #region: Owner;
-  /** By engine key; undefined while nobody waits, which is all that a write has to look at then. */
-  #lines: Map<string, Line> | undefined;
+  /** By engine key; undefined while nobody waits, which is all that a write has to examine then. */
+  #queues: Map<string, WaitQueue> | undefined;
 
   constructor(region: Owner) {
     this.#region = region;
   }
 
-  /** Keeps back the answer to read `id` for the lock under an engine key, which is held until region time `freeAt`. Throws SERVER_BUSY. */
+  /** Parks read `id` on the lock at an engine key, which is held until region time `freeAt`. Throws SERVER_BUSY. */
   add(key: string, freeAt: number, { waitMs, waitedMs }: LockWait, id: number, sink: ReplySink): void {
     if (sink.park === undefined) {
       sink.read(id, ASK_AGAIN);
       return;
     }
     const { clock, scheduler } = this.#region.context.env;
-    const line = this.#lines?.get(key) ?? { key, waiters: [], freeAt, burst: 1, timer: undefined };
+    const queue = this.#queues?.get(key) ?? { key, waiters: [], freeAt, burst: 1, timer: undefined };
     const leave = (): void => {
       waiter.timer.cancel();
-      line.waiters.splice(line.waiters.indexOf(waiter), 1);
-      if (line.waiters.length === 0) this.#end(line);
+      queue.waiters.splice(queue.waiters.indexOf(waiter), 1);
+      if (queue.waiters.length === 0) this.#end(queue);
     };
     const { answer } = sink.park(id, LIMITS.keyBytes, leave);
     const timer = scheduler.setTimer(Math.min(waitMs, LOCK_LIMITS.waitMs), () => {
@@ -65,46 +62,48 @@ export class LockWaits {
       answer(ASK_AGAIN);
     });
     const waiter: Waiter = { sinceMs: clock.monotonicMs() - waitedMs, answer, timer };
-    line.waiters.splice(line.waiters.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1, 0, waiter);
-    if (line.waiters.length > 1) return;
-    (this.#lines ??= new Map()).set(key, line);
-    this.#review(line);
+    queue.waiters.splice(queue.waiters.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1, 0, waiter);
+    if (queue.waiters.length > 1) return;
+    (this.#queues ??= new Map()).set(key, queue);
+    this.#review(queue);
   }
 
-  /** Hears of every row that the region writes or deletes. */
+  /** Called for every row that the region writes or deletes. */
   onWrite(key: string, envelope: Buffer | undefined): void {
-    const line = this.#lines?.get(key);
-    if (line === undefined) return;
-    line.freeAt = envelope === undefined ? 0 : expiryOf(envelope);
-    this.#review(line);
+    const queue = this.#queues?.get(key);
+    if (queue === undefined) return;
+    queue.freeAt = envelope === undefined ? 0 : expiryOf(envelope);
+    this.#review(queue);
   }
 
-  /** Has all ask again: the region has another leader or range, and their next read tells them where to go. */
+  /** Tells all waiters to retry, after a change of leader or range. */
   dismiss(): void {
-    for (const line of [...(this.#lines?.values() ?? [])]) this.#answer(line, Infinity, ASK_AGAIN);
+    for (const queue of [...(this.#queues?.values() ?? [])]) this.#answer(queue, Infinity, ASK_AGAIN);
   }
 
-  #review(line: Line): void {
-    line.timer?.cancel();
-    const leftMs = line.freeAt - this.#region.time.now();
-    line.timer = this.#region.context.env.scheduler.setTimer(leftMs > 0 ? leftMs : GRACE_MS, () => this.#review(line));
-    const { burst } = line;
-    line.burst = leftMs > 0 ? 1 : 2 * burst;
-    if (leftMs <= 0) this.#answer(line, burst, FREE);
+  #review(queue: WaitQueue): void {
+    queue.timer?.cancel();
+    const leftMs = queue.freeAt - this.#region.time.now();
+    queue.timer = this.#region.context.env.scheduler.setTimer(leftMs > 0 ? leftMs : GRACE_MS, () =>
+      this.#review(queue),
+    );
+    const { burst } = queue;
+    queue.burst = leftMs > 0 ? 1 : 2 * burst;
+    if (leftMs <= 0) this.#answer(queue, burst, FREE);
   }
 
-  #answer(line: Line, count: number, result: typeof FREE | typeof ASK_AGAIN): void {
-    const first = line.waiters.splice(0, count);
-    if (line.waiters.length === 0) this.#end(line);
+  #answer(queue: WaitQueue, count: number, result: typeof FREE | typeof ASK_AGAIN): void {
+    const first = queue.waiters.splice(0, count);
+    if (queue.waiters.length === 0) this.#end(queue);
     for (const { timer, answer } of first) {
       timer.cancel();
       answer(result);
     }
   }
 
-  #end({ key, timer }: Line): void {
+  #end({ key, timer }: WaitQueue): void {
     timer?.cancel();
-    this.#lines?.delete(key);
-    if (this.#lines?.size === 0) this.#lines = undefined;
+    this.#queues?.delete(key);
+    if (this.#queues?.size === 0) this.#queues = undefined;
   }
 }

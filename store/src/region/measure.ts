@@ -1,4 +1,4 @@
-/** A walk over a region's rows, in slices: how much it holds, and at which keys it divides evenly. */
+/** Scans a region to find its size and its split keys, like TiKV's split checker. */
 import type { Extent } from "@rhea/proto";
 import { USER_NAMESPACES, namespaceRange } from "../format/keys.js";
 import { inSlices } from "../kv/engine.js";
@@ -21,10 +21,10 @@ export interface Survey extends Measurement {
   readonly runs: readonly Readonly<Run>[];
 }
 
-/** Walks the values, locks and sequences that the region has at the moment of the call. `pace` is awaited between slices. */
+/** Scans the values, locks and sequences that the region has at the moment of the call. `maybeYield` is awaited between slices. */
 export async function measureRegion(
   { context, descriptor }: Pick<RegionView, "context" | "descriptor">,
-  pace: () => Promise<void>,
+  maybeYield: () => Promise<void>,
 ): Promise<Survey> {
   const found = { bytes: 0, keys: 0, rowBytes: 0, runs: [] as Run[] };
   const iterators = USER_NAMESPACES.map((namespace) =>
@@ -44,13 +44,13 @@ export async function measureRegion(
           run.bytes += bytes;
           run.keys++;
         }
-        await pace();
+        await maybeYield();
       }
     }
   } finally {
     for (const iterator of iterators) await iterator.close();
   }
-  await pace(); // many empty regions in a row must step aside too
+  await maybeYield(); // many empty regions in a row must yield too
   return found;
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
 import { encodeEntry } from "../format/entry.js";
-import type { RegionHandle } from "../engine/api.js";
+import type { RegionHandle } from "../base/api.js";
 import { REGION, openAtLevel as open, settled } from "../testing/test-engine.js";
 import type { VirtualEnv } from "../testing/virtual-env.js";
 

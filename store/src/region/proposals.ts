@@ -1,13 +1,13 @@
-/** From accepted commands to raft entries: one entry per region and wave. */
+/** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
 import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
-import type { WaveTask, Waves } from "./waves.js";
+import type { BatchTask, Batcher } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
-import { strayKey, touchedKeys } from "./commands/command-range.js";
+import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
 import { checkCommand, isOfKeyspace, levelOf, ruleOf, standsAlone } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
-import { refusalOfFuture } from "./repeats.js";
+import { refusalOfFuture } from "./duplicates.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
 
@@ -15,29 +15,29 @@ import type { RegionView } from "./view.js";
 const BUSY_RETRY_MS = 50;
 const DISK_FULL_RETRY_MS = 250;
 const LEVEL_RETRY_MS = 250;
-/** How often held commands are looked at: a peer that is deposed in the turn of its election is told of neither. */
-const HELD_LOOK_MS = 100;
+/** Poll interval for held commands. A peer that is elected and deposed within one Ready cycle gets neither callback. */
+const HELD_POLL_MS = 100;
 /** Keys in an entry, so that applying it takes a few ms. A longer list has an entry of its own. */
 export const ENTRY_KEYS = 1_024;
 /**
- * What one user may have in a region's log that is not applied yet, in keys: all other writes wait behind it. Single small writes may go up to twice as
- * much. A KiB counts as a key, and the deletion of a range, which waits for the disk, as many.
+ * Limit on one user's unapplied writes in a region, in keys, because all other writes queue behind them. Single small writes may use twice as much. One
+ * KiB counts as a key, and a range deletion as RANGE_WEIGHT keys.
  */
 const BACKLOG = 16_384;
 const RANGE_WEIGHT = BACKLOG / 4;
-/** A call of a procedure counts as at least so many keys, in the backlog and in its entry. */
+/** A call of a procedure counts as at least this many keys, in the backlog and in its entry. */
 const CALL_KEYS = 16;
 
 /**
- * Commands of one region that wait for the next wave. A split or a membership change may be applied before it: what was checked
- * for one epoch goes into the log under that epoch and no other, so that every replica can judge it.
+ * One region's commands that wait for the next batch. A split or membership change may be applied meanwhile, so a command is logged with the epoch that
+ * it was validated for, and every replica rechecks that epoch at apply.
  */
-export class ProposalQueue implements WaveTask {
+export class ProposalQueue implements BatchTask {
   readonly #region: RegionView;
   /** Invariant: all of them were checked for {@link ProposalQueue.#checkedFor}. */
   #pending: PendingCommand[] = [];
   #checkedFor: Epoch;
-  #keyspaceWaves: Waves | undefined;
+  #keyspaceBatcher: Batcher | undefined;
   /** By user, since this peer leads. */
   #backlogs: Map<number, number> | undefined;
   #unappliedBytes = 0;
@@ -49,16 +49,16 @@ export class ProposalQueue implements WaveTask {
     this.#checkedFor = region.descriptor.epoch;
   }
 
-  /** Of the commands that were taken in since this peer leads, and are not being applied yet. */
+  /** Bytes of the commands accepted in this term that have not reached apply. */
   get unappliedBytes(): number {
     return this.#unappliedBytes;
   }
 
-  get #waves(): Waves {
-    return this.#keyspaceWaves ?? this.#region.context.writeWaves;
+  get #batcher(): Batcher {
+    return this.#keyspaceBatcher ?? this.#region.context.writeBatcher;
   }
 
-  /** Takes a command in, or answers at once why not. `epoch`: as the client knows it, undefined for the process's own. */
+  /** Queues a command, or rejects it through its sink. `epoch` is the client's, or undefined for an internal command. */
   submit(pending: PendingCommand, epoch: Epoch | undefined): void {
     const refusal = this.#refusal(pending, epoch);
     if (refusal !== undefined) {
@@ -67,7 +67,7 @@ export class ProposalQueue implements WaveTask {
     }
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
-      this.runWave();
+      this.runBatch();
       this.#dropHeld();
       this.#checkedFor = present;
     }
@@ -75,13 +75,13 @@ export class ProposalQueue implements WaveTask {
     this.#backlogs ??= new Map();
     this.#backlogs.set(user, (this.#backlogs.get(user) ?? 0) + weigh(pending));
     this.#unappliedBytes += pending.bytes.length;
-    if (isOfKeyspace(pending.command)) this.#keyspaceWaves ??= this.#region.context.writeWaves.forKeyspace();
+    if (isOfKeyspace(pending.command)) this.#keyspaceBatcher ??= this.#region.context.writeBatcher.forKeyspace();
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#waves.schedule(this);
+    if (this.#pending.length === 1) this.#batcher.schedule(this);
   }
 
-  /** Proposes what has gathered. */
-  runWave(): void {
+  /** Proposes the queued commands. */
+  runBatch(): void {
     const all = this.#pending;
     this.#pending = [];
     if (this.#checkedFor.version !== this.#region.descriptor.epoch.version) {
@@ -96,18 +96,18 @@ export class ProposalQueue implements WaveTask {
     else for (const group of intoEntries(all, this.#region.context.limits.entryBytes)) this.#propose(group);
   }
 
-  /** Says that what is held may be ready to go. */
+  /** Retries the commands that were held while the new leader caught up. */
   resume(): void {
     if (this.#held === undefined) return;
     this.#held.cancel();
     this.#held = undefined;
-    this.#waves.schedule(this);
+    this.#batcher.schedule(this);
   }
 
-  /** A stamp must follow from all stamps before it in the log, and a new leader has not seen them yet. */
+  /** A timestamp must follow from all timestamps before it in the log, and a new leader has not seen them yet. */
   #hold(all: PendingCommand[]): void {
     this.#pending = all;
-    if (all.length > 0) this.#held ??= this.#region.context.env.scheduler.setTimer(HELD_LOOK_MS, () => this.resume());
+    if (all.length > 0) this.#held ??= this.#region.context.env.scheduler.setTimer(HELD_POLL_MS, () => this.resume());
   }
 
   #dropHeld(): void {
@@ -118,7 +118,7 @@ export class ProposalQueue implements WaveTask {
     for (const { id, sink } of all) sink.error(id, new RheaError("PROPOSAL_DROPPED", why, { details: { regionId } }));
   }
 
-  /** Answers everything that waits. */
+  /** Fails all queued commands. */
   failAll(error: RheaError): void {
     this.#backlogs = undefined;
     this.#unappliedBytes = 0;
@@ -127,10 +127,10 @@ export class ProposalQueue implements WaveTask {
     for (const { id, sink } of all) sink.error(id, error);
   }
 
-  /** Says that an entry is being applied, or never will be here. */
-  settle({ pending, wave }: ProposedEntry): void {
+  /** Releases an entry's backlog when it is applied or dropped. */
+  settle({ pending, batch }: ProposedEntry): void {
     this.#forget(pending);
-    wave.endRound();
+    batch.endRound();
   }
 
   #forget(commands: readonly PendingCommand[]): void {
@@ -144,8 +144,8 @@ export class ProposalQueue implements WaveTask {
   #propose(pending: readonly PendingCommand[]): void {
     const region = this.#region;
     const { featureLevel } = region.context;
-    const wave = this.#waves.beginRound(pending.length);
-    const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, wave);
+    const batch = this.#batcher.beginRound(pending.length);
+    const context = new ProposedEntry(region.time.now(), this.#checkedFor, featureLevel, pending, batch);
     context.procedures = region.context.procedures.calledBy(pending);
     try {
       const data = encodeEntry({
@@ -159,7 +159,7 @@ export class ProposalQueue implements WaveTask {
       // A split's child needs its peers on the other stores at once.
       const lazyCommit = !pending.some(({ command }) => standsAlone(command));
       const node = region.requireNode();
-      // The stamp is good for this term only.
+      // The timestamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });
     } catch (error) {
       this.settle(context);
@@ -192,7 +192,7 @@ export class ProposalQueue implements WaveTask {
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {
       return epochError(region, epoch, touchedKeys(command));
     }
-    const stray = strayKey(command, region.descriptor);
+    const stray = keyOutOfRange(command, region.descriptor);
     if (stray !== undefined) return keyError(region, toLatin1(stray));
     const lack = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
     if (lack) return lack;
@@ -260,7 +260,7 @@ function intoEntries(all: readonly PendingCommand[], entryBytes: number): Pendin
   return entries;
 }
 
-/** Whether what was checked for epoch `asked` holds in `present`: a split also names the members, by their places. */
+/** Whether a command validated for epoch `asked` is valid in `present`. A split lists peers by position, so it also needs the same confVer. */
 export function isCheckedFor(command: Command, asked: Epoch, present: Epoch): boolean {
   return (
     asked.version === present.version && (command.kind !== CommandKind.CMD_SPLIT || asked.confVer === present.confVer)

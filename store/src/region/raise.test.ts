@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
 import { ClientHello, Command, CommandKind, RAISE_LEVEL, Raise, toBytes, type RaiseInit } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions } from "../base/api.js";
 import { admitCommand, isRestoreClient } from "../service/admit.js";
-import { reachOf } from "../service/grants.js";
+import { permissionsOf } from "../service/grants.js";
 import {
   bytes,
   execute,
@@ -15,8 +15,8 @@ import {
   settled,
   type Subject,
 } from "../testing/test-engine.js";
-import { digestState } from "../verify/digest.js";
-import { pinState } from "./fixed-state.js";
+import { digestState } from "./verify/digest.js";
+import { pinState } from "./pinned-state.js";
 
 const raise = (subject: Subject, request: RaiseInit) =>
   execute(subject, { kind: CommandKind.CMD_RAISE, value: toBytes(Raise, request) });
@@ -79,7 +79,9 @@ describe("raising a region's counters", () => {
   });
 
   it("is for administrators only, as is passing the restore gate", () => {
-    const options = { reachOf: () => reachOf([{ prefix: "", access: "write" }]) } as unknown as StoreEngineOptions;
+    const options = {
+      permissionsOf: () => permissionsOf([{ prefix: "", access: "write" }]),
+    } as unknown as StoreEngineOptions;
     const hello = ClientHello.decode(toBytes(ClientHello, { forRestore: true }));
     for (const role of ["admin", "client", "store"]) {
       const caller = { clusterId: 1, role, name: "ada" };

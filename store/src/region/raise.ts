@@ -3,7 +3,7 @@ import { yieldBeforeLongStep } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { SEQUENCES, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, encodeEnvelope } from "../format/value-envelope.js";
-import { raisedKeyspaceRecord } from "../keyspaces/raised-record.js";
+import { raisedKeyspaceRecord } from "./keyspace/raised-record.js";
 import { inSlices } from "../kv/engine.js";
 import { decodeSequence, encodeSequence } from "./commands/decision.js";
 import { decodeRaise } from "./commands/raise.js";
@@ -14,7 +14,7 @@ const SLICE_ROWS = 512;
 
 const saturatingAdd = (a: number, b: number): number => Math.min(a + b, Number.MAX_SAFE_INTEGER);
 
-/** Only reads. Call the returned function in the turn in which the entry counts as applied. Throws CORRUPTION. */
+/** Only reads. Call the returned function in the event-loop iteration in which the entry counts as applied. Throws CORRUPTION. */
 export async function prepareRaise(region: Region, command: Command): Promise<() => void> {
   const { revision, sequenceFloor, sequenceMargin, keyspaceMargin } = decodeRaise(command);
   if (revision <= region.revision) {
@@ -36,7 +36,7 @@ export async function prepareRaise(region: Region, command: Command): Promise<()
     writeRevision(region, rows);
     region.revision = revision;
     region.sequenceFloor = Math.max(sequenceFloor, saturatingAdd(region.sequenceFloor, sequenceMargin));
-    keyspaces.look(region);
+    keyspaces.reconcile(region);
   };
 }
 

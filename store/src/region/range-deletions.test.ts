@@ -65,9 +65,9 @@ describe("range deletions", () => {
 
   it("wait for no other user's, and go on after one that failed", async () => {
     const deletions = new RangeDeletions();
-    void deletions.inLine(1, () => new Promise(() => undefined));
-    const failed = deletions.inLine(2, () => Promise.reject(new Error("disk")));
-    const next = deletions.inLine(2, () => Promise.resolve());
+    void deletions.enqueue(1, () => new Promise(() => undefined));
+    const failed = deletions.enqueue(2, () => Promise.reject(new Error("disk")));
+    const next = deletions.enqueue(2, () => Promise.resolve());
     await assert.rejects(failed, /disk/);
     await next;
   });

@@ -1,19 +1,19 @@
 /**
- * The range deletions of a process. Even an empty range can take a thread of the engine for a long time, because LevelDB walks over all deleted keys behind
- * it. So each user's run one after the other, whatever regions they are in, and leave the other threads to everybody else.
+ * Serializes each user's range deletions across all regions. Even an empty range can occupy an engine thread for long, because LevelDB skips over
+ * tombstones, so one user must not get more than one thread.
  */
 export class RangeDeletions {
-  /** By user: resolves when the last one in line has ended. */
-  readonly #lines = new Map<number, Promise<unknown>>();
+  /** The tail of each user's queue. */
+  readonly #queues = new Map<number, Promise<unknown>>();
 
-  async inLine<T>(user: number, deletion: () => Promise<T>): Promise<T> {
-    const done = this.#lines.get(user)?.then(deletion) ?? deletion();
-    const line = Promise.allSettled([done]);
-    this.#lines.set(user, line);
+  async enqueue<T>(user: number, deletion: () => Promise<T>): Promise<T> {
+    const done = this.#queues.get(user)?.then(deletion) ?? deletion();
+    const queue = Promise.allSettled([done]);
+    this.#queues.set(user, queue);
     try {
       return await done;
     } finally {
-      if (this.#lines.get(user) === line) this.#lines.delete(user);
+      if (this.#queues.get(user) === queue) this.#queues.delete(user);
     }
   }
 }

@@ -1,10 +1,10 @@
-/** Reads of one region: one ReadIndex for all of a wave, then range and version are checked again and the state is read. */
+/** Serves a region's reads. Each batch shares one ReadIndex round, after which range and epoch are rechecked and the state is read. */
 import { EMPTY_BYTES, RheaError, fromLatin1, prefixedLatin1, toLatin1 } from "@rhea/common";
 import { LIMITS, ReadKind, type KeyValueInit, type Read, type ReadResultInit } from "@rhea/proto";
-import { readChanges } from "../changelog/watch-read.js";
-import { createPacer, eachInSlices } from "../engine/pacer.js";
-import { Sight } from "../expiry/sight.js";
-import type { WaveTask } from "./waves.js";
+import { readChanges } from "./watch/watch-read.js";
+import { createYielder, eachInSlices } from "../base/time-slices.js";
+import { ExpiryFilter } from "./expiry/expiry-filter.js";
+import type { BatchTask } from "./batcher.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { DATA, SEQUENCES, namespaceRange } from "../format/keys.js";
 import type { KvSnapshot } from "../kv/engine.js";
@@ -19,17 +19,17 @@ import type { RegionView } from "./view.js";
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
-/** A scan reads small values in slices and holds up others less. They count as this part of their length: in a page of keys only, and then as heavy work. */
+/** Small values delay other work less, so they are discounted: by `ofPage` in a keys-only page, and by `ofWork` when charging the user. */
 const SMALL_VALUE = { bytes: 256 << 10, ofPage: 1 / 16, ofWork: 1 / 3 } as const;
-/** An expired row counts as so many bytes of a page at least, which so ends after some thousands of them. */
+/** The minimum that an expired row counts against a page, which bounds the rows skipped per page. */
 const EXPIRED_ROW_BYTES = 64;
-/** A page that takes so long has met very many deleted keys, or a store that has too much to do: it counts as heavy work, however short it is. */
+/** A page that takes this long (many tombstones, or overload) is charged by time, however small it is. */
 const SLOW_PAGE_MS = 250;
-/** A multi-get reads no further key after so many bytes: clients then ask for half of the keys at a time. */
+/** A multi-get reads no further key after this many bytes: clients then ask for half of the keys at a time. */
 const MAX_MULTI_GET_BYTES = 1 << 20;
 
-/** Reads that wait for the next wave. */
-export class ReadQueue implements WaveTask {
+/** Reads that wait for the next batch. */
+export class ReadQueue implements BatchTask {
   readonly #region: RegionView;
   readonly #freshness: Freshness;
   #pending: PendingRead[] = [];
@@ -39,29 +39,29 @@ export class ReadQueue implements WaveTask {
     this.#freshness = new Freshness(region.context.env.clock);
   }
 
-  /** Takes a read in; a stale one is served at once from what is applied here, as is one for which that is fresh enough. */
+  /** Queues a read. Stale reads, and bounded-staleness reads whose bound is met, are served at once from local state. */
   submit(pending: PendingRead): void {
     if (pending.read.stale || this.#freshness.allows(pending.read.maxStalenessMs)) {
       serve(this.#region, pending);
       return;
     }
     this.#pending.push(pending);
-    if (this.#pending.length === 1) this.#region.context.readWaves.schedule(this);
+    if (this.#pending.length === 1) this.#region.context.readBatcher.schedule(this);
   }
 
-  /** Serves a read that has had its turn in a wave, and has waited for something else since. */
+  /** Serves a read that has passed ReadIndex already and was then parked. */
   serveAgain(pending: PendingRead): void {
     serve(this.#region, pending);
   }
 
-  runWave(): void {
+  runBatch(): void {
     const all = this.#pending;
     if (all.length === 0) return;
     this.#pending = [];
-    const wave = this.#region.context.readWaves.beginRound(all.length);
+    const batch = this.#region.context.readBatcher.beginRound(all.length);
     const beganMs = this.#freshness.beginRound();
-    const failWave = (error: unknown): void => {
-      wave.endRound();
+    const failBatch = (error: unknown): void => {
+      batch.endRound();
       const answer = peerError(this.#region, RheaError.from(error));
       for (const { id, sink } of all) sink.error(id, answer);
     };
@@ -72,14 +72,14 @@ export class ReadQueue implements WaveTask {
         .then(() => {
           this.#freshness.onServed(beganMs);
           for (const pending of all) serve(this.#region, pending);
-          wave.endRound();
-        }, failWave);
+          batch.endRound();
+        }, failBatch);
     } catch (error) {
-      failWave(error);
+      failBatch(error);
     }
   }
 
-  /** Answers everything that waits. */
+  /** Fails all queued reads. */
   failAll(error: RheaError): void {
     const all = this.#pending;
     this.#pending = [];
@@ -109,36 +109,46 @@ function serveNow(region: RegionView, pending: PendingRead): Promise<void> | und
   try {
     if (region.context.env.clock.monotonicMs() > (pending.deadlineMs ?? Infinity)) throw DEADLINE_PASSED;
     const { stale, maxStalenessMs } = pending.read;
-    const sight = new Sight(region.time, stale || maxStalenessMs > 0, pending.askedAt);
-    const result = executeRead(region, pending, sight);
-    if (result instanceof Promise) return answerLater(region, pending, sight, result);
-    if (result !== undefined) answerOrWait(region, pending, sight, result);
+    const expiryFilter = new ExpiryFilter(region.time, stale || maxStalenessMs > 0, pending.requestedAt);
+    const result = executeRead(region, pending, expiryFilter);
+    if (result instanceof Promise) return answerLater(region, pending, expiryFilter, result);
+    if (result !== undefined) answerOrWait(region, pending, expiryFilter, result);
   } catch (error) {
     fail(region, pending, error);
   }
   return undefined;
 }
 
-function answerLater(region: RegionView, pending: PendingRead, sight: Sight, result: Promise<ReadResultInit>) {
+function answerLater(
+  region: RegionView,
+  pending: PendingRead,
+  expiryFilter: ExpiryFilter,
+  result: Promise<ReadResultInit>,
+) {
   return result.then(
-    (page) => answerOrWait(region, pending, sight, page),
+    (page) => answerOrWait(region, pending, expiryFilter, page),
     (error: unknown) => fail(region, pending, error),
   );
 }
 
-/** A result that shows a key past its time is dropped: the read is served again when the log says that the key has expired. */
-function answerOrWait(region: RegionView, pending: PendingRead, sight: Sight, result: ReadResultInit): void {
-  if (sight.expiredBytes > 0) pending.sink.onValuesRead?.(sight.expiredBytes);
-  if (!sight.isBehind) pending.sink.read(pending.id, withNews(region, pending, result));
+/** If the result contains a key whose TTL has elapsed locally, advances region time through the log and repeats the read. */
+function answerOrWait(
+  region: RegionView,
+  pending: PendingRead,
+  expiryFilter: ExpiryFilter,
+  result: ReadResultInit,
+): void {
+  if (expiryFilter.expiredBytes > 0) pending.sink.onValuesRead?.(expiryFilter.expiredBytes);
+  if (!expiryFilter.isBehind) pending.sink.read(pending.id, withRoutingHints(region, pending, result));
   else
     region.pushTime().then(
-      () => serve(region, { ...pending, askedAt: sight.askedAt }),
+      () => serve(region, { ...pending, requestedAt: expiryFilter.requestedAt }),
       (error: unknown) => pending.sink.error(pending.id, peerError(region, RheaError.from(error))),
     );
 }
 
-/** A client that only reads is served all the same, so no error tells it of another leader or other members. */
-function withNews(region: RegionView, { read, epoch }: PendingRead, result: ReadResultInit): ReadResultInit {
+/** Adds leader and membership hints. Followers serve reads, so a read-only client would never learn them from an error. */
+function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, result: ReadResultInit): ReadResultInit {
   const membersChanged = epoch !== undefined && epoch.confVer < region.descriptor.epoch.confVer;
   // A replica that has not asked its leader may name one that is long gone.
   const hasAsked = !region.isLeader && !read.stale && read.maxStalenessMs === 0;
@@ -157,7 +167,7 @@ function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): vo
 function executeRead(
   region: RegionView,
   pending: PendingRead,
-  sight: Sight,
+  expiryFilter: ExpiryFilter,
 ): ReadResultInit | Promise<ReadResultInit> | undefined {
   const { id, read, epoch, sink } = pending;
   if (region.state !== "live" || region.hasLeft) throw notServedError(region);
@@ -174,23 +184,23 @@ function executeRead(
   }
   switch (read.kind) {
     case ReadKind.READ_GET: {
-      const value = readValue(region, DATA, read.key, sight);
+      const value = readValue(region, DATA, read.key, expiryFilter);
       sink.onValuesRead?.(value?.length ?? 0);
       countRead(region, read.key, value);
       return { value: value ?? null, exists: value !== undefined };
     }
     case ReadKind.READ_CONTAINS_KEY:
     case ReadKind.READ_TTL: {
-      const value = readValue(region, DATA, read.key, sight);
+      const value = readValue(region, DATA, read.key, expiryFilter);
       sink.onValuesRead?.(value?.length ?? 0);
       countRead(region, read.key, value);
-      return { exists: value !== undefined, ttlMs: sight.ttlMs };
+      return { exists: value !== undefined, ttlMs: expiryFilter.ttlMs };
     }
     case ReadKind.READ_LOCK:
       ownKey(region, read.key);
-      return readLock(region, read, id, sink, sight);
+      return readLock(region, read, id, sink, expiryFilter);
     case ReadKind.READ_MULTI_GET:
-      return multiGet(region, read, sink, sight);
+      return multiGet(region, read, sink, expiryFilter);
     case ReadKind.READ_LATEST_SEQUENCE: {
       const value = readValue(region, SEQUENCES, read.key);
       countRead(region, read.key, value);
@@ -199,7 +209,7 @@ function executeRead(
     case ReadKind.READ_SCAN:
     case ReadKind.READ_REVERSE_SCAN:
     case ReadKind.READ_SCAN_SEQUENCES:
-      return scan(region, read, sink, sight);
+      return scan(region, read, sink, expiryFilter);
     case ReadKind.READ_CHANGES:
       return readChanges(region, pending);
     case ReadKind.READ_NONE:
@@ -208,7 +218,7 @@ function executeRead(
   throw new RheaError("VERSION_UNSUPPORTED", `read kind ${read.kind} is not known to this store`);
 }
 
-/** Every read counts the keys that it looks at, and the keys and values that it finds, whatever of them its answer has. */
+/** Counts the keys looked up and the bytes found, even if the response omits them. */
 function countRead({ load }: RegionView, key: Uint8Array, value: Buffer | undefined): void {
   load.read(1, value === undefined ? 0 : key.length + value.length);
 }
@@ -218,9 +228,9 @@ export function readValue(
   region: RegionView,
   namespace: string,
   key: Uint8Array,
-  sight = new Sight(region.time),
+  expiryFilter = new ExpiryFilter(region.time),
 ): Buffer | undefined {
-  return valueAt(region, region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), sight);
+  return valueAt(region, region.context.overlay, prefixedLatin1(namespace, ownKey(region, key)), expiryFilter);
 }
 
 /** Returns the key. Throws KEY_TOO_LARGE, KEY_NOT_IN_REGION. */
@@ -234,19 +244,19 @@ function valueAt(
   region: RegionView,
   state: Pick<KvSnapshot, "get">,
   engineKey: string,
-  sight: Sight,
+  expiryFilter: ExpiryFilter,
 ): Buffer | undefined {
   const envelope = state.get(engineKey);
   region.context.hotRanges.note(region, engineKey, envelope?.length ?? 0);
-  return envelope === undefined ? undefined : sight.open(engineKey, envelope);
+  return envelope === undefined ? undefined : expiryFilter.open(engineKey, envelope);
 }
 
-/** All values are of the moment of the call, however long it takes. In key order, so that a block of the engine is mostly unpacked once. */
+/** Reads all values from one snapshot. Key order means that most engine blocks are decompressed only once. */
 function multiGet(
   region: RegionView,
   read: Read,
   sink: ReplySink,
-  sight: Sight,
+  expiryFilter: ExpiryFilter,
 ): ReadResultInit | Promise<ReadResultInit> {
   checkKeyCount(read.keys.length, LIMITS.readKeys);
   const { overlay, env } = region.context;
@@ -255,14 +265,14 @@ function multiGet(
   let bytes = 0;
   let pinned: ReturnType<typeof overlay.pin> | undefined;
   const readOne = (key: string): void => {
-    if (bytes + sight.expiredBytes > MAX_MULTI_GET_BYTES) {
-      sink.onValuesRead?.(bytes + sight.expiredBytes);
+    if (bytes + expiryFilter.expiredBytes > MAX_MULTI_GET_BYTES) {
+      sink.onValuesRead?.(bytes + expiryFilter.expiredBytes);
       throw new RheaError(
         "BATCH_TOO_LARGE",
         `multiGet: the values exceed ${MAX_MULTI_GET_BYTES} bytes: ask for fewer keys`,
       );
     }
-    const value = valueAt(region, pinned ?? overlay, DATA + key, sight);
+    const value = valueAt(region, pinned ?? overlay, DATA + key, expiryFilter);
     if (value === undefined) return;
     bytes += value.length + key.length;
     entries.push({ key: fromLatin1(key), value: read.keysOnly ? EMPTY_BYTES : value });
@@ -280,7 +290,12 @@ function multiGet(
 }
 
 /** One page of [start, end) within the region, of one moment. */
-async function scan(region: RegionView, read: Read, sink: ReplySink, sight: Sight): Promise<ReadResultInit> {
+async function scan(
+  region: RegionView,
+  read: Read,
+  sink: ReplySink,
+  expiryFilter: ExpiryFilter,
+): Promise<ReadResultInit> {
   checkRange(read.key, read.endKey);
   const { limits, env } = region.context;
   const beganMs = env.clock.monotonicMs();
@@ -293,7 +308,7 @@ async function scan(region: RegionView, read: Read, sink: ReplySink, sight: Sigh
     maxRows: read.limit === 0 ? limits.scanRows : Math.min(read.limit, limits.scanRows),
     maxBytes: limits.scanBytes,
     keysOnly: read.keysOnly,
-    sight,
+    expiryFilter,
   });
   sink.onValuesRead?.(page.workBytes);
   const tookMs = env.clock.monotonicMs() - beganMs;
@@ -311,8 +326,8 @@ export interface PageRequest extends KeyRange {
   readonly maxRows: number;
   readonly maxBytes: number;
   readonly keysOnly: boolean;
-  /** Default: by the applied stamp. */
-  readonly sight?: Sight;
+  /** Default: by the applied timestamp. */
+  readonly expiryFilter?: ExpiryFilter;
 }
 
 interface Page {
@@ -323,18 +338,18 @@ interface Page {
   readonly workBytes: number;
 }
 
-/** Reads a page as applied here at the moment of the call; steps aside while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
+/** Reads a page as applied here at the moment of the call; yields while it is long. Throws KEY_NOT_IN_REGION, CORRUPTION. */
 export async function scanPage(region: RegionView, request: PageRequest): Promise<Page> {
-  const { namespace = DATA, sight = new Sight(region.time) } = request;
+  const { namespace = DATA, expiryFilter = new ExpiryFilter(region.time) } = request;
   const { start, end } = cutToRegion(region, request);
   const iterator = region.context.overlay.iterate({
     ...namespaceRange(namespace, start, end),
     reverse: request.isReverse,
   });
   const { clock, scheduler } = region.context.env;
-  const pace = createPacer(clock, scheduler);
+  const maybeYield = createYielder(clock, scheduler);
   const rows: Page["rows"] = [];
-  /** The row looked at last, if it had expired. */
+  /** The row examined last, if it had expired. */
   let expired: string | undefined;
   let [bytes, workBytes, foundBytes] = [0, 0, 0];
   try {
@@ -350,13 +365,17 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
             more: true,
             lastKey: expired === undefined ? undefined : fromLatin1(expired.slice(1)),
           };
-        const user = sight.open(key, value);
+        const user = expiryFilter.open(key, value);
         expired = user === undefined ? key : undefined;
         if (user === undefined) {
           bytes += Math.max(EXPIRED_ROW_BYTES, key.length + value.length);
           continue;
         }
-        rows.push({ key: fromLatin1(key.slice(1)), value: request.keysOnly ? EMPTY_BYTES : user, ttlMs: sight.ttlMs });
+        rows.push({
+          key: fromLatin1(key.slice(1)),
+          value: request.keysOnly ? EMPTY_BYTES : user,
+          ttlMs: expiryFilter.ttlMs,
+        });
         const isSmall = user.length <= SMALL_VALUE.bytes;
         const rowBytes = key.length + Math.floor(user.length * (isSmall && request.keysOnly ? SMALL_VALUE.ofPage : 1));
         bytes += rowBytes;
@@ -364,7 +383,7 @@ export async function scanPage(region: RegionView, request: PageRequest): Promis
         foundBytes += key.length - DATA.length + user.length;
         workBytes += rowBytes * (isSmall ? SMALL_VALUE.ofWork : 1);
       }
-      await pace();
+      await maybeYield();
     }
   } finally {
     region.load.read(rows.length, foundBytes);

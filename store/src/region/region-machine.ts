@@ -1,4 +1,4 @@
-/** A region as the raft host sees it: JRaft's StateMachine. */
+/** Adapts a region to the raft host's `StateMachine` interface: apply, membership changes, leadership and snapshots. */
 import { InvariantError, RheaError } from "@rhea/common";
 import { PeerRole } from "@rhea/proto";
 import type { CommittedConfChange, ConfState, PeerInfo, StateMachine } from "@rhea/raft";
@@ -14,8 +14,8 @@ import { saveSnapshot } from "./snapshot-save.js";
 export function createRegionMachine(region: Region): StateMachine {
   const { context } = region;
   return {
-    onApply: (entries) => context.overlay.whenRoom(() => applyEntries(region, entries)),
-    onConfChange: (change) => judge(region, change),
+    onApply: (entries) => context.overlay.whenWritable(() => applyEntries(region, entries)),
+    onConfChange: (change) => validateConfChange(region, change),
     onConfigurationCommitted: (confState, peers, index) => takeConfiguration(region, confState, peers, index),
     onDropped: (proposed, error) => answerDropped(region, proposed, error),
     onLeaderStart: (term) => {
@@ -42,25 +42,25 @@ export function createRegionMachine(region: Region): StateMachine {
 }
 
 /**
- * The judgement of a membership change at its place in the log, the same on every replica: a peer id is not given twice, and a store
- * has one peer of a region, and members stay as they are during a merge. A refused change has no effect but counts as applied.
+ * Validates a committed membership change, identically on every replica: peer ids are unique, a store has one peer per region, and membership is fixed
+ * during a merge. A rejected change is applied as a no-op.
  */
-function judge(region: Region, change: CommittedConfChange): boolean {
+function validateConfChange(region: Region, change: CommittedConfChange): boolean {
   // A source that was taken over applies nothing in the moments until its group ends.
   if (region.state === "destroyed") return false;
   const { peers } = region.descriptor;
-  const isSound =
+  const isValid =
     change.isForced ||
     change.changes.every(({ action, peer }) => {
-      if (region.bond !== undefined) return false;
+      if (region.mergeState !== undefined) return false;
       const present = peers.find(({ peerId }) => peerId === peer.peerId);
       if (action === "remove") return present !== undefined && peers.length > 1;
       if (present !== undefined) return present.storeId === peer.storeId;
       return !peers.some(({ storeId }) => storeId === peer.storeId);
     });
-  if (!isSound) region.advance(change.index, change.term);
+  if (!isValid) region.advance(change.index, change.term);
   else pending.set(region, change);
-  return isSound;
+  return isValid;
 }
 
 /** The change that was let through and is about to take effect. */

@@ -1,13 +1,13 @@
 /**
- * Region time: the last replicated stamp plus the monotonic time that this process has measured since it saw it. A wrong wall clock can
- * neither expire everything nor stop time; downtime only lengthens leases. The wall clock counts once: for a region's first stamp.
+ * Region time: the last replicated timestamp plus the monotonic time that this process has measured since it saw it. A wrong wall clock can
+ * neither expire everything nor stop time; downtime only lengthens leases. The wall clock counts once: for a region's first timestamp.
  *
- * Invariant: if an entry was proposed at real time t and applied at stamp S, no later entry, proposed at t', has a stamp above S + (t' - t),
- * but for rounding and the drift of monotonic clocks. It needs a leader to apply all of earlier terms before it stamps anything (`proposals.ts`).
+ * Invariant: if an entry was proposed at real time t and applied at timestamp S, no later entry, proposed at t', has a timestamp above S + (t' - t),
+ * but for rounding and the drift of monotonic clocks. It needs a leader to apply all of earlier terms before it timestamps anything (`proposals.ts`).
  */
 import type { Clock } from "@rhea/common";
 
-/** One region's time on one replica. Stamps are Unix-like milliseconds. */
+/** One region's time on one replica. Timestamps are Unix-like milliseconds. */
 export class RegionTime {
   readonly #clock: Clock;
   #stamp: number;
@@ -20,21 +20,21 @@ export class RegionTime {
     this.#offsetMs = (stamp === 0 ? clock.wallMs() : stamp) - clock.monotonicMs();
   }
 
-  /** The newest applied stamp; replicated. Never goes back. */
+  /** The newest applied timestamp; replicated. Never goes back. */
   get stamp(): number {
     return this.#stamp;
   }
 
-  /** The stamp for an entry proposed now. */
+  /** The timestamp for an entry proposed now. */
   now(): number {
     return Math.floor(this.#offsetMs + this.#clock.monotonicMs());
   }
 
-  /** Takes the stamp of an applied entry. `isOwn`: it was made here, so the time that the entry took on its way is counted already. */
+  /** Takes the timestamp of an applied entry. `isOwn`: it was made here, so the time that the entry took on its way is counted already. */
   advance(stamp: number, isOwn: boolean): void {
     this.#stamp = Math.max(this.#stamp, stamp);
     if (this.#stamp === 0) return;
-    // Also if the stamp has not risen: its leader may have restarted, and the leases that it gave count from its time, not from ours.
+    // Also if the timestamp has not risen: its leader may have restarted, and the leases that it gave count from its time, not from ours.
     const offsetMs = this.#stamp - this.#clock.monotonicMs();
     this.#offsetMs = isOwn ? Math.max(this.#offsetMs, offsetMs) : offsetMs;
   }

@@ -1,30 +1,33 @@
-/** One region's peer on this store: its state in memory, its queues, and the records that ride with its writes. */
+/**
+ * One replica (peer) of a region, a key range replicated by one raft group. Holds its in-memory state and request queues, and persists its metadata
+ * atomically with its writes.
+ */
 import { InvariantError, type RheaError } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
 import type { CommittedEntry, ConfState, RaftHost, RaftNode } from "@rhea/raft";
-import { ChangedKeys } from "../backup/changed-keys.js";
-import type { TrackingBudget } from "../backup/tracking-budget.js";
+import { ChangedKeys } from "../key-tracking/changed-keys.js";
+import type { TrackingBudget } from "../key-tracking/tracking-budget.js";
 import type { ChangeLogs } from "../changelog/change-logs.js";
-import { RegionChanges } from "../changelog/region-changes.js";
-import { WatchWaits } from "../changelog/watch-waits.js";
-import type { RegionState } from "../engine/api.js";
-import type { DiskRoom } from "../engine/disk-room.js";
-import type { RangeIndex } from "../engine/range-index.js";
-import { ExpiryHint } from "../expiry/expiry-hint.js";
+import { RegionChanges } from "./watch/region-changes.js";
+import { WatchWaits } from "./watch/watch-waits.js";
+import type { RegionState } from "../base/api.js";
+import type { DiskReservations } from "../base/disk-reservations.js";
+import type { RangeIndex } from "../base/range-index.js";
+import { ExpiryHint } from "./expiry/expiry-hint.js";
 import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { applyStateKey, regionKey, sessionKey } from "../format/keys.js";
-import type { MergeBond } from "../format/merge-bond.js";
-import { KEEPS_SIZE_DOUBT, encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
+import type { MergeState } from "../format/merge-state.js";
+import { SIZE_ERROR_LEVEL, encodeApplyState, encodeRegionRecord } from "../format/region-record.js";
 import type { ApplyState, RegionRecord } from "../format/region-record.js";
 import type { KvEngine } from "../kv/engine.js";
 import type { LocalRecord, OverlayParticipant } from "../overlay/overlay.js";
 import type { RegionSessions } from "../sessions/region-sessions.js";
-import type { FixedStates } from "../verify/fixed-states.js";
+import type { PinnedStates } from "./verify/pinned-states.js";
 import { notServedError } from "./epoch-errors.js";
 import { RegionLoad } from "./load.js";
 import { LockWaits } from "./lock-waits.js";
-import { OwnCommand } from "./own-command.js";
+import { SharedProposal } from "./shared-proposal.js";
 import { ProposalQueue } from "./proposals.js";
 import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
@@ -38,7 +41,7 @@ export interface StoredRegion {
   readonly sessions: RegionSessions;
 }
 
-/** The child that a split brings to life on this store. */
+/** A child region that a split creates on this store. */
 export interface ChildPlan {
   readonly descriptor: RegionDescriptor;
   readonly peerId: number;
@@ -47,27 +50,27 @@ export interface ChildPlan {
 /** The store's merges as its regions see them. */
 export interface RegionMerges {
   /** Applied here, since the start. */
-  readonly counts: { merged: number; takenBack: number };
+  readonly counts: { merged: number; rolledBack: number };
   readonly isClosed: boolean;
   /** See `RegionHandle.merge`. */
   merge(target: Region, source: RegionDescriptor, epoch: Epoch): Promise<void>;
-  /** The next batch makes a source a part of its target: ends what else is left of it. */
-  onAbsorbed(source: Region): void;
-  /** Ends the source of a merge whose commit a target passes in a snapshot; call it before that lands. */
-  makeWay(target: Region, incoming: RegionDescriptor): Promise<void>;
+  /** Called when a merge commit is applied, to clean up the source's raft group. */
+  onMerged(source: Region): void;
+  /** Destroys the merge source if the target skips the commit through a snapshot. Call it before installing that snapshot. */
+  freeRange(target: Region, incoming: RegionDescriptor): Promise<void>;
 }
 
-/** Of one entry, each with its caller if that is here. */
+/** One entry's commands. `pending` is set if they were proposed on this store. */
 export type KeyspaceCommands = readonly { readonly command: Command; readonly pending: PendingCommand | undefined }[];
 
 /** The store's keyspaces as its regions see them. */
 export interface RegionKeyspaces {
   /** Applies an entry of a keyspace's commands, and sets the applied index. */
   apply(region: Region, entry: CommittedEntry, commands: KeyspaceCommands): Promise<void> | undefined;
-  /** Its rows are about to be replaced. */
+  /** Unloads the region's keyspace, before its rows are replaced. */
   forget(region: Region): void;
   /** Loads its keyspace from the rows, unless it is loaded. */
-  look(region: Region): void;
+  reconcile(region: Region): void;
   /** No lease of its keyspace ends before this region time. Infinity: there is none. */
   earliestLeaseEnd(region: Region): number;
   /** Whether it has calls that no other replica could finish. */
@@ -78,23 +81,23 @@ export interface RegionKeyspaces {
 export interface RegionContext extends StoreView {
   readonly kv: KvEngine;
   readonly ranges: RangeIndex<Region>;
-  readonly room: DiskRoom;
+  readonly diskReservations: DiskReservations;
   readonly host: RaftHost;
   readonly changeLogs: ChangeLogs;
   readonly trackingBudget: TrackingBudget;
   readonly merges: RegionMerges;
   readonly keyspaces: RegionKeyspaces;
-  /** What was fixed for comparisons of replicas. */
-  readonly fixedStates: FixedStates;
-  /** An applied entry was made for this level: its proposer knew it to be in force. */
+  /** States pinned for replica consistency checks. */
+  readonly pinnedStates: PinnedStates;
+  /** Called when an applied entry proves that the cluster has reached this feature level. */
   onFeatureLevel(level: number): void;
-  /** Whether this store may get the child of a split: no tombstone, condemnation or peer of that region is in the way. */
+  /** Whether a split may create this child here: no tombstone, corruption marker or existing peer prevents it. */
   mayCreateChild(plan: ChildPlan): boolean;
   /** Registers and starts a child whose records are durable. */
   startChild(child: Region, campaign: boolean): void;
-  /** Keeps data that no region here owns any more, for a while; recorded with the next batch. `reason`: a clause. */
+  /** Retains data that no local region owns any more. Persisted with the next batch. `reason` is a clause for `rheactl kept`. */
   keep(stored: StoredRegion, reason: string): void;
-  /** Resolves when nothing of former regions is left in the range: before anyone puts data there. */
+  /** Resolves when the range has no data of former regions. Call it before writing there. */
   vacate(range: KeyRange): Promise<void>;
   /** This peer is no member any more: destroys it once the members can do without its vote. */
   destroyRemoved(region: Region): void;
@@ -103,8 +106,8 @@ export interface RegionContext extends StoreView {
   /** What the region has applied goes into a batch. */
   onStored(region: Region): void;
   onFault(region: Region, error: RheaError): void;
-  /** Ends a peer for good, also over restarts. Called while it applies an entry, which has to throw what is returned. */
-  condemn(region: Region, reason: string): RheaError;
+  /** Durably marks the peer as corrupt. Called during apply, which must throw the returned error. */
+  markCorrupt(region: Region, reason: string): RheaError;
   /** Commands applied, errors answered: for metrics. */
   onApplied(commands: number): void;
   onSnapshotApplied(): void;
@@ -122,7 +125,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly load: RegionLoad;
   /** For incremental backups, which rely on every change to a row raising `revision`. */
   readonly changedKeys: ChangedKeys;
-  /** Of the leases under which it records its changes. */
+  /** Proposals that renew the lease under which changes are recorded for watches. */
   readonly renewals: RegionView["renewals"];
   changes: RegionChanges;
   time: RegionTime;
@@ -138,14 +141,14 @@ export class Region implements RegionView, OverlayParticipant {
   fault: RheaError | undefined;
   /** Direct engine work on the range is going on: apply, reads and snapshots wait for it. */
   exclusive: Promise<void> | undefined;
-  /** Work on the engine itself was cut short: data are partly gone until the snapshot is loaded, or the next entry (a deletion) applied, from its start. */
+  /** Set if a snapshot install or range deletion was interrupted. Data is partly missing until that operation is redone. */
   unfinished: "snapshot" | "deletion" | undefined;
   leaderId = 0;
   /** When this peer began to lead or its members changed last, monotonic ms. */
   membersSinceMs: number;
-  readonly #timePush: OwnCommand;
+  readonly #timePush: SharedProposal;
   #descriptor: RegionDescriptor;
-  #bond: MergeBond | undefined;
+  #mergeState: MergeState | undefined;
   #isListed: boolean;
   #confState: ConfState;
   #appliedIndex: number;
@@ -162,7 +165,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.regionId = record.descriptor.regionId;
     this.peerId = record.peerId;
     this.#descriptor = record.descriptor;
-    this.#bond = record.bond;
+    this.#mergeState = record.bond;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -179,8 +182,8 @@ export class Region implements RegionView, OverlayParticipant {
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
     this.changedKeys = new ChangedKeys(context.trackingBudget);
-    this.#timePush = new OwnCommand(this.proposals);
-    this.renewals = { plain: new OwnCommand(this.proposals), withPrevious: new OwnCommand(this.proposals) };
+    this.#timePush = new SharedProposal(this.proposals);
+    this.renewals = { plain: new SharedProposal(this.proposals), withPrevious: new SharedProposal(this.proposals) };
     this.changes = new RegionChanges(this, record.recording);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.membersSinceMs = context.env.clock.monotonicMs();
@@ -194,14 +197,14 @@ export class Region implements RegionView, OverlayParticipant {
     return this.#confState;
   }
 
-  /** Its part in a merge that is under way; replicated. */
-  get bond(): MergeBond | undefined {
-    return this.#bond;
+  /** Set while the region is part of a merge; replicated. */
+  get mergeState(): MergeState | undefined {
+    return this.#mergeState;
   }
 
   /** Whether it is the source of a merge, and serves nothing. */
   get isFrozen(): boolean {
-    return this.#bond?.state === "frozen";
+    return this.#mergeState?.state === "frozen";
   }
 
   get logStarted(): boolean {
@@ -255,7 +258,7 @@ export class Region implements RegionView, OverlayParticipant {
     throw notServedError(this);
   }
 
-  /** Moves the applied stamp up to the leader's time, with an entry that does nothing else; or waits for one that is under way, and may be older. */
+  /** Advances region time with a no-op entry, or joins one in flight, whose timestamp may be older. */
   pushTime(): Promise<void> {
     return this.#timePush.run({ kind: CommandKind.CMD_NOOP });
   }
@@ -288,8 +291,8 @@ export class Region implements RegionView, OverlayParticipant {
   }
 
   /** Stored with the next batch. */
-  setBond(bond: MergeBond | undefined): void {
-    this.#bond = bond;
+  setMergeState(mergeState: MergeState | undefined): void {
+    this.#mergeState = mergeState;
     this.context.ranges.touch();
     this.markRecordDirty();
   }
@@ -308,7 +311,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.watchWaits.dismiss();
     this.changes = new RegionChanges(this, record.recording);
     this.#descriptor = record.descriptor;
-    this.#bond = record.bond;
+    this.#mergeState = record.bond;
     this.#isListed = lists(record.descriptor, this.peerId);
     this.#confState = record.confState;
     this.#logStarted = record.logStarted;
@@ -338,7 +341,7 @@ export class Region implements RegionView, OverlayParticipant {
       stamp: this.time.stamp,
       approximateSize: this.load.approximateSize,
       approximateKeys: this.load.approximateKeys,
-      sizeDoubt: this.context.featureLevel < KEEPS_SIZE_DOUBT ? undefined : this.load.doubt,
+      sizeDoubt: this.context.featureLevel < SIZE_ERROR_LEVEL ? undefined : this.load.sizeError,
       earliestExpiry: this.expiries.earliest,
       ...(this.sequenceFloor > 0 && { sequenceFloor: this.sequenceFloor }),
     };
@@ -353,7 +356,7 @@ export class Region implements RegionView, OverlayParticipant {
       awaitingSnapshot: this.state === "awaiting",
       halfDeletedAt: this.unfinished === "deletion" ? this.#appliedIndex : undefined,
       recording: this.changes.stored(),
-      bond: this.#bond,
+      bond: this.#mergeState,
     };
   }
 
@@ -389,7 +392,7 @@ export class Region implements RegionView, OverlayParticipant {
     }
   }
 
-  /** Notes that this peer cannot be trusted any more: it gives up its lead, and PD has it replaced. */
+  /** Marks this peer as failed. It steps down, and PD replaces it. */
   reportFault(error: RheaError): void {
     if (this.fault !== undefined) return;
     const leads = this.isLeader;
@@ -405,7 +408,7 @@ export class Region implements RegionView, OverlayParticipant {
     }
   }
 
-  /** Answers all that waits for the next wave. */
+  /** Fails queued requests and wakes parked reads. */
   failPending(error: RheaError): void {
     this.proposals.failAll(error);
     this.reads.failAll(error);

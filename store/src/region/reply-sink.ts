@@ -1,37 +1,37 @@
-/** Where the outcome of an operation goes: a client's stream, or a promise of the process's own. */
+/** Types for requests in flight and for the sink that receives their responses: a client stream or an in-process promise. */
 import type { RheaError } from "@rhea/common";
 import type { Command, ProcedureCode, Read, ReadResultInit } from "@rhea/proto";
-import type { Wave } from "./waves.js";
+import type { Batch } from "./batcher.js";
 import type { Epoch } from "../format/descriptor.js";
 
-/** Takes outcomes; exactly one call per operation. `id` is the caller's own. */
+/** Receives exactly one response per operation. The caller chooses `id`. */
 export interface ReplySink {
   /** `result`: an encoded CommandResult. */
   readonly command: (id: number, result: Uint8Array) => void;
   readonly read: (id: number, result: ReadResultInit) => void;
   readonly error: (id: number, error: RheaError) => void;
-  /** Before the outcome: the operation has read so many bytes of values, however short its answer is. */
+  /** Charges the operation for the value bytes that it read. Called before the response. */
   onValuesRead?(bytes: number): void;
-  /** Before the outcome: its reads or deletions have just taken so long, which their sizes do not show. */
+  /** Charges the operation for time that its size does not show. Called before the response. */
   onSlowWork?(ms: number): void;
-  /** Serves a read when there is time and room for its answer; never, if nobody waits for it any more. Absent: it is served at once. */
+  /** Schedules a read under admission control, and drops it if the client is gone. If absent, reads are served at once. */
   whenReady?(read: ReadyRead): void;
   /**
-   * In place of an outcome: sets a read aside, so that it counts as no work while it waits, but as `bytes` of memory. `onGone` is called if nobody
-   * waits for it any more. Throws SERVER_BUSY. Absent: reads cannot wait.
+   * Parks a long-poll read, which then counts only as `bytes` of memory. `onGone` is called if the client disconnects. Throws SERVER_BUSY. If absent,
+   * reads cannot be parked.
    */
   park?(id: number, bytes: number, onGone: () => void): ParkedRead;
 }
 
-/** A read that was set aside. One of the two is called, once. */
+/** A parked read. Call exactly one of its functions, once. */
 export interface ParkedRead {
-  /** For an answer that is short and shows no data. */
+  /** For a response that is short and shows no data. */
   readonly answer: (result: ReadResultInit) => void;
-  /** Makes it work again, as `read`: returns where to answer. Undefined: its caller is gone, or may not read that any more and has been told. */
+  /** Resumes it as `read` and returns its sink. Undefined if the client is gone, or has lost permission and was sent an error. */
   readonly resume: (read: Read) => ReplySink | undefined;
 }
 
-/** A read on its way to an answer. */
+/** A read on its way to a response. */
 export interface PendingRead {
   readonly id: number;
   readonly sink: ReplySink;
@@ -40,11 +40,11 @@ export interface PendingRead {
   /** Monotonic. It is not served later than this. */
   readonly deadlineMs?: number;
   /** Once it has waited for time to pass through the log: the region time at its first attempt. */
-  readonly askedAt?: number;
+  readonly requestedAt?: number;
 }
 
 /** Passes outcomes on to `sink`, and calls `then` after each. */
-export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {
+export function afterEachResponse(sink: ReplySink, then: () => void): ReplySink {
   return {
     command: (id, result) => {
       sink.command(id, result);
@@ -61,9 +61,9 @@ export function afterEachAnswer(sink: ReplySink, then: () => void): ReplySink {
   };
 }
 
-/** A read that has waited for all it had to. It is checked when it is served, however late that is. */
+/** A read that has passed ReadIndex. Its range and epoch are checked when it is served. */
 export interface ReadyRead {
-  /** A scan or multi-get: it may go on over several turns, and holds its rows meanwhile. */
+  /** A scan or multi-get: it may go on over several event-loop iterations, and holds its rows meanwhile. */
   readonly mayTakeLong: boolean;
   /** Answers it: at once, or when the promise resolves. */
   serve(): Promise<void> | undefined;
@@ -85,24 +85,24 @@ export class ProposedEntry {
   readonly stamp: number;
   /** What the commands were checked for. */
   readonly epoch: Epoch;
-  /** By which the entry is judged. */
+  /** The feature level under which the entry is applied. */
   readonly featureLevel: number;
   readonly pending: readonly PendingCommand[];
-  readonly wave: Wave;
-  /** So many of the commands, from the first, have their answer. */
+  readonly batch: Batch;
+  /** How many commands, from the first, have been responded to. */
   answered = 0;
   /** The code that the entry carries. */
   procedures: readonly ProcedureCode[] = [];
 
-  constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], wave: Wave) {
-    this.wave = wave;
+  constructor(stamp: number, epoch: Epoch, featureLevel: number, pending: readonly PendingCommand[], batch: Batch) {
+    this.batch = batch;
     this.stamp = stamp;
     this.epoch = epoch;
     this.featureLevel = featureLevel;
     this.pending = pending;
   }
 
-  /** Answers what has no answer yet. */
+  /** Fails the commands that have no response yet. */
   fail(error: RheaError): void {
     const open = this.pending.slice(this.answered);
     this.answered = this.pending.length;

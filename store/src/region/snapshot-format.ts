@@ -6,7 +6,7 @@ import { RheaError } from "@rhea/common";
 import type { ConfState } from "@rhea/raft";
 import type { SentChanges } from "../changelog/snapshot-changes.js";
 import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from "../format/descriptor.js";
-import type { MergeBond } from "../format/merge-bond.js";
+import type { MergeState } from "../format/merge-state.js";
 import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
 
 /** Names of the files, as they travel. */
@@ -23,7 +23,8 @@ export interface SnapshotManifest {
   readonly applied: ApplyState;
   /** Whether the next entry deletes a range of which a part may be gone already: nobody reads before it is applied. */
   readonly isHalfDeleted?: boolean | undefined;
-  readonly bond?: MergeBond | undefined;
+  /** The merge state, under its stored name. */
+  readonly bond?: MergeState | undefined;
   /** Absent: the region records none. */
   readonly changes?: SentChanges | undefined;
   /** Frames in `data`, its bytes, and the CRC over all of them. */

@@ -1,16 +1,15 @@
-/** Replaces a region's state by a received snapshot. May be called again after a crash in between: every step can be repeated. */
+/** Installs a received raft snapshot in place of a region's state. Every step is idempotent, so it can be redone after a crash. */
 import { RheaError, crc32, readWholeFile, type DiskFile } from "@rhea/common";
 import { keyspaceAt } from "@rhea/proto";
 import type { SavedSnapshot, SnapshotFiles } from "@rhea/raft";
-import { LandingChanges } from "../changelog/snapshot-changes.js";
-import { createPacer } from "../engine/pacer.js";
-import type { RegionDescriptor } from "../format/descriptor.js";
+import { ChangesInstaller } from "../changelog/snapshot-changes.js";
+import { createYielder } from "../base/time-slices.js";
+import { type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
 import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionKey, sessionRange } from "../format/keys.js";
 import { encodeApplyState, encodeRegionRecord, type RegionRecord } from "../format/region-record.js";
 import { decodeSession } from "../format/session-record.js";
 import { HEADER_BYTES, decodeFrame, frameLength, type JournalOperation } from "../kv/journal.js";
-import { subtractRanges } from "../kept/pending-clears.js";
-import { holdersAndHeirs } from "../merge/claims.js";
+import { ownersAndMergeTargets } from "./merge/claims.js";
 import type { Region } from "./region.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
 import {
@@ -22,7 +21,7 @@ import {
   type SnapshotManifest,
 } from "./snapshot-format.js";
 
-/** The engine writes its log first, and then its tables. Whoever took the snapshot in has seen to it that there was more room than that. */
+/** LevelDB writes data twice, to its log and to its tables. The snapshot's receiver has already checked for more free space than that. */
 const ENGINE_COPIES = 2;
 
 /** Loads the staged files; resolves when the new state is durable in the engine. Throws CORRUPTION before anything was changed. */
@@ -37,11 +36,11 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       `it is of region ${manifest.descriptor.regionId} at ${manifest.applied.index}, expected ${regionId} at ${saved.index}`,
     );
   }
-  await context.merges.makeWay(region, manifest.descriptor);
+  await context.merges.freeRange(region, manifest.descriptor);
   refuseOverlap(region, manifest.descriptor);
   const file = await disk.open(`${files.directory}/${SNAPSHOT_FILES.data}`, { create: false });
   try {
-    sayLoading(region, manifest);
+    reportLoading(region, manifest);
     await checkData(region, manifest, file);
     if (region.state === "destroyed") {
       throw new RheaError("REGION_NOT_FOUND", `region ${regionId} left store ${context.storeId} before its snapshot`);
@@ -53,7 +52,7 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
       context.ranges.add(region);
     }
     // From here on whoever destroys the region waits for the end, and clears what came.
-    await region.runExclusive(() => land(region, manifest, files, file));
+    await region.runExclusive(() => install(region, manifest, files, file));
   } finally {
     await file.close();
   }
@@ -61,13 +60,19 @@ export async function loadSnapshot(region: Region, files: SnapshotFiles, saved: 
   context.onChanged(region);
 }
 
-async function land(region: Region, manifest: SnapshotManifest, files: SnapshotFiles, file: DiskFile): Promise<void> {
+async function install(
+  region: Region,
+  manifest: SnapshotManifest,
+  files: SnapshotFiles,
+  file: DiskFile,
+): Promise<void> {
   const { context, regionId } = region;
   const { overlay } = context;
   const { applied } = manifest;
-  const changes = manifest.changes && new LandingChanges(context.changeLogs, regionId, manifest.changes, applied.stamp);
+  const changes =
+    manifest.changes && new ChangesInstaller(context.changeLogs, regionId, manifest.changes, applied.stamp);
   try {
-    const sessions = await context.room.use(files.directory, ENGINE_COPIES * manifest.bytes, () =>
+    const sessions = await context.diskReservations.use(files.directory, ENGINE_COPIES * manifest.bytes, () =>
       ingest(region, manifest, file, changes),
     );
     const record: RegionRecord = {
@@ -83,7 +88,7 @@ async function land(region: Region, manifest: SnapshotManifest, files: SnapshotF
     keepWhatSplitOff(region, manifest.descriptor);
     overlay.put(regionKey(regionId), encodeRegionRecord(record));
     overlay.put(applyStateKey(regionId), encodeApplyState(applied));
-    overlay.blame(regionId);
+    overlay.attributeTo(regionId);
     await overlay.flush();
     region.replaceState({ record, applied, sessions });
     context.ranges.add(region);
@@ -92,7 +97,7 @@ async function land(region: Region, manifest: SnapshotManifest, files: SnapshotF
   }
 }
 
-/** A replica that lagged behind a split has the other part's keys still, and maybe the last copy of them: they are not the snapshot's to replace. */
+/** A replica that missed a split still has the child's keys, possibly the last copy, so they are retained. */
 function keepWhatSplitOff(region: Region, now: RegionDescriptor): void {
   if (region.revision === 0) return; // a new peer: what it claimed it never held
   const stored = region.stored();
@@ -102,13 +107,13 @@ function keepWhatSplitOff(region: Region, now: RegionDescriptor): void {
   }
 }
 
-/** A snapshot never lands on another region's range: that one has to shrink or go first. */
+/** A snapshot must not overlap another local region, which has to shrink or be destroyed first. */
 function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   const { ranges } = region.context;
   const present = ranges.overlapping(descriptor);
   // A reservation that came after a new peer's claim cannot be committed without that peer's range, and takes nothing from it.
   const hasClaim = present.includes(region) && subtractRanges(descriptor, [region.descriptor]).length === 0;
-  const holders = region.state === "awaiting" && !hasClaim ? holdersAndHeirs(ranges, descriptor) : present;
+  const holders = region.state === "awaiting" && !hasClaim ? ownersAndMergeTargets(ranges, descriptor) : present;
   const other = holders.find((holder) => holder !== region);
   if (other === undefined) return;
   throw new RheaError(
@@ -118,8 +123,8 @@ function refuseOverlap(region: Region, descriptor: RegionDescriptor): void {
   );
 }
 
-/** A keyspace can have GiB, and must not count as a voter that could lead meanwhile. Its new replica says when it serves. */
-function sayLoading({ node }: Region, { descriptor: { start, end } }: SnapshotManifest): void {
+/** Loading an etcd keyspace can take long, and the peer must not count as electable meanwhile. The keyspace clears the flag when it serves. */
+function reportLoading({ node }: Region, { descriptor: { start, end } }: SnapshotManifest): void {
   node?.setLoading(keyspaceAt(start, end) !== undefined);
 }
 
@@ -144,7 +149,7 @@ async function ingest(
   region: Region,
   manifest: SnapshotManifest,
   file: DiskFile,
-  changes: LandingChanges | undefined,
+  changes: ChangesInstaller | undefined,
 ): Promise<RegionSessions> {
   const { context, regionId } = region;
   const { overlay } = context;
@@ -152,14 +157,14 @@ async function ingest(
   refuseOverlap(region, manifest.descriptor);
   region.unfinished = "snapshot";
   context.keyspaces.forget(region);
-  sayLoading(region, manifest);
+  reportLoading(region, manifest);
   for (const namespace of USER_NAMESPACES) {
     const { start, end } = manifest.descriptor;
     await overlay.clearRange(regionId, namespaceRange(namespace, start, end));
   }
   await overlay.clearRange(regionId, sessionRange(regionId));
   const sessions = new RegionSessions();
-  const pace = createPacer(context.env.clock, context.env.scheduler);
+  const maybeYield = createYielder(context.env.clock, context.env.scheduler);
   for await (const operations of readRows(manifest, file)) {
     for (const { key, value } of operations) {
       if (value === undefined) continue;
@@ -173,9 +178,9 @@ async function ingest(
         overlay.put(key, value);
       }
     }
-    overlay.blame(regionId);
+    overlay.attributeTo(regionId);
     await overlay.flush();
-    await pace();
+    await maybeYield();
   }
   return sessions;
 }

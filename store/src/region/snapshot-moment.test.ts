@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { fromLatin1 } from "@rhea/common";
 import { CommandKind, ReadKind } from "@rhea/proto";
-import type { RegionHandle } from "../engine/api.js";
+import type { RegionHandle } from "../base/api.js";
 import { leave, open, openAtLevel, put, refused, REGION, sendSnapshot, settled, tell } from "../testing/test-engine.js";
 import { saveSnapshot } from "./snapshot-save.js";
 

@@ -2,14 +2,14 @@
 import { RheaError, crc32, type Disk, type DiskFile } from "@rhea/common";
 import type { SavedSnapshot } from "@rhea/raft";
 import { changesToSend } from "../changelog/snapshot-changes.js";
-import type { StoreEnvironment } from "../engine/api.js";
-import { leastFreeBytes } from "../engine/disk-space.js";
-import { createPacer } from "../engine/pacer.js";
+import type { StoreEnvironment } from "../base/api.js";
+import { leastFreeBytes } from "../base/disk-space.js";
+import { createYielder } from "../base/time-slices.js";
 import { raftPeersOf } from "../format/descriptor.js";
 import { clientIdOfKey } from "../format/keys.js";
 import type { KvEntry, KvSnapshot } from "../kv/engine.js";
 import { encodeFrame } from "../kv/journal.js";
-import { pinState, slicesOf, type ReplicatedState } from "./fixed-state.js";
+import { pinState, slicesOf, type ReplicatedState } from "./pinned-state.js";
 import type { Region } from "./region.js";
 import {
   CHANGES_KEY,
@@ -40,7 +40,7 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
   const state = { ...(await pinState(region)), isHalfDeleted: unfinished === "deletion" };
   const { descriptor, confState, applied, snapshot } = state;
   try {
-    const spend = context.room.watch(directory, leastFreeBytes(context.limits.reserveBytes));
+    const spend = context.diskReservations.watch(directory, leastFreeBytes(context.limits.reserveBytes));
     await writeSnapshot(context.env, snapshot, state, directory, spend);
     return {
       index: applied.index,
@@ -55,8 +55,8 @@ export async function saveSnapshot(region: Region, directory: string): Promise<S
 }
 
 /**
- * Writes the files of a region's state into `directory`, which is there; durable when resolved. Steps aside for the event loop. `spend` is called
- * before so many bytes more are written, and may reject.
+ * Writes the files of a region's state into `directory`, which is there; durable when resolved. Yields for the event loop. `spend` is called
+ * before this many bytes more are written, and may reject.
  */
 export async function writeSnapshot(
   env: StoreEnvironment,
@@ -106,7 +106,7 @@ async function writeRows(
   file: DiskFile,
   spend: (bytes: number) => Promise<void>,
 ): Promise<{ frames: number; bytes: number; hash: number }> {
-  const pace = createPacer(clock, scheduler);
+  const maybeYield = createYielder(clock, scheduler);
   const written = { frames: 0, bytes: 0, hash: 0 };
   let rows: KvEntry[] = [];
   let rowBytes = 0;
@@ -126,7 +126,7 @@ async function writeRows(
       rowBytes += row.key.length + row.value.length;
       if (rowBytes >= FRAME_BYTES) await writeFrame();
     }
-    await pace();
+    await maybeYield();
   }
   await writeFrame();
   return written;

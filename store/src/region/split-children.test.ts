@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
-import { TURN_MARKER_RANGE } from "../format/keys.js";
+import { BATCH_MARKER_RANGE } from "../format/keys.js";
 import { unsealedJson } from "../format/region-record.js";
 import {
   REGION,
@@ -47,7 +47,7 @@ describe("a split with several children", () => {
       engine.regions().map(({ descriptor }) => descriptor.epoch.version),
       [2, 2, 2, 2],
     );
-    const [newest = assert.fail()] = await kv.iterate({ ...TURN_MARKER_RANGE, reverse: true }).next(1);
+    const [newest = assert.fail()] = await kv.iterate({ ...BATCH_MARKER_RANGE, reverse: true }).next(1);
     const { splits } = unsealedJson(newest.value, "marker") as { splits: unknown };
     assert.deepEqual(
       splits,

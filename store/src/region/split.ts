@@ -3,7 +3,7 @@ import { RheaError, toLatin1 } from "@rhea/common";
 import { CommandResult, MAX_SPLIT_CHILDREN, type Command } from "@rhea/proto";
 import type { CommittedEntry } from "@rhea/raft";
 import { descriptorToProto, type RegionDescriptor } from "../format/descriptor.js";
-import { whyWhole } from "../keyspaces/hold.js";
+import { whyIndivisible } from "./keyspace/indivisible.js";
 import { Region, type StoredRegion } from "./region.js";
 import type { PendingCommand } from "./reply-sink.js";
 
@@ -85,7 +85,7 @@ function planSplit(
     });
   const { split } = command;
   if (split === null) return refuse("the command has no parameters");
-  const whole = whyWhole(descriptor, parent.context.overlay);
+  const whole = whyIndivisible(descriptor, parent.context.overlay);
   if (whole !== undefined) return refuse(whole);
   const wanted = [split, ...split.furtherChildren];
   if (wanted.length > MAX_SPLIT_CHILDREN) return refuse(`${wanted.length} children, ${MAX_SPLIT_CHILDREN} are allowed`);

@@ -1,11 +1,11 @@
-/** A region and its store as seen by the code that takes requests in and answers them, which applies nothing. `Region` implements it. */
+/** The interfaces through which the request path (proposals and reads) sees a region and its store. `Region` implements `RegionView`. */
 import type { RheaError } from "@rhea/common";
 import type { RaftNode } from "@rhea/raft";
-import type { RegionChanges } from "../changelog/region-changes.js";
-import type { WatchWaits } from "../changelog/watch-waits.js";
-import type { RegionState, StoreEnvironment, StoreLimits } from "../engine/api.js";
-import type { RangeHolder } from "../engine/range-index.js";
-import type { Waves } from "./waves.js";
+import type { RegionChanges } from "./watch/region-changes.js";
+import type { WatchWaits } from "./watch/watch-waits.js";
+import type { RegionState, StoreEnvironment, StoreLimits } from "../base/api.js";
+import type { RangeHolder } from "../base/range-index.js";
+import type { Batcher } from "./batcher.js";
 import type { Overlay } from "../overlay/overlay.js";
 import type { Procedures } from "../procedures/procedures.js";
 import type { LargeResults } from "../sessions/large-results.js";
@@ -15,7 +15,7 @@ import type { RegionSessions } from "../sessions/region-sessions.js";
 import type { HotRanges } from "./hot-ranges.js";
 import type { RegionLoad } from "./load.js";
 import type { LockWaits } from "./lock-waits.js";
-import type { OwnCommand } from "./own-command.js";
+import type { SharedProposal } from "./shared-proposal.js";
 import type { RegionTime } from "./region-time.js";
 import type { PendingRead } from "./reply-sink.js";
 
@@ -25,8 +25,8 @@ export interface StoreView {
   readonly limits: StoreLimits;
   readonly overlay: Overlay;
   readonly ranges: { find(key: string): RegionView | undefined };
-  readonly writeWaves: Waves;
-  readonly readWaves: Waves;
+  readonly writeBatcher: Batcher;
+  readonly readBatcher: Batcher;
   readonly largeResults: LargeResults;
   readonly rewrites: RewriteBudget;
   readonly rangeDeletions: RangeDeletions;
@@ -34,7 +34,7 @@ export interface StoreView {
   readonly hotRanges: HotRanges;
   /** Whether this store, or a majority of a region's, is short of disk space: only deletes are taken. */
   isShortOfSpace(regionId: number): boolean;
-  /** The cluster's feature level in force: formats and commands of a higher one must not be written. */
+  /** The cluster's feature level in effect: formats and commands of a higher one must not be written. */
   readonly featureLevel: number;
   /** Address of a store for leader hints. */
   clientAddress(storeId: number): string | undefined;
@@ -59,7 +59,7 @@ export interface RegionView extends RangeHolder {
   readonly lockWaits: LockWaits;
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;
-  readonly renewals: { readonly plain: OwnCommand; readonly withPrevious: OwnCommand };
+  readonly renewals: { readonly plain: SharedProposal; readonly withPrevious: SharedProposal };
   readonly sessions: RegionSessions;
   pushTime(): Promise<void>;
   requireNode(): RaftNode;

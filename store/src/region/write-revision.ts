@@ -1,4 +1,4 @@
-/** Where the rows of a revision take effect, and all who follow them hear of it. */
+/** Writes one revision's rows at apply, and notifies watches, lock waiters, backup tracking and load statistics. */
 import { expiryOf } from "../format/value-envelope.js";
 import type { Region } from "./region.js";
 

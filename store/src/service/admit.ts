@@ -1,4 +1,4 @@
-/** Whether a caller's hello, command or read is taken at all, before any region sees it. */
+/** Validates and authorizes a client's handshake, commands and reads before they reach a region. */
 import { RheaError, errorToWire, type Caller } from "@rhea/common";
 import {
   Command,
@@ -10,18 +10,16 @@ import {
   type Read,
   type StoreHelloInit,
 } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions, Permissions } from "../base/api.js";
+import { clusterMismatch, PROTOCOL_VERSION } from "../base/protocol.js";
 import { ruleOf } from "../region/commands/table.js";
-import { mayRead, mayWrite, type Reach } from "./grants.js";
-import { clusterMismatch } from "./routes.js";
+import { mayRead, mayWrite } from "./grants.js";
 
-/** What this build speaks on a client's stream. */
-export const PROTOCOL_VERSION = 1;
 /** Every user may send this to any region, to find its leader: it must carry nothing into that region's log or sessions. */
 const BARE_NOOP_BYTES = Command.encode({ kind: CommandKind.CMD_NOOP }).finish().length;
 
 /** The store's hello; with an error where the client is refused. */
-export function answerHello(
+export function handleHello(
   { protocolVersion, clusterId: asked }: ClientHello,
   options: StoreEngineOptions,
 ): StoreHelloInit {
@@ -42,7 +40,7 @@ export function isRestoreClient(
   caller: Caller | undefined,
   options: StoreEngineOptions,
 ): boolean {
-  return forRestore && reachOf(caller, options) === undefined;
+  return forRestore && permissionsOf(caller, options) === undefined;
 }
 
 /** Why the caller may not read this. */
@@ -51,9 +49,9 @@ export function refusalOfRead(
   caller: Caller | undefined,
   options: StoreEngineOptions,
 ): RheaError | undefined {
-  const reach = reachOf(caller, options);
-  if (reach === undefined || reach instanceof RheaError) return reach;
-  return mayRead(reach, read) ? undefined : denied(caller, "has no grant to read all of these keys");
+  const permissions = permissionsOf(caller, options);
+  if (permissions === undefined || permissions instanceof RheaError) return permissions;
+  return mayRead(permissions, read) ? undefined : denied(caller, "has no grant to read all of these keys");
 }
 
 /** Reads a command, or says why this caller cannot have it proposed. */
@@ -62,8 +60,8 @@ export function admitCommand(
   caller: Caller | undefined,
   options: StoreEngineOptions,
 ): Command | RheaError {
-  const reach = reachOf(caller, options);
-  if (reach instanceof RheaError) return reach;
+  const permissions = permissionsOf(caller, options);
+  if (permissions instanceof RheaError) return permissions;
   let command: Command;
   try {
     command = decodeCommand(bytes);
@@ -73,7 +71,7 @@ export function admitCommand(
   }
   if (ruleOf(command).from === "store")
     return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} is internal to the store`);
-  if (reach === undefined) return command;
+  if (permissions === undefined) return command;
   if (ruleOf(command).from === "admin")
     return new RheaError("PERMISSION_DENIED", `a command of kind ${command.kind} needs an administrator's certificate`);
   if (command.kind === CommandKind.CMD_NOOP && bytes.length > BARE_NOOP_BYTES)
@@ -81,7 +79,7 @@ export function admitCommand(
       "INVALID_ARGUMENT",
       `a command that does nothing has ${bytes.length} bytes: send its kind alone`,
     );
-  return mayWrite(reach, command) ? command : denied(caller, "has no grant to write all of these keys");
+  return mayWrite(permissions, command) ? command : denied(caller, "has no grant to write all of these keys");
 }
 
 /** The refusal of a list that was not read to its end. */
@@ -89,11 +87,11 @@ export function tooManyKeys(most: number): RheaError {
   return new RheaError("BATCH_TOO_LARGE", `a request has more than the ${most} keys that are allowed: split the list`);
 }
 
-/** The keys that the caller is held to, or why it may have none; undefined: it may have all. Stores come for the hello alone. */
-function reachOf(caller: Caller | undefined, options: StoreEngineOptions): Reach | RheaError | undefined {
+/** The caller's permissions, an error if it has none, or undefined if it is unrestricted. Other stores only send the handshake. */
+function permissionsOf(caller: Caller | undefined, options: StoreEngineOptions): Permissions | RheaError | undefined {
   if (caller === undefined || caller.role === "admin" || caller.role === "operator") return undefined;
-  const reach = caller.role === "client" ? options.reachOf?.(caller.name) : undefined;
-  return reach ?? denied(caller, "is not a user of this cluster");
+  const permissions = caller.role === "client" ? options.permissionsOf?.(caller.name) : undefined;
+  return permissions ?? denied(caller, "is not a user of this cluster");
 }
 
 function denied(caller: Caller | undefined, why: string): RheaError {

@@ -9,8 +9,8 @@ import {
   type KvOperationInit,
   type KvResponsesInit,
 } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import { TurnQueue } from "../engine/turn-queue.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import { FlushQueue } from "../base/flush-queue.js";
 import { REGION, bytes, execute, openAtLevel, put, settled } from "../testing/test-engine.js";
 import { ClientStream } from "./client-stream.js";
 import { Users } from "./users.js";
@@ -35,7 +35,7 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
   const store = {
     engine,
     options,
-    replies: new TurnQueue(env.scheduler),
+    replies: new FlushQueue(env.scheduler),
     users: new Users(admission),
   };
   /** Who was answered, in order. */
@@ -45,7 +45,7 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
       remote: name,
       caller: { clusterId: 1, role: "admin", name },
       queuedBytes: 0,
-      answers: 0,
+      responses: 0,
       errors: [] as unknown[],
       isHeld: false,
       isDeaf,
@@ -55,7 +55,7 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
       send({ results = [] }: KvResponsesInit): boolean {
         for (const { read, error } of results) {
           if (wire.isDeaf) wire.queuedBytes += read?.value?.length ?? 0;
-          if (error === undefined) wire.answers++;
+          if (error === undefined) wire.responses++;
           else wire.errors.push(error?.code);
           order.push(wire);
         }
@@ -77,7 +77,7 @@ async function openStore({ stepMs = 0, heapLimitBytes = Infinity } = {}) {
     const { wire, send, stream } = ask("a", gets(5, "large"), true);
     await pass(1);
     const resume = () => {
-      Object.assign(wire, { isDeaf: false, queuedBytes: 0, answers: 0 });
+      Object.assign(wire, { isDeaf: false, queuedBytes: 0, responses: 0 });
       stream.onDrain();
       return pass(20);
     };
@@ -93,15 +93,15 @@ describe("clients' streams", () => {
       many(count, {
         command: Command.encode({ kind: CommandKind.CMD_MERGE, key: bytes(key), value: bytes("") }).finish(),
       });
-    const resume = subject.internal.context.writeWaves.pause();
+    const resume = subject.internal.context.writeBatcher.pause();
     const { wire, send } = ask("greedy", [...merges(100, "small"), ...merges(5, "large")]);
     await pass(1);
     resume();
     await pass(5_000);
-    assert.equal(wire.answers, 2 + 100);
+    assert.equal(wire.responses, 2 + 100);
     send(merges(1, "large"));
     await pass(5_000);
-    assert.equal(wire.answers, 3 + 100);
+    assert.equal(wire.responses, 3 + 100);
   });
 
   it("ask for one turn for all reads of a wave", async () => {
@@ -115,12 +115,12 @@ describe("clients' streams", () => {
       run(...job);
     };
     await pass(1);
-    assert.deepEqual([wire.answers, jobs], [30, 1]);
+    assert.deepEqual([wire.responses, jobs], [30, 1]);
   });
 
   it("count a large value against merges before it is applied", async () => {
     const { subject, ask, pass } = await openStore();
-    const resume = subject.internal.context.writeWaves.pause();
+    const resume = subject.internal.context.writeBatcher.pause();
     const command = (kind: CommandKind, length: number) => ({
       command: Command.encode({ kind, key: bytes("k"), value: Buffer.alloc(length) }).finish(),
     });
@@ -131,7 +131,7 @@ describe("clients' streams", () => {
     await pass(1);
     resume();
     await pass(5_000);
-    assert.equal(wire.answers, 1 + 4);
+    assert.equal(wire.responses, 1 + 4);
   });
 
   for (const name of ["heavy", "another user"]) {
@@ -165,11 +165,11 @@ describe("clients' streams", () => {
     const { ask, pass } = await openStore();
     const { wire, stream } = ask("a", gets(30, "large"), true);
     await pass(1_000);
-    assert.ok(wire.answers <= 6, `${wire.answers} answers wait`);
+    assert.ok(wire.responses <= 6, `${wire.responses} answers wait`);
     Object.assign(wire, { isDeaf: false, queuedBytes: 0 });
     stream.onDrain();
     await pass(0);
-    assert.equal(wire.answers, 30);
+    assert.equal(wire.responses, 30);
   });
 
   it("keep 64 MiB for a user with 100 clients that take nothing, serve another, and keep nothing when they are gone", async () => {
@@ -179,7 +179,7 @@ describe("clients' streams", () => {
     const { wire } = ask("alice", gets(2, "large"));
     await pass(500);
     assert.ok(deaf.reduce((sum, one) => sum + one.wire.queuedBytes, 0) <= 66 * MIB);
-    assert.equal(wire.answers, 2);
+    assert.equal(wire.responses, 2);
     for (const { stream } of deaf) stream.onClose();
     const user = users.of(deaf[0]?.wire.caller);
     assert.ok(user.tenant.memory.usedBytes > 32 * MIB, "closed on one side, their answers still wait");
@@ -200,7 +200,7 @@ describe("clients' streams", () => {
     all[1]?.stream.onClose();
     await pass(500);
     assert.deepEqual(
-      all.map(({ wire }) => wire.answers),
+      all.map(({ wire }) => wire.responses),
       [21, 0, 21, 21],
     );
   });
@@ -264,17 +264,17 @@ describe("clients' streams", () => {
     await pass(100);
     first.send(gets(2, "large"));
     await pass(500);
-    assert.deepEqual([first.wire.answers, second.wire.answers, admission.memory.usedBytes], [3, 1, 0]);
+    assert.deepEqual([first.wire.responses, second.wire.responses, admission.memory.usedBytes], [3, 1, 0]);
   });
 
   it("reject a flood beyond the user's memory budget, but not the user's light stream", async () => {
     const { subject, ask, pass } = await openStore({ heapLimitBytes: 9 * MIB });
-    subject.internal.context.writeWaves.pause();
+    subject.internal.context.writeBatcher.pause();
     const flood = ask("a", deletes(3_000)).wire;
     await pass(0);
     const light = ask("a", gets(1, "k")).wire;
     await pass(0);
-    assert.deepEqual([new Set(flood.errors), light.answers], [new Set(["SERVER_BUSY"]), 1]);
+    assert.deepEqual([new Set(flood.errors), light.responses], [new Set(["SERVER_BUSY"]), 1]);
   });
 
   it("stop reading from the network with 8 MiB queued", async () => {
@@ -296,7 +296,7 @@ describe("clients' streams", () => {
     send(gets(1, "k"), 1_000);
     await pass(200);
     await resume();
-    assert.deepEqual([wire.answers, wire.errors.length, wire.errors[0]], [1, 1_000, "DEADLINE_EXCEEDED"]);
+    assert.deepEqual([wire.responses, wire.errors.length, wire.errors[0]], [1, 1_000, "DEADLINE_EXCEEDED"]);
     assert.equal(subject.region.appliedIndex, index);
   });
 
@@ -305,7 +305,7 @@ describe("clients' streams", () => {
     const { wire, send, stream } = ask("a", [], true);
     send(gets(30, "large"), 100);
     await pass(200);
-    const served = wire.answers;
+    const served = wire.responses;
     wire.queuedBytes = 0;
     stream.onDrain();
     await pass(0);
@@ -333,6 +333,6 @@ describe("clients' streams", () => {
     ask("light", gets(1, "k"));
     const { wire } = ask("busy", [...gets(20, "large"), ...deletes(2_000)]);
     await pass(0);
-    assert.equal(wire.answers, 2_020);
+    assert.equal(wire.responses, 2_020);
   });
 });

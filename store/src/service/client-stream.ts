@@ -5,13 +5,13 @@
 import { RheaError, asBuffer, type RpcStream, type TimerHandle } from "@rhea/common";
 import { Queue, type MemoryBudget } from "@rhea/common/admission";
 import { CommandKind, LIMITS, requestParts, type KvResponsesInit, type Read, type RequestPart } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import type { TurnQueue } from "../engine/turn-queue.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { FlushQueue } from "../base/flush-queue.js";
 import { DEADLINE_PASSED } from "../region/reads.js";
 import type { Region } from "../region/region.js";
-import { afterEachAnswer, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
-import { admitCommand, answerHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
-import { Answers } from "./answers.js";
+import { afterEachResponse, type ReadyRead, type ReplySink } from "../region/reply-sink.js";
+import { admitCommand, handleHello, isRestoreClient, refusalOfRead, tooManyKeys } from "./admit.js";
+import { ResponseQueue } from "./response-queue.js";
 import { admitCopy } from "./copies.js";
 import { ParkedReads } from "./parked-reads.js";
 import { RequestTimes } from "./request-times.js";
@@ -61,11 +61,11 @@ const COST_MS = {
 interface Store {
   readonly engine: ServedEngine;
   readonly options: StoreEngineOptions;
-  readonly replies: TurnQueue;
+  readonly replies: FlushQueue;
   readonly users: Users;
 }
 
-/** Where the operations of a message are answered. `count` hears of each that begins (1) and ends (-1). */
+/** Where the operations of a message are answered. `count` learns of each that begins (1) and ends (-1). */
 interface CountingSink extends Required<ReplySink> {
   count(change: 1 | -1): void;
 }
@@ -85,7 +85,7 @@ export class ClientStream {
   readonly #stream: RpcStream<Uint8Array, KvResponsesInit>;
   readonly #store: Store;
   readonly #user: User;
-  readonly #answers: Answers;
+  readonly #responses: ResponseQueue;
   readonly #parked: ParkedReads;
   readonly #sink: CountingSink;
   readonly #times: RequestTimes;
@@ -99,7 +99,7 @@ export class ClientStream {
   #open = 0;
   #retry: TimerHandle | undefined;
   #state: "new" | "open" | "closed" = "new";
-  /** A stream has at most one job. A long job moves to another lane, so the user's other streams overtake it. */
+  /** A stream has at most one job. A long job moves to another queue, so the user's other streams overtake it. */
   #hasJob = false;
   readonly #job = (): boolean => (this.#hasJob = this.#step());
   readonly #wake = (): void => {
@@ -121,10 +121,16 @@ export class ClientStream {
     this.#store = store;
     this.#user = store.users.of(stream.caller);
     this.#queued = this.#user.queued.child();
-    this.#answers = new Answers(stream, this.#user, store.replies, store.engine.counters, store.options.env.scheduler);
+    this.#responses = new ResponseQueue(
+      stream,
+      this.#user,
+      store.replies,
+      store.engine.counters,
+      store.options.env.scheduler,
+    );
     this.#times = new RequestTimes(store.options.env.clock, store.replies);
     this.#parked = new ParkedReads(
-      { read: (id, result) => this.#answers.read(id, result), resume: (id, read) => this.#resume(id, read) },
+      { read: (id, result) => this.#responses.read(id, result), resume: (id, read) => this.#resume(id, read) },
       this.#user.parked,
     );
     this.#sink = this.#sinkFor((change) => {
@@ -144,7 +150,7 @@ export class ClientStream {
   }
 
   onDrain(): void {
-    this.#answers.onDrain();
+    this.#responses.onDrain();
     this.#wake();
   }
 
@@ -158,14 +164,14 @@ export class ClientStream {
     const isTaken = this.#current === undefined && this.#messages.length === 0;
     if (isTaken) this.#stream.hold?.(false);
     if (isTaken && read === undefined) return false;
-    // A place in a line that this stream cannot use now would hold up those behind it.
-    const hasRoom = this.#answers.hasRoom && (read !== undefined || this.#open < STREAM_OPEN);
-    if (!hasRoom) this.#user.longReads.cancel(this.#wake);
-    if (!hasRoom || read?.mayTakeLong === true) this.#user.largeMessages.cancel(this.#wake);
-    if (hasRoom && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
+    // A blocked stream must leave the semaphores' queues, or it would block those behind it.
+    const hasCapacity = this.#responses.hasCapacity && (read !== undefined || this.#open < STREAM_OPEN);
+    if (!hasCapacity) this.#user.longReads.cancel(this.#wake);
+    if (!hasCapacity || read?.mayTakeLong === true) this.#user.largeMessages.cancel(this.#wake);
+    if (hasCapacity && (read === undefined ? this.#takeNext() : this.#serve(read))) return true;
     this.#retry ??= this.#store.options.env.scheduler.setTimer(RETRY_MS, () => {
       this.#retry = undefined;
-      if (this.#state === "open" && this.#answers.unsentBytes === 0) this.#answers.send({});
+      if (this.#state === "open" && this.#responses.unsentBytes === 0) this.#responses.send({});
       this.#wake();
     });
     return false;
@@ -231,11 +237,11 @@ export class ClientStream {
     const { sink } = message;
     switch (part.kind) {
       case "hello": {
-        // A later one asks for a sign of life, and what is on its way is one.
-        if (this.#state === "open" && this.#answers.unsentBytes > 0) return;
-        const hello = answerHello(part.hello, this.#store.options);
+        // A repeated hello is a keepalive, and any queued response serves as its reply.
+        if (this.#state === "open" && this.#responses.unsentBytes > 0) return;
+        const hello = handleHello(part.hello, this.#store.options);
         this.#isRestoreClient = isRestoreClient(part.hello, this.#stream.caller, this.#store.options);
-        this.#answers.send({ hello });
+        this.#responses.send({ hello });
         if (hello.error === undefined) this.#state = "open";
         else this.#refuse(undefined);
         return;
@@ -247,7 +253,7 @@ export class ClientStream {
         return;
       }
       case "too long":
-        this.#answers.error(part.id, tooManyKeys(LIMITS.readKeys));
+        this.#responses.error(part.id, tooManyKeys(LIMITS.readKeys));
         return;
       case "nothing":
     }
@@ -325,7 +331,7 @@ export class ClientStream {
     return engine.merges.errorFor(regionId) ?? new RheaError("REGION_NOT_FOUND", why, { details: { regionId } });
   }
 
-  /** The returned function releases in a later turn, because responses are produced in the middle of applying an entry. */
+  /** The returned function releases in a later event-loop iteration, because responses are produced in the middle of applying an entry. */
   #releaserOfLarge(bytes: number): () => void {
     const { scheduler } = this.#store.options.env;
     let isHeld = true;
@@ -340,11 +346,11 @@ export class ClientStream {
   }
 
   #sinkFor(count: CountingSink["count"]): CountingSink {
-    const { command, read, error } = afterEachAnswer(this.#answers, () => count(-1));
+    const { command, read, error } = afterEachResponse(this.#responses, () => count(-1));
     const whenReady = (ready: ReadyRead): void => {
       if (this.#state === "closed") count(-1);
       else this.#reads.push({ read: ready, sink });
-      // Reads become ready by the wave: one wake serves them all.
+      // Reads become ready in batches, so one wakeup serves them all.
       if (this.#isWakeDue) return;
       this.#isWakeDue = true;
       void Promise.resolve().then(this.#wakeAsDue);
@@ -367,7 +373,7 @@ export class ClientStream {
   #end(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
-    // Commands stay counted until they are applied: leaving and coming again makes no room.
+    // Commands stay counted until they are applied, so reconnecting frees no budget.
     for (const { sink } of this.#reads.slice(this.#served)) sink.count(-1);
     this.#current?.sink.count(-1);
     this.#current = undefined;
@@ -376,7 +382,7 @@ export class ClientStream {
     this.#reads = [];
     this.#retry?.cancel();
     this.#parked.close();
-    this.#answers.close();
+    this.#responses.close();
     this.#stream.hold?.(false);
     this.#user.longReads.cancel(this.#wake);
     this.#user.largeMessages.cancel(this.#wake);

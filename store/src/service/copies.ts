@@ -1,19 +1,19 @@
-/** A merge of a few bytes has every replica write the whole value anew. No message size shows that, so it is bounded here, before the log. */
+/** Limits write amplification from CMD_MERGE (append to a value) before it is proposed: a few bytes make every replica rewrite the whole value. */
 import { RheaError } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import { ruleOf } from "../region/commands/table.js";
 import type { Region } from "../region/region.js";
-import { afterEachAnswer, type ReplySink } from "../region/reply-sink.js";
+import { afterEachResponse, type ReplySink } from "../region/reply-sink.js";
 import type { User } from "./users.js";
 
-/** What one user's open commands may copy, over all regions. Who finds some left gets all that it needs. Small copies do not wait behind large ones. */
+/** Soft limits on the bytes that one user's commands in flight rewrite. Small and large values have separate budgets. */
 const MOST_BYTES = { small: 8 << 20, large: 2 << 20 } as const;
 const SMALL_BYTES = 64 << 10;
 /** So much that is not applied yet may make any value of the region large before the merge gets to it. */
 const UNAPPLIED_BYTES = 256 << 10;
 const RETRY_MS = 25;
 
-/** Counts what the command will copy. Returns the sink for its answer, or SERVER_BUSY. */
+/** Counts what the command will copy. Returns the sink for its response, or SERVER_BUSY. */
 export function admitCopy<S extends ReplySink>(region: Region, command: Command, user: User, sink: S): S | RheaError {
   if (ruleOf(command).copies !== true || !region.isLeader) return sink;
   const stored = storedBytes(region, command);
@@ -30,7 +30,7 @@ export function admitCopy<S extends ReplySink>(region: Region, command: Command,
   }
   copiedBytes[size] += bytes;
   const giveBack = (): void => void (copiedBytes[size] -= bytes);
-  return { ...sink, ...afterEachAnswer(sink, giveBack) };
+  return { ...sink, ...afterEachResponse(sink, giveBack) };
 }
 
 function storedBytes({ context }: Region, command: Command): number {

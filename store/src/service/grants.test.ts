@@ -3,7 +3,7 @@ import { Command, CommandKind, Read, ReadKind, type CommandInit, type ReadInit }
 import fc from "fast-check";
 import { compileProcedures } from "../procedures/compile.js";
 import { decide } from "../region/commands/table.js";
-import { mayRead, mayWrite, reachOf } from "./grants.js";
+import { mayRead, mayWrite, permissionsOf } from "./grants.js";
 
 const command = (init: CommandInit) => Command.decode(Command.encode(init).finish());
 const read = (init: ReadInit) => Read.decode(Read.encode(init).finish());
@@ -24,7 +24,7 @@ describe("grants", () => {
       .map(command);
     fc.assert(
       fc.property(grants, commands, (given, asked) => {
-        if (!mayWrite(reachOf(given), asked)) return;
+        if (!mayWrite(permissionsOf(given), asked)) return;
         const viewed: string[] = [];
         const { changes } = decide((each) => void viewed.push(each), asked, moment);
         for (const touched of [...viewed, ...changes.map((change) => change.key)])
@@ -44,25 +44,25 @@ describe("grants", () => {
         const covers = (some: typeof given) =>
           inside.every((each) => some.some(({ prefix }) => each.startsWith(prefix)));
         const range = { key: Buffer.from(start), endKey: Buffer.from(end) };
-        const reach = reachOf(given);
+        const permissions = permissionsOf(given);
         for (const kind of [ReadKind.READ_SCAN, ReadKind.READ_REVERSE_SCAN, ReadKind.READ_SCAN_SEQUENCES])
-          assert.equal(mayRead(reach, read({ kind, ...range })), covers(given));
+          assert.equal(mayRead(permissions, read({ kind, ...range })), covers(given));
         const deletion = command({ kind: CommandKind.CMD_DELETE_RANGE, ...range });
-        assert.equal(mayWrite(reach, deletion), covers(given.filter(({ access }) => access === "write")));
+        assert.equal(mayWrite(permissions, deletion), covers(given.filter(({ access }) => access === "write")));
       }),
       { numRuns: 3_000 },
     );
   });
 
   it("tell the TTL only of keys that may be read", () => {
-    const reach = reachOf([{ prefix: "a", access: "read" }]);
-    const may = (each: string) => mayRead(reach, read({ kind: ReadKind.READ_TTL, key: Buffer.from(each) }));
+    const permissions = permissionsOf([{ prefix: "a", access: "read" }]);
+    const may = (each: string) => mayRead(permissions, read({ kind: ReadKind.READ_TTL, key: Buffer.from(each) }));
     assert.deepEqual(["a1", "b1"].map(may), [true, false]);
   });
 
   it("take a prefix as its UTF-8 bytes", () => {
-    const reach = reachOf([{ prefix: "ÿ", access: "read" }]);
-    const may = (bytes: Buffer) => mayRead(reach, read({ kind: ReadKind.READ_GET, key: bytes }));
+    const permissions = permissionsOf([{ prefix: "ÿ", access: "read" }]);
+    const may = (bytes: Buffer) => mayRead(permissions, read({ kind: ReadKind.READ_GET, key: bytes }));
     assert.deepEqual([Buffer.from("ÿx"), Buffer.from([255]), Buffer.from("Ā")].map(may), [true, false, false]);
   });
 });
@@ -72,7 +72,7 @@ describe("the line of a lock", () => {
     const reads = [undefined, { waitMs: 1 }].map((lockWait) =>
       Read.decode(Read.encode({ kind: ReadKind.READ_LOCK, key: Buffer.from("a"), lockWait }).finish()),
     );
-    const verdicts = (access: string) => reads.map((read) => mayRead(reachOf([{ prefix: "a", access }]), read));
+    const verdicts = (access: string) => reads.map((read) => mayRead(permissionsOf([{ prefix: "a", access }]), read));
     assert.deepEqual(verdicts("read"), [true, false]);
     assert.deepEqual(verdicts("write"), [true, true]);
   });

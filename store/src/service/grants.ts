@@ -1,22 +1,17 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
 import { isInRange, toLatin1 } from "@rhea/common";
 import { ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import type { Permissions } from "../base/api.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { ruleOf } from "../region/commands/table.js";
 
-/** The keys that one user may read and write. Invariant: in each list no two spans touch. */
-export interface Reach {
-  readonly readable: readonly KeyRange[];
-  readonly writable: readonly KeyRange[];
-}
-
 /** Works out what grants come to. Writing includes reading: several commands answer with the value of before. */
-export function reachOf(grants: readonly Grant[]): Reach {
+export function permissionsOf(grants: readonly Grant[]): Permissions {
   return { readable: spansOf(grants), writable: spansOf(grants.filter(({ access }) => access === "write")) };
 }
 
 /** Whether all keys that the command may change can be written. */
-export function mayWrite({ writable }: Reach, command: Command): boolean {
+export function mayWrite({ writable }: Permissions, command: Command): boolean {
   const { from, keys } = ruleOf(command);
   if (from !== "client") return false;
   switch (keys) {
@@ -32,10 +27,10 @@ export function mayWrite({ writable }: Reach, command: Command): boolean {
 }
 
 /** Whether all keys that the read may show can be read. A scan is refused, never cut: a part must not pass for the whole. */
-export function mayRead({ readable, writable }: Reach, read: Read): boolean {
+export function mayRead({ readable, writable }: Permissions, read: Read): boolean {
   switch (read.kind) {
     case ReadKind.READ_LOCK:
-      // Who waits takes a place in the line of those who may acquire it.
+      // A waiter joins the lock's queue, so it needs write permission.
       return hasKey(read.lockWait === null ? readable : writable, read.key);
     case ReadKind.READ_GET:
     case ReadKind.READ_CONTAINS_KEY:

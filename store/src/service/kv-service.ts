@@ -1,8 +1,8 @@
 /** Registers what clients call: their streams, and routes for those that reach no PD. */
 import type { RpcServer } from "@rhea/common";
 import { KvMethods } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import type { TurnQueue } from "../engine/turn-queue.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { FlushQueue } from "../base/flush-queue.js";
 import { ClientStream } from "./client-stream.js";
 import { listRoutes } from "./routes.js";
 import type { ServedEngine } from "./served-engine.js";
@@ -12,7 +12,7 @@ import { Users } from "./users.js";
 export function createKvService(
   engine: ServedEngine,
   options: StoreEngineOptions,
-  replies: TurnQueue,
+  replies: FlushQueue,
 ): (server: RpcServer) => void {
   const store = { engine, options, replies, users: new Users(engine.admission) };
   // A stream decodes its messages itself, bit by bit.

@@ -1,9 +1,9 @@
-/** The reads of one stream that wait for a lock or a change. They count apart from its open operations, as they are no work. */
+/** One stream's long-poll reads, which wait for a lock or a watch event. They use no CPU, so they have their own memory budget. */
 import { RheaError } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
 import type { ParkedRead, ReplySink } from "../region/reply-sink.js";
 
-/** Who finds no room asks again after so long. */
+/** The retry delay when the budget is exhausted. */
 const RETRY_MS = 250;
 
 /** What they need of their stream. */

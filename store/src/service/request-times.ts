@@ -1,24 +1,24 @@
 /**
- * Times operations from the arrival of their message to the turn in which their answers leave. No operation reads the clock or allocates for that:
- * those of one message and kind share a sink, which counts its answers, and the end of the turn books them all.
+ * Measures request latency from a message's arrival to the flush of its responses. To avoid a clock read and an allocation per operation, those of one
+ * message and kind share a counting sink, which is recorded at the flush.
  */
 import type { Durations, Clock, RheaError } from "@rhea/common";
 import type { ReadResultInit } from "@rhea/proto";
-import type { TurnQueue, TurnTask } from "../engine/turn-queue.js";
+import type { FlushQueue, Flushable } from "../base/flush-queue.js";
 import type { ParkedRead, ReadyRead, ReplySink } from "../region/reply-sink.js";
 
 type StreamSink = Required<ReplySink>;
 
 /** The times of one stream's operations. */
-export class RequestTimes implements TurnTask {
+export class RequestTimes implements Flushable {
   readonly #clock: Clock;
-  readonly #replies: TurnQueue;
+  readonly #replies: FlushQueue;
   /** The newest sink of each kind of operation. */
   readonly #newest = new Map<Durations, TimedSink>();
-  /** Those with answers that are not booked yet. */
+  /** Those with responses that are not recorded yet. */
   readonly #answered: TimedSink[] = [];
 
-  constructor(clock: Clock, replies: TurnQueue) {
+  constructor(clock: Clock, replies: FlushQueue) {
     this.#clock = clock;
     this.#replies = replies;
   }
@@ -33,16 +33,16 @@ export class RequestTimes implements TurnTask {
     return made;
   }
 
-  /** Counts an answer. */
+  /** Counts a response. */
   note(sink: TimedSink): void {
-    if (sink.answers++ === 0 && this.#answered.push(sink) === 1) this.#replies.schedule(this);
+    if (sink.responses++ === 0 && this.#answered.push(sink) === 1) this.#replies.schedule(this);
   }
 
-  runTurn(): void {
+  flush(): void {
     const nowMs = this.#clock.monotonicMs();
     for (let sink = this.#answered.pop(); sink !== undefined; sink = this.#answered.pop()) {
-      sink.times.add(nowMs - sink.sinceMs, sink.answers);
-      sink.answers = 0;
+      sink.times.add(nowMs - sink.sinceMs, sink.responses);
+      sink.responses = 0;
     }
   }
 }
@@ -52,8 +52,8 @@ class TimedSink implements StreamSink {
   readonly times: Durations;
   readonly sinceMs: number;
   readonly sink: StreamSink;
-  /** Not booked yet. */
-  answers = 0;
+  /** Not recorded yet. */
+  responses = 0;
 
   constructor(owner: RequestTimes, times: Durations, sinceMs: number, sink: StreamSink) {
     this.#owner = owner;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { KvMethods, StoreRoutesRequest } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions } from "../base/api.js";
 import { listRoutes } from "./routes.js";
 import type { ServedEngine } from "./served-engine.js";
 

@@ -1,34 +1,17 @@
 /** Routes as this store knows them: its own regions, for clients that reach no PD. */
-import { RheaError, toLatin1 } from "@rhea/common";
+import { toLatin1 } from "@rhea/common";
 import { PeerRole, type StoreRoutesRequest, type StoreRoutesResponseInit } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import { requireCluster } from "../base/protocol.js";
 import { descriptorToProto, overlaps } from "../format/descriptor.js";
 import type { ServedEngine } from "./served-engine.js";
 
-/** Routes in one answer at most. */
+/** Routes in one response at most. */
 const MAX_ROUTES = 20_000;
 /** And their bytes: half of the largest message. */
 const MAX_ROUTE_BYTES = 8 << 20;
 
-/** Why a client that names this cluster is refused; undefined for ours, and for 0: who does not know it yet learns it from the answer. */
-export function clusterMismatch(
-  named: number,
-  { clusterId, storeId }: Pick<StoreEngineOptions, "clusterId" | "storeId">,
-): RheaError | undefined {
-  if (named === 0 || named === clusterId) return undefined;
-  return new RheaError(
-    "CLUSTER_MISMATCH",
-    `store ${storeId} of cluster ${clusterId} answers here, but cluster ${named} was expected: the address is out of date`,
-  );
-}
-
-/** Throws what {@link clusterMismatch} finds. */
-export function requireCluster(named: number, own: Pick<StoreEngineOptions, "clusterId" | "storeId">): void {
-  const mismatch = clusterMismatch(named, own);
-  if (mismatch !== undefined) throw mismatch;
-}
-
-/** Lists the live regions here that overlap the range, by start key, and the address book. */
+/** Lists the live regions here that overlap the range, by start key, and the known stores. */
 export function listRoutes(
   engine: ServedEngine,
   options: StoreEngineOptions,
@@ -41,7 +24,7 @@ export function listRoutes(
   const routes = [];
   let bytes = 0;
   for (const { descriptor, leader } of found) {
-    // With room for the numbers of the region, its leader and its peers.
+    // With space for the numbers of the region, its leader and its peers.
     bytes += descriptor.start.length + descriptor.end.length + 32 * (descriptor.peers.length + 2);
     if (routes.length === limit || bytes > MAX_ROUTE_BYTES) break;
     routes.push({
@@ -51,10 +34,10 @@ export function listRoutes(
   }
   const unsureRegions = engine.host.waitingGroups().map(({ groupId }) => groupId);
   for (const { region } of routes) {
-    // Whoever asks may give up its vote or its data on that word.
+    // The caller may destroy a peer or its data based on this response.
     if (engine.internal(region.regionId)?.isRecordDurable === false) unsureRegions.push(region.regionId);
   }
   // Every client may ask: what a store proves its identity with stays here.
-  const stores = (options.storeBook?.() ?? []).map(({ uuid: _uuid, bootNonce: _bootNonce, ...shown }) => shown);
+  const stores = (options.knownStores?.() ?? []).map(({ uuid: _uuid, bootNonce: _bootNonce, ...shown }) => shown);
   return { routes, stores, clusterId: options.clusterId, unsureRegions, more: routes.length < found.length };
 }

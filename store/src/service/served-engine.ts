@@ -1,8 +1,8 @@
 /** What the service for clients uses of the store's engine. */
 import type { RheaError } from "@rhea/common";
 import type { AdmissionController } from "@rhea/common/admission";
-import type { StoreEngine } from "../engine/api.js";
-import type { EngineCounters } from "../engine/counters.js";
+import type { StoreEngine } from "../base/api.js";
+import type { EngineCounters } from "../base/counters.js";
 import type { Region } from "../region/region.js";
 
 /** The engine as streams and routes see it. */
@@ -11,7 +11,7 @@ export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "re
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
   readonly restoreGate: { readonly isClosed: boolean };
-  /** `errorFor`: what to answer for a region that was merged away, if this store knows its heirs. */
+  /** `errorFor`: what to answer for a region that was merged away, if this store knows its successors. */
   readonly merges: { errorFor(regionId: number): RheaError | undefined };
   /** The region itself; undefined if it has no peer here. */
   internal(regionId: number): Region | undefined;

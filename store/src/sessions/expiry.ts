@@ -1,15 +1,18 @@
-/** When leaders have their regions forget idle clients. Pure. The choice goes through the log, so it may depend on what only this process knows. */
+/**
+ * Plans when leaders propose to expire idle client sessions, which deduplicate retries. Pure. The decision is replicated, so it may use local memory
+ * pressure.
+ */
 import type { SessionTable } from "./session-table.js";
 
-/** The fuller the tables of a process are together, the sooner sessions go. Fullest first; in the end those in use go too. */
+/** Shorter idle timeouts as the store's session tables grow, largest first. The first tier also evicts active sessions. */
 const UNDER_PRESSURE = [
   { aboveBytes: 128 << 20, idleMs: 0, ignoresClocks: true },
   { aboveBytes: 64 << 20, idleMs: 1_000, ignoresClocks: true },
   { aboveBytes: 32 << 20, idleMs: 20_000, ignoresClocks: false },
 ] as const;
-/** A region waits so many times as long, so that many go with one entry. */
-const PATIENCE = 1.5;
-/** Regions in one round: each is woken for it. */
+/** A region waits this multiple of the timeout, so that one entry expires many sessions. */
+const DELAY_FACTOR = 1.5;
+/** Regions per tick. Each proposal wakes a quiesced raft group. */
 const AT_ONCE = 256;
 
 /** What counts of a region. */
@@ -23,11 +26,11 @@ interface Holder {
 interface Expiry<R> {
   readonly region: R;
   readonly idleMs: number;
-  /** Undefined: whatever their clocks said. */
+  /** Undefined: expire regardless of the clients' clocks. */
   readonly issuedBefore: number | undefined;
 }
 
-/** What is due at `wallMs`. `usualMs`: for how long a client may be idle while there is room, and in regions that take little of it. */
+/** The expirations due at `wallMs`. `usualMs` is the idle timeout without memory pressure, and for regions with small tables. */
 export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: number, wallMs: number): Expiry<R>[] {
   const holders = regions.filter(({ sessions }) => sessions.bytes > 0);
   const bytes = holders.reduce((sum, { sessions }) => sum + sessions.bytes, 0);
@@ -35,7 +38,7 @@ export function planExpiry<R extends Holder>(regions: readonly R[], usualMs: num
   const due = holders.flatMap((region): Expiry<R> | [] => {
     const hurry = region.sessions.bytes > bytes / holders.length / 2 ? pressure : undefined;
     const idleMs = Math.min(usualMs, hurry?.idleMs ?? Infinity);
-    if (!region.isLeader || region.time.now() - region.sessions.idleSince < PATIENCE * idleMs) return [];
+    if (!region.isLeader || region.time.now() - region.sessions.idleSince < DELAY_FACTOR * idleMs) return [];
     return {
       region,
       idleMs,

@@ -1,6 +1,6 @@
 /**
- * Results that were too large for a session table, for the retries of the next seconds. Every replica works them out at apply, so a new leader
- * has them too; a restart loses them. Without its result a repeated command is still not applied again.
+ * A short-lived, process-local cache of command results that are too large for the replicated session table. Every replica fills it at apply, so a new
+ * leader can respond to retries. A retry whose result is lost is still not applied twice.
  */
 import { toLatin1, type Clock } from "@rhea/common";
 import type { CommandIdentity } from "./session-table.js";
@@ -14,7 +14,6 @@ const POOL_BYTES = 8 << 10;
 const keyOf = ({ clientId, seq }: CommandIdentity): string => toLatin1(clientId) + String(seq);
 const weigh = (result: Uint8Array): number => Math.max(result.length, POOL_BYTES);
 
-/** Those of one process. */
 export class LargeResults {
   readonly #clock: Clock;
   /** Oldest first. */

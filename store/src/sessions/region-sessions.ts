@@ -1,22 +1,22 @@
 /**
- * The session tables of one region, by key range. Replicated state, like each of them.
+ * A region's client session tables, by key range. They are replicated, and deduplicate retried commands.
  *
- * A client that divides a list over a split keeps one seq for all parts, and after a merge these meet in one region. So the tables of merged regions stay side
- * by side, and a command is a repetition only for the keys of a table that has it. Old borders are given up by uniting two tables. A united table cannot tell
- * the parts of a list by their place, so it remembers a checksum of their keys, and says of any other part with that seq that its outcome is unknown.
+ * A client that divides a batch between regions uses one seq for all parts, and after a merge those parts meet in one region. So merged regions keep
+ * separate tables, and a command is a duplicate only for the keys of a table that has it. Old tables are eventually merged. A merged table stores a
+ * checksum of each part's keys, and reports an unknown outcome for any other part with that seq.
  */
 import { crc32, fromLatin1, toLatin1 } from "@rhea/common";
 import { CommandKind, type Command } from "@rhea/proto";
 import { overlaps, type KeyRange } from "../format/descriptor.js";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
-import { shifted, unite } from "./unite.js";
+import { shifted, mergeTables } from "./merge-tables.js";
 
-/** Beyond so many tables the oldest border is given up. Changing it takes a feature level. */
+/** Beyond this many tables, the two at the oldest border are merged. Changing it needs a feature level. */
 const MAX_TABLES = 16;
 /** What a border takes of memory, about. */
 const BORDER_BYTES = 512;
-/** A merged region's records have ids that are longer than any client's: the table's position in so many digits, a colon, then the id within the table. */
+/** A merged region's records have ids that are longer than any client's: the table's position in this many digits, a colon, then the id within the table. */
 const POSITION_DIGITS = 16;
 
 /** Comparisons are divided too, with `perRegion`. */
@@ -34,12 +34,12 @@ interface Part {
   readonly start: string;
   /** Region time of the merge that made `start` a border. */
   readonly since: number;
-  readonly isUnited: boolean;
+  readonly isMerged: boolean;
 }
 
 type Records = ReturnType<SessionTable["takeDirty"]>;
 
-const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isUnited: false });
+const newPart = (): Part => ({ table: new SessionTable(), start: "", since: 0, isMerged: false });
 
 export class RegionSessions {
   /** The only table of a range that no merge has touched; else undefined. */
@@ -86,7 +86,7 @@ export class RegionSessions {
     return this.#partsOf(command).some(({ table }) => table.wouldOverdraw(command));
   }
 
-  /** Judges a command before it is applied. It was applied to all its keys or to none, so one table that has it is enough. */
+  /** Checks a command before it is applied. It was applied to all its keys or to none, so one table that has it is enough. */
   lookup(command: Command, user = 0): SessionLookup {
     if (this.#plain !== undefined) return this.#plain.lookup(command, user);
     const found = this.#partsOf(command).map((part) => lookupIn(part, command, user));
@@ -98,8 +98,8 @@ export class RegionSessions {
   /** See {@link SessionTable.record}. */
   record(command: Command, result: Uint8Array, origin: Origin, stamp: number): boolean {
     if (this.#plain !== undefined) return this.#plain.record(command, result, origin, stamp);
-    const kept = this.#partsOf(command).map(({ table, isUnited }) => {
-      const stored = isUnited && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
+    const kept = this.#partsOf(command).map(({ table, isMerged }) => {
+      const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
       return table.record(command, stored, origin, stamp);
     });
     return !kept.includes(false);
@@ -110,7 +110,7 @@ export class RegionSessions {
     for (const { table } of this.#parts) table.expire(idleMs, stamp, issuedBefore);
     if (this.#parts.length === 1) return;
     const parts = this.#within(range);
-    for (let at = parts.length - 1; at > 0; at--) if ((parts[at]?.since ?? 0) <= stamp - idleMs) uniteAt(parts, at);
+    for (let at = parts.length - 1; at > 0; at--) if ((parts[at]?.since ?? 0) <= stamp - idleMs) mergeAt(parts, at);
     if (parts.length < this.#parts.length) this.#rearrange(parts);
   }
 
@@ -129,7 +129,7 @@ export class RegionSessions {
     const parts = [...left, ...right.map((part, at) => (at === 0 ? { ...part, since: stamp } : part))];
     while (parts.length > MAX_TABLES) {
       const ages = parts.map(({ since }, at) => (at === 0 ? Infinity : since));
-      uniteAt(parts, ages.indexOf(Math.min(...ages)));
+      mergeAt(parts, ages.indexOf(Math.min(...ages)));
     }
     this.#rearrange(parts);
   }
@@ -159,7 +159,7 @@ export class RegionSessions {
         ...part,
         start: record.results.get(0) ?? "",
         since: record.usedAt,
-        isUnited: record.floor > 0,
+        isMerged: record.floor > 0,
       };
   }
 
@@ -200,7 +200,7 @@ export class RegionSessions {
     return parts.filter((part) => touched.has(part));
   }
 
-  /** Has every record stored anew, under its table's new position. */
+  /** Has every record stored again, under its table's new position. */
   #rearrange(parts: readonly Part[]): void {
     const records: Records = new Map([...this.takeDirty().keys()].map((id) => [id, undefined]));
     for (const [at, { table }] of this.#parts.entries()) {
@@ -216,15 +216,15 @@ export class RegionSessions {
 
 const idIn = (position: number, id: string): string => `${String(position).padStart(POSITION_DIGITS, "0")}:${id}`;
 
-/** A part is stored like a session, so that it travels with them in splits, snapshots, kept data and digests. */
-function recordOf({ start, since, isUnited }: Part): SessionRecord {
-  return { ...emptySession(), use: 1, usedAt: since, floor: Number(isUnited), results: new Map([[0, start]]) };
+/** A part is stored like a session, so that it travels with them in splits, snapshots, retained data and digests. */
+function recordOf({ start, since, isMerged }: Part): SessionRecord {
+  return { ...emptySession(), use: 1, usedAt: since, floor: Number(isMerged), results: new Map([[0, start]]) };
 }
 
-/** Gives up the border at which `parts[at]` begins. */
-function uniteAt(parts: Part[], at: number): void {
+/** Merges `parts[at]` into its left neighbour. */
+function mergeAt(parts: Part[], at: number): void {
   const [left, right] = [parts[at - 1], parts[at]];
-  if (left && right) parts.splice(at - 1, 2, { ...left, table: unite(left.table, right.table), isUnited: true });
+  if (left && right) parts.splice(at - 1, 2, { ...left, table: mergeTables(left.table, right.table), isMerged: true });
 }
 
 /** Whether clients divide it between regions (`client/src/calls/fan-out.ts`). */
@@ -240,9 +240,9 @@ function checksumOf({ key, endKey, entries }: Command): Buffer {
   return bytes;
 }
 
-function lookupIn({ table, isUnited }: Part, command: Command, user: number): SessionLookup {
+function lookupIn({ table, isMerged }: Part, command: Command, user: number): SessionLookup {
   const known = table.lookup(command, user);
-  if (known.kind !== "duplicate" || !isUnited || !isDivisible(command)) return known;
+  if (known.kind !== "duplicate" || !isMerged || !isDivisible(command)) return known;
   const checksum = checksumOf(command);
   const isSamePart = fromLatin1(known.result.slice(-checksum.length)).equals(checksum);
   return isSamePart ? { kind: "duplicate", result: known.result.slice(0, -checksum.length) } : { kind: "divided" };

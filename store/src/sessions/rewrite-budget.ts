@@ -1,6 +1,6 @@
 /**
- * A session is one record, so a tiny command has all of its client's unacknowledged results stored again, on every replica. Each session earns some of that
- * by its own results. This is what a user's sessions may spend beyond it. Local to a process: it only decides what a leader takes in.
+ * Rate-limits the write amplification of client sessions, per user. A session is one record, so each command rewrites all of its client's unacknowledged
+ * results. Rewrites beyond the session's own credit are charged here. Process-local: it only affects what a leader accepts.
  */
 import type { Clock } from "@rhea/common";
 

@@ -1,27 +1,27 @@
 /**
- * Which commands of which clients a region has applied, and their results while the client may ask again. Replicated state: it
- * changes only by applied commands, equally on every replica. So none of the numbers here may change without a new feature level.
+ * Client sessions for exactly-once writes (raft thesis, section 6.3): which commands a region has applied, and their results while a retry is possible.
+ * This is replicated state, so changing any constant here needs a new feature level.
  *
- * Invariant: an applied command is in its client's session, or below that one's floor, or was issued before its user's watermark. Only these comparisons
- * decide, so no clock can have a command applied twice.
+ * Invariant: an applied command is in its client's session, is below that session's floor, or was issued before its user's watermark. Only these
+ * comparisons decide, so clock errors cannot apply a command twice.
  */
 import { toLatin1 } from "@rhea/common";
 import { RESULT_HEAD_BYTES, emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 
 /** The feature level from which sessions are bounded and expire. */
 export const SESSIONS_EXPIRE = 3;
-/** Bytes of one result in the table, and of all that a session has there. Those without a value are kept beyond that. */
+/** Size limits for one cached result and for one session. Results without a value are always cached. */
 const LARGEST_RESULT_BYTES = 256 << 10;
 const CLIENT_BYTES = 4 << 20;
 const PLAIN_RESULT_BYTES = 32;
-/** Bytes of a table; beyond them the user who has most of it loses its oldest sessions, until a 64th is free. */
+/** Above this size, the heaviest user's oldest sessions are evicted until 1/64 is free. */
 const TABLE_BYTES = 16 << 20;
 /** What a session and a result take of memory, about, beside the result's own bytes. */
 const SESSION_BYTES = 512;
 const RESULT_BYTES = 64;
-/** What may be stored again for free: so many bytes for each command, and each result so many times. Not replicated. */
+/** Rewrite credit that a session earns: bytes per command, and a multiple of each result's size. Not replicated. */
 const CREDIT = { command: 2 << 10, times: 8 } as const;
-/** Sessions that go in one step. */
+/** Sessions evicted per entry, at most. */
 const DROPS_AT_ONCE = 2_000;
 /** No leader takes a command that was issued later. Earlier versions did, and such a watermark would refuse everybody. */
 const END_OF_TIME = 2 ** 52;
@@ -40,13 +40,13 @@ export const isClientId = (id: string): boolean => id.length >= CLIENT_ID_BYTES;
 /** What the table knows of a command. */
 export type SessionLookup =
   | { readonly kind: "new" }
-  /** Applied before; answer with the result of then, which is Latin-1. */
+  /** Already applied. `result` is the original result, in Latin-1. */
   | { readonly kind: "duplicate"; readonly result: string }
   /** Applied before, but its result was too large for the table. */
   | { readonly kind: "applied" }
-  /** Below the floor: its client has said that it needs no answer. */
+  /** Below the floor: its client has said that it needs no response. */
   | { readonly kind: "acknowledged" }
-  /** Another part of the same list was applied, or the whole of it: a united table cannot tell (`region-sessions.ts`). */
+  /** Another part of the same list was applied, or the whole of it: a merged table cannot tell (`region-sessions.ts`). */
   | { readonly kind: "divided" }
   /** Issued before the watermark: whether it was applied cannot be told. */
   | { readonly kind: "expired" };
@@ -83,7 +83,7 @@ export class SessionTable {
   #isInOrder = true;
   /**
    * By user; `oldestIssuedAt` is the watermark. That of 0 counts for all, and is there from the first entry of level 3 on: its `usedAt` is that
-   * entry's stamp, which counts for older sessions.
+   * entry's timestamp, which counts for older sessions.
    */
   readonly #heads = new Map<number, SessionRecord>();
   readonly #bytesByUser = new Map<number, number>();
@@ -124,7 +124,7 @@ export class SessionTable {
     return false;
   }
 
-  /** Judges a command before it is applied. */
+  /** Checks a command before it is applied. */
   lookup(command: CommandIdentity, user = 0): SessionLookup {
     const session = this.#sessions.get(idOf(command.clientId));
     if (session === undefined) return command.issuedAt < this.watermark(user) ? { kind: "expired" } : NEW;
@@ -148,15 +148,15 @@ export class SessionTable {
     const session =
       this.#sessions.get(clientId) ??
       this.#add(clientId, { ...emptySession(), oldestIssuedAt: this.watermark(user), user: isBounded ? user : 0 });
-    if (session.user !== 0 && session.user !== user) this.#handOver(session, user, stamp);
+    if (session.user !== 0 && session.user !== user) this.#changeUser(session, user, stamp);
     const before = weigh(session);
     raiseFloor(session, command.lowestOutstanding);
     const wasDirty = this.#dirty.has(clientId);
     const credit = session.credit + CREDIT.command - (wasDirty ? 0 : storedBytes(session));
     if (credit < 0) this.overdrawnBytes -= credit;
     session.newestIssuedAt = Math.max(session.newestIssuedAt, command.issuedAt);
-    const room = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
-    const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, room);
+    const freeBytes = Math.min(LARGEST_RESULT_BYTES, CLIENT_BYTES - session.resultBytes);
+    const isKept = !isBounded || result.length <= Math.max(PLAIN_RESULT_BYTES, freeBytes);
     session.results.set(command.seq, isKept ? toLatin1(result) : undefined);
     if (isKept) session.resultBytes += result.length;
     const earned = Math.max(0, credit) + (isKept ? CREDIT.times * result.length : 0);
@@ -167,7 +167,7 @@ export class SessionTable {
     if (!wasDirty) this.#dirty.add(clientId);
     if (!isBounded) return isKept;
     this.#use(clientId, session, stamp);
-    if (this.#bytes > TABLE_BYTES) this.#makeRoom(stamp);
+    if (this.#bytes > TABLE_BYTES) this.#evict(stamp);
     return isKept;
   }
 
@@ -189,7 +189,7 @@ export class SessionTable {
 
   /**
    * Takes the records that changed, keyed by client id; undefined for one that went. Each gives the bytes of this moment. Those with values are
-   * encoded only then, so that the caller can spread them over turns: a few tiny commands can change megabytes of them.
+   * encoded only then, so that the caller can spread them over event-loop iterations: a few tiny commands can change megabytes of them.
    */
   takeDirty(): Map<string, (() => Buffer) | undefined> {
     const records = new Map<string, (() => Buffer) | undefined>();
@@ -263,7 +263,7 @@ export class SessionTable {
   }
 
   /** Never takes the session that was used last. */
-  #makeRoom(stamp: number): void {
+  #evict(stamp: number): void {
     const [heaviest] = [...this.#bytesByUser].sort((a, b) => b[1] - a[1] || a[0] - b[0]);
     let left = DROPS_AT_ONCE;
     for (const [clientId, session] of this.#inOrder()) {
@@ -273,8 +273,8 @@ export class SessionTable {
     }
   }
 
-  /** Its client has got another user's certificate. */
-  #handOver(session: Session, user: number, stamp: number): void {
+  /** Reassigns a session whose client now presents another user's certificate. */
+  #changeUser(session: Session, user: number, stamp: number): void {
     this.#takeFromUser(session, stamp);
     session.user = user;
     session.oldestIssuedAt = Math.max(session.oldestIssuedAt, this.watermark(user));

@@ -3,14 +3,14 @@ import { AggregatorRegistry, Counter, Gauge, Registry } from "prom-client";
 import { histogramFamily, type Clock, type Disk, type Durations } from "@rhea/common";
 import type { Tenant } from "@rhea/common/admission";
 import type { HostStats } from "@rhea/raft";
-import { READ_NAMES, WRITE_NAMES } from "../engine/operation-names.js";
+import { READ_NAMES, WRITE_NAMES } from "../base/operation-names.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
-import { BUSY_REASONS } from "../engine/summaries.js";
+import { BUSY_REASONS } from "../peers/summaries.js";
 import type { RunningStore } from "../process/start-store.js";
 import type { Region } from "../region/region.js";
 
 /** What only the process knows. */
-export interface ProcessFigures {
+export interface ProcessStats {
   /** Calls refused as unauthorized, by method. */
   readonly refusals: ReadonlyMap<string, number>;
   readonly loopLag: Durations;
@@ -19,7 +19,7 @@ export interface ProcessFigures {
 }
 
 /** What one scrape reads from. */
-interface Source extends ProcessFigures, Pick<RunningStore, "engine" | "usedSize"> {
+interface Source extends ProcessStats, Pick<RunningStore, "engine" | "usedSize"> {
   readonly host: HostStats;
   /** Those with series of their own. Clients can make up any number of others. */
   readonly tenants: readonly Tenant[];
@@ -111,7 +111,7 @@ export const STORE_METRICS = [
   gauge(
     "merging_regions",
     "Peers that take part in a merge",
-    ({ engine }) => [...engine.internals()].filter(({ bond }) => bond).length,
+    ({ engine }) => [...engine.internals()].filter(({ mergeState }) => mergeState).length,
   ),
   counter("merges_total", "Merges that ended here, by outcome", ({ engine }) => mergesByOutcome(engine), "outcome"),
   gauge(
@@ -273,7 +273,7 @@ export function createStoreMetrics(
   { engine, dataDirectory, usedSize, users }: Pick<RunningStore, "engine" | "dataDirectory" | "usedSize" | "users">,
   { clock, disk }: { readonly clock: Clock; readonly disk: Disk },
   startedMs: number,
-  figures: ProcessFigures,
+  figures: ProcessStats,
 ): () => Promise<string> {
   return async () => {
     const space = await disk.space(dataDirectory);
@@ -331,9 +331,9 @@ function snapshotsByEvent({ host, counters }: StoreEngineCore): Reading {
 }
 
 /** `collected`: a replica of a region that was merged away without it. */
-function mergesByOutcome({ merges: { counts, leftovers } }: StoreEngineCore): Map<string, number> {
+function mergesByOutcome({ merges: { counts, staleReplicas } }: StoreEngineCore): Map<string, number> {
   return new Map(
-    Object.entries({ merged: counts.merged, taken_back: counts.takenBack, collected: leftovers.collected }),
+    Object.entries({ merged: counts.merged, taken_back: counts.rolledBack, collected: staleReplicas.collected }),
   );
 }
 

@@ -1,9 +1,9 @@
 /** The status pages of a store process. */
 import type { Clock, Disk } from "@rhea/common";
 import { raftPeersOf } from "../format/descriptor.js";
-import { partnerOf } from "../merge/rules.js";
+import { partnerOf } from "../region/merge/rules.js";
 import type { RunningStore } from "../process/start-store.js";
-import { createStoreMetrics, type ProcessFigures } from "./metrics.js";
+import { createStoreMetrics, type ProcessStats } from "./metrics.js";
 
 /** A page, as the status server of common takes it. */
 export interface Page {
@@ -20,7 +20,7 @@ export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },
   phase: () => string,
-  figures: ProcessFigures,
+  figures: ProcessStats,
 ): Pages {
   const json = (value: unknown): Page => ({
     status: 200,
@@ -74,7 +74,7 @@ function readiness(store: RunningStore): { name: string; isFine: boolean; detail
   ];
 }
 
-/** Which regions wait for a proof that this disk is no older image, and for whom. */
+/** Describes which regions await the stale-disk check, and whose confirmation they need. */
 function describeWait({ engine, hasJoined, recovery }: RunningStore): string {
   if (recovery.isActive) return "in recovery mode until rheactl recover finishes";
   const waiting = engine.host.waitingGroups();
@@ -101,7 +101,7 @@ function describeRegions({ engine }: RunningStore): unknown[] {
       revision: region.revision,
       sessions: region.sessions.size,
       sessionTables: region.sessions.tableCount,
-      merge: region.bond && { state: region.bond.state, with: partnerOf(region.bond) },
+      merge: region.mergeState && { state: region.mergeState.state, with: partnerOf(region.mergeState) },
       earliestExpiry: region.expiries.earliest,
       approximateSize: region.load.approximateSize,
       approximateKeys: region.load.approximateKeys,

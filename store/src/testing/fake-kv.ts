@@ -4,7 +4,7 @@ import { fromLatin1, isInRange, toLatin1 } from "@rhea/common";
 import { VirtualTime } from "@rhea/testkit";
 import type { KvBatch, KvEngine, KvEntry, KvIterator, KvRange } from "../kv/engine.js";
 import { Overlay, type OverlayOptions } from "../overlay/overlay.js";
-import { openTurnMarkers } from "../overlay/turn-markers.js";
+import { openBatchMarkers } from "../overlay/batch-markers.js";
 
 /** The engine with the test's levers. */
 export interface FakeKv extends KvEngine {
@@ -86,7 +86,7 @@ export function createFakeKv(contents: Readonly<Record<string, string>> = {}): F
 
 /** An overlay on `kv` whose batches take no turns of their own and must not fail. */
 export async function openOverlay(kv: KvEngine, given: Partial<OverlayOptions> = {}): Promise<Overlay> {
-  const { markers } = await openTurnMarkers(kv);
+  const { markers } = await openBatchMarkers(kv);
   const pause = () => Promise.resolve();
   return new Overlay({
     kv,

@@ -1,5 +1,5 @@
 /**
- * A log and a host of one replica for tests: every proposal is committed and applied in the next turn. The entries outlive a close, so an
+ * A log and a host of one replica for tests: every proposal is committed and applied in the next event-loop iteration. The entries outlive a close, so an
  * engine that opens again replays what it had not made durable. Tests only.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
@@ -61,7 +61,7 @@ export class FakeRaft implements RaftConstructors {
     this.#scheduler = scheduler;
   }
 
-  /** Makes a group's peer a leader or takes that away. `isTold`: whether its state machine hears of it. */
+  /** Makes a group's peer a leader or takes that away. `isTold`: whether its state machine learns of it. */
   setLeader(groupId: number, isLeader: boolean, isTold = true): void {
     const group = this.#groups.get(groupId);
     if (group === undefined || group.isLeader === isLeader) return;
@@ -82,7 +82,7 @@ export class FakeRaft implements RaftConstructors {
     this.#run(group);
   }
 
-  /** Commits a membership change, or a configuration set by force. */
+  /** Commits a membership change, or a configuration reset by force. */
   changeMembers(
     groupId: number,
     change: CommittedConfChange["changes"][number],

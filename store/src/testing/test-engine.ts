@@ -4,7 +4,7 @@ import { readWholeFile, replaceFile, type RheaError, type ErrorCode } from "@rhe
 import { CommandKind, ReadKind, type CommandInit, type CommandResult } from "@rhea/proto";
 import type { SnapshotFiles, UnknownPeerMessage } from "@rhea/raft";
 import { rejection } from "@rhea/testkit";
-import type { InitialRegion, RegionHandle, StoreEngineOptions } from "../engine/api.js";
+import type { InitialRegion, RegionHandle, StoreEngineOptions } from "../base/api.js";
 import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { RegionDescriptor } from "../format/descriptor.js";
@@ -59,10 +59,10 @@ export async function openStore(parts: Parts = {}, initialRegions: readonly Init
     snapshotDirectory: "snapshots",
     initialRegions,
     procedures: parts.procedures,
-    // What has settled is in the key-value engine, where tests look at it and damage it. Range deletions take the way on which more can go wrong.
+    // What has settled is in the key-value engine, where tests examine it and damage it. Range deletions take the way on which more can go wrong.
     limits: { batchMs: 0, rangeRows: 0, ...parts.limits },
     resolveStore: (storeId) => `store-${storeId}:1`,
-    ...(stores && { storeBook: () => stores.map((storeId) => ({ storeId })) }),
+    ...(stores && { knownStores: () => stores.map((storeId) => ({ storeId })) }),
     onFatal: assert.ifError,
   };
   return { env, kv, raft, stores, engine: await settled(env, openEngine(options, raft)) };
@@ -84,7 +84,7 @@ export async function restart(subject: Subject): Promise<Subject> {
   return open(subject);
 }
 
-/** Opens a new store with `featureLevel` in force. */
+/** Opens a new store with `featureLevel` in effect. */
 export async function openAtLevel(featureLevel: number, parts: Parts = {}): Promise<Subject> {
   const subject = await open(parts);
   await settled(subject.env, subject.engine.raiseFeatureLevel(featureLevel));

@@ -1,18 +1,23 @@
 /** Users of a test's store, who read through client streams. Tests only. */
 import { KvRequests, type Grant, type KvResponsesInit, type KvResultInit, type ReadInit } from "@rhea/proto";
-import type { StoreEngineOptions } from "../engine/api.js";
-import { TurnQueue } from "../engine/turn-queue.js";
+import type { StoreEngineOptions } from "../base/api.js";
+import { FlushQueue } from "../base/flush-queue.js";
 import { ClientStream } from "../service/client-stream.js";
-import { reachOf } from "../service/grants.js";
+import { permissionsOf } from "../service/grants.js";
 import { Users } from "../service/users.js";
 import { REGION, type Subject } from "./test-engine.js";
 
-/** All users have `grants`: at first, to write the keys that begin with "x". `show` puts an answer that is no error into words. */
+/** All users have `grants`: at first, to write the keys that begin with "x". `show` puts a response that is no error into words. */
 export function serveUsers({ env, engine, region }: Subject, show: (result: KvResultInit) => string) {
   const grants: Grant[] = [{ prefix: "x", access: "write" }];
-  const options = { env, clusterId: 1, storeId: 1, reachOf: () => reachOf(grants) } as unknown as StoreEngineOptions;
+  const options = {
+    env,
+    clusterId: 1,
+    storeId: 1,
+    permissionsOf: () => permissionsOf(grants),
+  } as unknown as StoreEngineOptions;
   const users = new Users(engine.admission);
-  const store = { engine, options, users, replies: new TurnQueue(env.scheduler) };
+  const store = { engine, options, users, replies: new FlushQueue(env.scheduler) };
   /** Opens a stream with these reads; `heard` has what they are answered, in order. */
   const ask = async (reads: readonly ReadInit[], name = "ada") => {
     const heard: string[] = [];

@@ -4,7 +4,7 @@ import { RheaError, silentLogger, toLatin1, fromLatin1 } from "@rhea/common";
 import { CommandKind, FEATURE_LEVEL, ReadKind, type CommandInit, type CommandResult, type ReadInit } from "@rhea/proto";
 import type { HostLimits } from "@rhea/raft";
 import { TestNet, VirtualTime, createProcessTime, createRandom, createSimDisk, type SimDisk } from "@rhea/testkit";
-import type { RegionHandle } from "../engine/api.js";
+import type { RegionHandle } from "../base/api.js";
 import { openEngine } from "../engine/open-engine.js";
 import type { StoreEngineCore } from "../engine/store-engine.js";
 import type { KvEngine } from "../kv/engine.js";
@@ -62,7 +62,7 @@ export class VirtualStores {
         limits: { reserveBytes: 0 },
         raft: this.#raft,
         resolveStore: (id) => `store-${id}:1`,
-        storeBook: () => [...this.#disks.keys()].map((id) => ({ storeId: id })),
+        knownStores: () => [...this.#disks.keys()].map((id) => ({ storeId: id })),
         onFatal: (error) => this.#fatal.push(error),
       });
       await engine.raiseFeatureLevel(FEATURE_LEVEL);
@@ -109,7 +109,10 @@ export class VirtualStores {
   shape(storeId: number): string {
     const regions = [...this.engine(storeId).internals()].sort((a, b) => a.regionId - b.regionId);
     return regions
-      .map(({ regionId, descriptor: { start, end }, bond }) => `${regionId}[${start},${end})${bond?.state ?? ""}`)
+      .map(
+        ({ regionId, descriptor: { start, end }, mergeState }) =>
+          `${regionId}[${start},${end})${mergeState?.state ?? ""}`,
+      )
       .join(" ");
   }
 

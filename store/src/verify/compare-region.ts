@@ -1,6 +1,6 @@
 /**
- * One comparison, run by the region's leader: an entry of the log fixes the state on every replica, their digests are gathered, and what a quorum
- * does not agree with is quarantined, by another entry.
+ * One replica consistency check, run by the region's leader. A log entry pins the state on every replica, the leader collects their digests, and a
+ * second entry quarantines replicas that differ from a quorum.
  */
 import { RheaError, sleep, type RpcChannel } from "@rhea/common";
 import {
@@ -11,16 +11,22 @@ import {
   type DigestRequest,
   type DigestResponse,
 } from "@rhea/proto";
-import type { StoreEnvironment } from "../engine/api.js";
+import type { StoreEnvironment } from "../base/api.js";
 import type { PeerDescriptor } from "../format/descriptor.js";
-import { digestFromProto, type RegionDigest } from "./digest.js";
-import type { FixedPlace } from "./fixed-states.js";
-import { isOdd, judge, type Answer, type JudgedReplica, type Judgement } from "./judge.js";
+import { digestFromProto, type RegionDigest } from "../region/verify/digest.js";
+import type { PinnedPosition } from "../region/verify/pinned-states.js";
+import {
+  isDivergent,
+  classify,
+  type Answer,
+  type ClassifiedReplica,
+  type Classification,
+} from "../region/verify/classify.js";
 
-/** A replica that says nothing new for so long is left out. */
-const PATIENCE_MS = 5_000;
+/** A replica that reports no progress for this long is skipped. */
+const TIMEOUT_MS = 5_000;
 const ASK_TIMEOUT_MS = 2_000;
-/** Between two questions; each pause is twice as long as the one before. */
+/** Between two requests; each pause is twice as long as the one before. */
 const FIRST_PAUSE_MS = 5;
 const LAST_PAUSE_MS = 500;
 const MAX_COMPARISON_ID = 2 ** 31;
@@ -32,41 +38,41 @@ export interface ComparingStore {
   resolveStore(storeId: number): string | undefined;
   /** Replicates a command through this store's peer, which must lead. */
   execute(regionId: number, command: CommandInit): Promise<unknown>;
-  placeOf(regionId: number, comparisonId: number): FixedPlace | undefined;
-  /** This store's own answer. */
+  placeOf(regionId: number, comparisonId: number): PinnedPosition | undefined;
+  /** This store's own response. */
   digest(request: DigestRequest): DigestResponse;
 }
 
 /** What a comparison found and did. */
 export interface Comparison {
   readonly regionId: number;
-  /** `replaced`: the odd replicas are quarantined. See {@link Judgement} for the others. */
+  /** `replaced`: the divergent replicas are quarantined. See {@link Classification} for the others. */
   readonly verdict: "equal" | "replaced" | "disputed";
-  readonly place: FixedPlace;
+  readonly place: PinnedPosition;
   /** Of a replica that is right. */
   readonly rows: number;
   readonly bytes: number;
-  readonly replicas: readonly JudgedReplica[];
+  readonly replicas: readonly ClassifiedReplica[];
 }
 
-type Round = Judgement & Pick<Comparison, "place" | "rows" | "bytes">;
+type Round = Classification & Pick<Comparison, "place" | "rows" | "bytes">;
 
 /** Compares a region that is led here. Rejects with NOT_LEADER and what else ends a command; then nothing was found. */
 export async function compareRegion(store: ComparingStore, regionId: number): Promise<Comparison> {
   const first = await compareOnce(store, regionId);
   if (first.verdict !== "odd") return { ...first, regionId, verdict: first.verdict };
-  // What was read wrongly once is no state that differs: only who is odd twice has to go.
+  // A transient read error is not divergence, so a replica must differ twice.
   const second = await compareOnce(store, regionId);
   if (second.verdict !== "odd") return { ...second, regionId, verdict: second.verdict };
-  const accused = new Set(first.replicas.filter(isOdd).map(({ peerId }) => peerId));
-  const odd = second.replicas.filter((replica) => isOdd(replica) && accused.has(replica.peerId));
+  const accused = new Set(first.replicas.filter(isDivergent).map(({ peerId }) => peerId));
+  const odd = second.replicas.filter((replica) => isDivergent(replica) && accused.has(replica.peerId));
   if (odd.length === 0) return { ...second, regionId, verdict: "disputed" };
   const agreeingPeerIds = second.replicas.filter(({ state }) => state === "equal").map(({ peerId }) => peerId);
   const quarantine = { agreeingPeerIds, odd: odd.map(({ peerId, message: reason }) => ({ peerId, reason })) };
   try {
     await store.execute(regionId, { kind: CommandKind.CMD_QUARANTINE, quarantine });
   } catch (error) {
-    // The peer here is odd itself, and has ended with this command.
+    // The peer here is divergent itself, and has ended with this command.
     if (RheaError.from(error).code !== "CORRUPTION") throw error;
   }
   return { ...second, regionId, verdict: "replaced" };
@@ -93,11 +99,11 @@ async function compareOnce(store: ComparingStore, regionId: number): Promise<Rou
       }),
     })),
   );
-  const judgement = judge(place.confState, answers);
-  const right = judgement.replicas.findIndex(({ state }) => state === "equal");
+  const classification = classify(place.confState, answers);
+  const right = classification.replicas.findIndex(({ state }) => state === "equal");
   const digest = answers[right]?.digest;
   const { rows, bytes } = typeof digest === "object" ? digest : { rows: 0, bytes: 0 };
-  return { ...judgement, place, rows, bytes };
+  return { ...classification, place, rows, bytes };
 }
 
 /** Asks one replica until it has its digest, will never have one, or stands still. */
@@ -124,7 +130,7 @@ async function gather(
       } catch (error) {
         why = RheaError.from(error).message;
       }
-      if (clock.monotonicMs() - movedMs >= PATIENCE_MS) return why;
+      if (clock.monotonicMs() - movedMs >= TIMEOUT_MS) return why;
       await sleep(scheduler, pauseMs);
     }
   } finally {

@@ -1,22 +1,22 @@
-/** The comparisons of one store: of the regions that it leads, on a schedule and when asked; and its share in those of others. */
+/** Runs replica consistency checks for the regions that this store leads, on a schedule or on request, and serves digests for other leaders' checks. */
 import { RheaError, type TimerHandle } from "@rhea/common";
 import { DigestStatus, type DigestRequest, type DigestResponse } from "@rhea/proto";
-import { execute } from "../engine/region-handle.js";
+import { execute } from "../region/region-handle.js";
 import type { Region } from "../region/region.js";
 import { compareRegion, type ComparingStore, type Comparison } from "./compare-region.js";
-import { digestToProto } from "./digest.js";
-import type { FixedStates } from "./fixed-states.js";
-import { isOdd } from "./judge.js";
+import { digestToProto } from "../region/verify/digest.js";
+import type { PinnedStates } from "../region/verify/pinned-states.js";
+import { isDivergent } from "../region/verify/classify.js";
 import { CompareSchedule } from "./schedule.js";
 
 /** What is needed of the store. */
 export interface ComparisonsOptions extends Omit<ComparingStore, "execute" | "placeOf" | "digest"> {
-  readonly states: FixedStates;
+  readonly states: PinnedStates;
   /** Ms in which every region is compared once; 0: only when asked. */
   readonly intervalMs: number;
   region(regionId: number): Region | undefined;
   regions(): Iterable<Region>;
-  /** Whether the store has better things to do than what is scheduled. */
+  /** Whether scheduled checks should be postponed. */
   isBusy(): boolean;
 }
 
@@ -28,9 +28,9 @@ export interface Dispute {
 
 /** Comparisons that this store leads at a time. */
 const MAX_RUNNING = 2;
-/** Between two looks at the schedule. */
-const LOOK_MS = 1_000;
-/** A look visits every region, so it is put off by this for each one led here, as long as all still get their turns. */
+/** The interval at which the schedule is polled. */
+const POLL_MS = 1_000;
+/** A poll visits every region, so the interval grows by this much per region led here, as long as all are still checked in time. */
 const REST_MS_PER_REGION = 5;
 
 export class Comparisons {
@@ -41,10 +41,10 @@ export class Comparisons {
   readonly #waiting: (() => void)[] = [];
   readonly #disputes = new Map<number, string>();
   #active = 0;
-  #restsUntilMs = 0;
+  #throttledUntilMs = 0;
   #timer: TimerHandle | undefined;
   #isClosed = false;
-  /** Since the start: comparisons that came to a verdict, and replicas found to differ or to be damaged. */
+  /** Counts since startup: completed comparisons, and divergent or damaged replicas (`odd`, as in the metric's name). */
   readonly counts = { compared: 0, odd: 0 };
 
   constructor(options: ComparisonsOptions) {
@@ -69,8 +69,8 @@ export class Comparisons {
   start(): void {
     const { env, intervalMs } = this.#options;
     if (intervalMs === 0 || this.#isClosed) return;
-    this.#timer = env.scheduler.setTimer(Math.min(LOOK_MS, intervalMs), () => {
-      this.#look();
+    this.#timer = env.scheduler.setTimer(Math.min(POLL_MS, intervalMs), () => {
+      this.#poll();
       this.start();
     });
   }
@@ -90,7 +90,7 @@ export class Comparisons {
     throw new RheaError("CLUSTER_MISMATCH", `store ${storeId} belongs to cluster ${own}, not ${clusterId}`);
   }
 
-  /** Answers another store's question for a digest. */
+  /** Answers another store's request for a digest. */
   digest(request: DigestRequest): DigestResponse {
     this.requireCluster(request.clusterId);
     return answerDigest(this.#options.states, this.#options.region(request.regionId), request);
@@ -128,12 +128,12 @@ export class Comparisons {
     }
   }
 
-  #look(): void {
+  #poll(): void {
     const { env, intervalMs } = this.#options;
     const nowMs = env.clock.monotonicMs();
-    if (this.#active > 0 || nowMs < this.#restsUntilMs || this.#options.isBusy()) return;
+    if (this.#active > 0 || nowMs < this.#throttledUntilMs || this.#options.isBusy()) return;
     const led = [...this.#options.regions()].filter(({ isLeader }) => isLeader);
-    this.#restsUntilMs = nowMs + Math.min(REST_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
+    this.#throttledUntilMs = nowMs + Math.min(REST_MS_PER_REGION * led.length, intervalMs / (2 * led.length));
     const regionId = this.#schedule.next(led, nowMs);
     if (regionId === undefined) return;
     this.compare(regionId).catch((error: unknown) => {
@@ -147,7 +147,7 @@ export class Comparisons {
     const isComplete = verdict === "equal" && replicas.every(({ state }) => state === "equal");
     this.#schedule.done(regionId, isComplete ? "complete" : "open", place.index, clock.monotonicMs());
     this.counts.compared++;
-    const odd = replicas.filter(isOdd);
+    const odd = replicas.filter(isDivergent);
     this.counts.odd += odd.length;
     if (verdict !== "disputed") this.#disputes.delete(regionId);
     if (odd.length === 0) return;
@@ -162,7 +162,7 @@ export class Comparisons {
 }
 
 /** Says what is known here of a comparison's digest. `region`: this store's peer, undefined if there is none. */
-function answerDigest(states: FixedStates, region: Region | undefined, request: DigestRequest): DigestResponse {
+function answerDigest(states: PinnedStates, region: Region | undefined, request: DigestRequest): DigestResponse {
   const { regionId, peerId, comparisonId, index } = request;
   const applied = region?.appliedIndex ?? 0;
   const answer = (status: DigestStatus, message = ""): DigestResponse => ({ status, message, applied, digest: null });

@@ -1,6 +1,6 @@
-/** Which region is compared next. Pure: the caller brings time and randomness. */
+/** Chooses the next region for a replica consistency check. Pure: the caller supplies time and randomness. */
 
-/** What the schedule looks at, of a region that is led here. */
+/** What the schedule examines, of a region that is led here. */
 export interface ScheduledRegion {
   readonly regionId: number;
   readonly appliedIndex: number;
@@ -17,7 +17,7 @@ interface Plan {
   skipped: number;
 }
 
-/** A region in which nothing happened is passed over so many times: its disks may still forget. */
+/** An unchanged region is skipped at most this many times, because its disks can still corrupt data. */
 const MAX_SKIPPED = 6;
 /** What was left open is tried again after this, or after the interval if that is shorter. */
 const RETRY_MS = 600_000;

@@ -1,4 +1,4 @@
-/** What a store answers about its replicas: digests to the leaders' stores, comparisons to rheactl. */
+/** The RPCs for replica consistency checks: digests for a region's leader, and whole comparisons for `rheactl verify`. */
 import type { RpcServer } from "@rhea/common";
 import { VerifyMethods } from "@rhea/proto";
 import type { Comparisons } from "./comparisons.js";

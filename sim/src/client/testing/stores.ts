@@ -174,7 +174,7 @@ export class Stores {
       limits: { scanRows: 100, ...this.limits },
       resolveStore: engineAddressOf,
       clientAddress: addressOf,
-      storeBook: () => this.ids.map((id) => ({ storeId: id, address: addressOf(id) })),
+      knownStores: () => this.ids.map((id) => ({ storeId: id, address: addressOf(id) })),
       onFatal: (error) => assert.fail(error),
     });
     await engine.raiseFeatureLevel(FEATURE_LEVEL);

@@ -1,7 +1,7 @@
-/** Kept data on the real disk under virtual time, and what a crash would leave of them at each step. Tests only. */
+/** Retained data on the real disk under virtual time, and what a crash would leave of them at each step. Tests only. */
 import { cpSync, existsSync } from "node:fs";
 import { nodeDisk } from "@rhea/common/env-node";
-import type { KeptData } from "../../kept/kept-data.js";
+import type { RetainedData } from "../../retention/retained-data.js";
 import type { FakeKv } from "../../testing/fake-kv.js";
 import type { VirtualEnv } from "../../testing/virtual-env.js";
 
@@ -43,8 +43,8 @@ export function freezeEachStep(kv: FakeKv, directory: string): readonly CrashSta
   return states;
 }
 
-/** The rows of kept data as `key=value`. */
-export async function keptRows(kept: Pick<KeptData, "rows">, id: number): Promise<string[]> {
+/** The rows of retained data as `key=value`. */
+export async function keptRows(kept: Pick<RetainedData, "rows">, id: number): Promise<string[]> {
   const found: string[] = [];
   for await (const rows of kept.rows(id)) {
     for (const row of rows)

@@ -8,7 +8,7 @@ import { nodeClock, nodeDisk, nodeRng, nodeScheduler } from "@rhea/common/env-no
 import { grpcNet } from "@rhea/rpc";
 import { CommandKind, FEATURE_LEVEL } from "@rhea/proto";
 import { polling } from "@rhea/testkit";
-import type { RegionHandle, StoreLimits } from "../../engine/api.js";
+import type { RegionHandle, StoreLimits } from "../../base/api.js";
 import { openEngine } from "../../engine/open-engine.js";
 import type { StoreEngineCore } from "../../engine/store-engine.js";
 import type { KvEngine } from "../../kv/engine.js";
@@ -92,7 +92,7 @@ export class TestCluster {
       limits,
       raft: { tickMs: 20 },
       resolveStore: (id) => this.#addresses.get(id),
-      storeBook: () => [...this.#addresses.keys()].map((id) => ({ storeId: id })),
+      knownStores: () => [...this.#addresses.keys()].map((id) => ({ storeId: id })),
       onFatal: (error) => this.#fatal.push(error),
     });
     await engine.raiseFeatureLevel(FEATURE_LEVEL);

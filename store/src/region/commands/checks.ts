@@ -1,4 +1,4 @@
-/** Checks of what a command or read looks like. Each throws the caller's error. */
+/** Validates the form of commands and reads before they are proposed or served. Each check throws the error that the client gets. */
 import { RheaError } from "@rhea/common";
 import { CommandKind, LIMITS, type Command } from "@rhea/proto";
 

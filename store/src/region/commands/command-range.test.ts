@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { fromLatin1, isInRange } from "@rhea/common";
 import { Command, CommandKind, type CommandInit } from "@rhea/proto";
-import { strayKey } from "./command-range.js";
+import { keyOutOfRange } from "./command-range.js";
 
 /** Few letters, the extremes among them, so that keys and bounds are often equal or prefixes. */
 const text = fc.array(fc.constantFrom("\0", "a", "b", "\xff"), { maxLength: 3 }).map((letters) => letters.join(""));
 const make = (init: CommandInit): Command => Command.decode(Command.encode(init).finish());
 const stray = (init: CommandInit, start: string, end: string) => {
-  const key = strayKey(make(init), { start, end });
+  const key = keyOutOfRange(make(init), { start, end });
   return key === undefined ? undefined : Buffer.from(key).toString("latin1");
 };
 

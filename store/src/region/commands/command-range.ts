@@ -1,14 +1,14 @@
-/** Which keys a command touches, and whether a region owns them all. The same on every replica: it looks at nothing but its arguments. */
+/** Determines which keys a command touches and whether they are inside a region's range. Pure, so all replicas agree. */
 import { toLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { KeyRange } from "../../format/descriptor.js";
 import { ruleOf } from "./table.js";
 
 /**
- * Finds a key of the command that lies outside of the range; undefined if the range holds them all. For deleteRange both bounds count. A
- * split is judged by `planSplit`. Runs twice for every command, so it makes no strings.
+ * Returns a key of the command that is outside the range, if any. For deleteRange both bounds count; `planSplit` validates splits. Runs twice per
+ * command, so it allocates no strings.
  */
-export function strayKey(command: Command, range: KeyRange): Uint8Array | undefined {
+export function keyOutOfRange(command: Command, range: KeyRange): Uint8Array | undefined {
   switch (ruleOf(command).keys) {
     case "key":
       return owns(range, command.key) ? undefined : command.key;
@@ -16,14 +16,17 @@ export function strayKey(command: Command, range: KeyRange): Uint8Array | undefi
       for (const { key } of command.entries) if (!owns(range, key)) return key;
       return undefined;
     case "range":
-      return strayBound(command, range);
+      return boundOutOfRange(command, range);
     case "none":
       return undefined;
   }
 }
 
 /** The bound of [key, endKey) that lies outside of the range, if one does. */
-export function strayBound({ key, endKey }: Pick<Command, "key" | "endKey">, range: KeyRange): Uint8Array | undefined {
+export function boundOutOfRange(
+  { key, endKey }: Pick<Command, "key" | "endKey">,
+  range: KeyRange,
+): Uint8Array | undefined {
   if (!owns(range, key)) return key;
   return endsWithin(range, endKey) ? undefined : endKey;
 }

@@ -1,19 +1,19 @@
-/** What a command comes to, and the pieces that several kinds share. */
+/** The result of evaluating a command (its response and its writes), and helpers that several command kinds share. Pure. */
 import { toLatin1 } from "@rhea/common";
 import { LIMITS, type CommandResultInit, type ProcedureCode } from "@rhea/proto";
 
 /** Reads the value under an engine key as it is before the command; an expired one is absent. Throws CORRUPTION on a bad checksum. */
 export type View = (key: string) => Buffer | undefined;
 
-/** When a command is applied; the same on every replica. */
-export interface Moment {
+/** Replicated inputs to a command's evaluation. */
+export interface ApplyContext {
   /** Region time. */
   readonly stamp: number;
   /** The region's revision after the command, if that changes anything. */
   readonly revision: number;
   /** Where a sequence without a row starts; default 0. */
   readonly sequenceFloor?: number;
-  /** Among them are those that the entry calls; default: none. */
+  /** The code of the stored procedures that the entry calls; default: none. */
   readonly procedures?: readonly ProcedureCode[];
 }
 
@@ -28,11 +28,11 @@ export interface Change {
 export interface Decision {
   readonly result: CommandResultInit;
   readonly changes: readonly Change[];
-  /** Bytes of stored values that it writes anew, or other work counted as such, which the size of its entry does not show; default 0. */
+  /** Bytes of stored values that the command rewrites, or equivalent work that its entry's size does not show; default 0. */
   readonly copiedBytes?: number;
 }
 
-/** The result of a command that has nothing more to say; told by identity, so that its encoding can take the short way. */
+/** The plain success result. It is compared by identity to select the fast encoder. */
 export const APPLIED: CommandResultInit = { applied: true };
 export const NOT_APPLIED: Decision = { result: { applied: false }, changes: [] };
 

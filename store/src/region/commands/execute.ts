@@ -1,12 +1,15 @@
-/** Running a procedure on the keys that its call names (docs/internals/procedures.md). */
+/**
+ * CMD_EXECUTE: runs a stored procedure at apply, on every replica (docs/internals/procedures.md). The sandbox does not guarantee determinism: a
+ * procedure that escapes it can make replicas diverge.
+ */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
 import { PROCEDURE_LIMITS, flawOfCall, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
-import type { Decision, Moment, View } from "./decision.js";
+import type { Decision, ApplyContext, View } from "./decision.js";
 
-/** A step takes about as long as copying so many bytes. */
+/** A step takes about as long as copying this many bytes. */
 const STEP_BYTES = 16;
 
 const views = ({ entries }: Command): string[] => entries.map(({ key }) => prefixedLatin1(DATA, key));
@@ -25,10 +28,10 @@ function failed({ procedure }: Command, why: string, copiedBytes: number): Decis
   return { result: { error: { code: "PROCEDURE_FAILED", message } }, changes: [], copiedBytes };
 }
 
-function decide(view: View, command: Command, { stamp, procedures }: Moment): Decision {
+function decide(view: View, command: Command, { stamp, procedures }: ApplyContext): Decision {
   const { procedure } = command;
   const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
-  // No sound leader writes such an entry.
+  // A correct leader never writes such an entry.
   if (code === undefined) return failed(command, "its entry has no code for it", 0);
   const keys = views(command);
   // All is read before it runs: a damaged value must stop this replica, and never reach a `catch` of the procedure.

@@ -1,25 +1,25 @@
 /**
- * Taking, renewing and releasing a lock (docs/internals/expiry-and-locks.md). A command whose caller has given up may still arrive at any time, so each
- * names the claim that it is about, and none has an effect on a later one.
+ * Acquires, renews and releases a distributed lock (docs/internals/expiry-and-locks.md). An abandoned command may still arrive at any time, so each
+ * carries its `claim`, the acquirer's attempt number, and cannot affect a later attempt.
  */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, LOCK_LIMITS, type Command, type LockCommand } from "@rhea/proto";
 import { LOCKS } from "../../format/keys.js";
 import { decodeLock, encodeLock, ownerOf, type LockRecord } from "../../format/lock-record.js";
 import { checkKey } from "./checks.js";
-import { NOT_APPLIED, applied, type Decision, type Moment, type View } from "./decision.js";
+import { NOT_APPLIED, applied, type Decision, type ApplyContext, type View } from "./decision.js";
 
 /** The lock after a command; `refused`: as it was. `held` is undefined where the lock is free or its lease is over. */
 type Outcome = (
   held: LockRecord | undefined,
   asked: LockCommand,
-  moment: Moment,
+  moment: ApplyContext,
 ) => LockRecord | "released" | "refused";
 
 const lockKey = ({ key }: Command): string => prefixedLatin1(LOCKS, key);
 const isOwn = (held: LockRecord, asked: LockCommand): boolean => Buffer.compare(held.acquirer, asked.acquirer) === 0;
 
-/** An acquirer that asks again has not heard of its earlier grant, or has given it up: it gets a new one. */
+/** An acquirer that retries has missed or abandoned its earlier grant, so it gets a new one. */
 const take: Outcome = (held, asked, { stamp, revision }) => {
   if (held !== undefined && !(isOwn(held, asked) && held.claim < asked.claim)) return "refused";
   const { acquirer, claim, context, leaseMs } = asked;
@@ -52,7 +52,7 @@ function check({ kind, key, lock }: Command): void {
 }
 
 function ruleFor(outcome: Outcome, grows: boolean) {
-  const decide = (view: View, command: Command, moment: Moment): Decision => {
+  const decide = (view: View, command: Command, moment: ApplyContext): Decision => {
     if (command.lock === null || flawOf(command.kind, command.lock) !== undefined) return NOT_APPLIED;
     const key = lockKey(command);
     const stored = view(key);

@@ -1,9 +1,9 @@
-/** The rules of the commands that move counters forward. */
+/** Validates and evaluates the admin commands that advance revisions and sequences after a restore or an unsafe recovery. */
 import { EMPTY_BYTES, RheaError, asBuffer, prefixedLatin1 } from "@rhea/common";
 import { CommandKind, MAX_RAISED_REVISION, RAISE_LEVEL, Raise, type Command } from "@rhea/proto";
 import { SEQUENCES } from "../../format/keys.js";
 import { checkEntries, checkRange } from "./checks.js";
-import { applied, decodeSequence, encodeSequence, type Decision, type Moment, type View } from "./decision.js";
+import { applied, decodeSequence, encodeSequence, type Decision, type ApplyContext, type View } from "./decision.js";
 
 /** Throws INVALID_ARGUMENT. */
 export function decodeRaise({ value }: Command): Raise {
@@ -36,7 +36,7 @@ function checkSequences(command: Command): void {
     checkNumber("raiseSequences: next", value.length === 8 ? decodeSequence(asBuffer(value)) : NaN);
 }
 
-function raiseSequences(view: View, { entries }: Command, { sequenceFloor }: Moment): Decision {
+function raiseSequences(view: View, { entries }: Command, { sequenceFloor }: ApplyContext): Decision {
   const raised = new Map<string, number>();
   for (const entry of entries) {
     const key = prefixedLatin1(SEQUENCES, entry.key);

@@ -1,4 +1,4 @@
-/** One row for each kind of command. A kind without a row does not compile. */
+/** The command table: how each kind of write command is validated, authorized and evaluated. A kind without a rule does not compile. */
 import { RheaError, prefixedLatin1 } from "@rhea/common";
 import {
   CommandKind,
@@ -23,7 +23,7 @@ import {
   takeSequence,
   type Change,
   type Decision,
-  type Moment,
+  type ApplyContext,
   type View,
 } from "./decision.js";
 import { EXECUTE_RULE } from "./execute.js";
@@ -35,9 +35,9 @@ export const ROWS_EXPIRE = 4;
 
 /** What a kind of command means. */
 export interface CommandRule {
-  /** The feature level that must be in force before it enters a log. */
+  /** The feature level that must be in effect before it enters a log. */
   readonly level: number;
-  /** Who may propose it. `store`: the region's leader itself, on the word of PD or an administrator. */
+  /** Who may propose it. `store` is the region's leader, acting for PD or an administrator. */
   readonly from: "client" | "admin" | "store" | "nobody";
   /** Where its keys stand: in `key`, in `entries`, or from `key` to `endKey`. Grants and the region's range are checked against them. */
   readonly keys: "key" | "entries" | "range" | "none";
@@ -45,9 +45,9 @@ export interface CommandRule {
   readonly grows: boolean;
   /** Present: it takes `ttlMs`. Says what becomes of a key's earlier expiry when it has none. */
   readonly ttl?: "clears" | "keeps";
-  /** Whether it writes the values that it views anew. */
+  /** Whether the command rewrites the values that it reads. */
   readonly copies?: boolean;
-  /** Present: it puts or deletes values that it has not viewed. A watched region reads them first. */
+  /** Set for blind writes, which do not read the old value. A watched region reads it first. */
   readonly blindly?: "puts" | "deletes";
   /** Throws the caller's error, before the log. What passes must never fail at apply because of its form. */
   readonly check: (command: Command) => void;
@@ -55,8 +55,11 @@ export interface CommandRule {
   readonly views: (command: Command) => readonly string[];
   /** It reads them in key order, and stops once it has more bytes than this. Default: than its entry has. */
   readonly viewedBytes?: number;
-  /** Its result and changes. `alone`: it takes long or ends the epoch, so it gets an entry of its own, and `apply.ts` carries it out. `keyspace`: the region's keyspace does. */
-  readonly decide: ((view: View, command: Command, moment: Moment) => Decision) | "alone" | "keyspace";
+  /**
+   * Computes the result and the writes. `alone`: the command is slow or changes the epoch, so it gets its own entry and a handler in `apply.ts`.
+   * `keyspace`: the region's etcd keyspace applies it.
+   */
+  readonly decide: ((view: View, command: Command, moment: ApplyContext) => Decision) | "alone" | "keyspace";
 }
 
 const NO_KEYS: readonly string[] = [];
@@ -248,7 +251,7 @@ export function ruleOf({ kind }: Command): CommandRule {
   return BY_NUMBER[kind] ?? RESERVED;
 }
 
-/** The feature level that must be in force before the command enters a log. */
+/** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
   if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
@@ -291,7 +294,7 @@ export function requireDecidable(command: Command): void {
 }
 
 /** Decides a command from a view of the state. Throws VERSION_UNSUPPORTED for an unknown kind, and for one that stands alone. */
-export function decide(view: View, command: Command, moment: Moment): Decision {
+export function decide(view: View, command: Command, moment: ApplyContext): Decision {
   const rule = ruleOf(command);
   return typeof rule.decide === "string" ? refuseKind(command) : rule.decide(view, command, moment);
 }

@@ -1,0 +1,64 @@
+/** Monitors a store's free disk space, and classifies it as enough, low or none. */
+import type { Disk, Logger } from "@rhea/common";
+import type { DiskSpace } from "@rhea/raft";
+
+/** Below this fraction of the reserve, the state is `none`. */
+const NONE_RATIO = 1 / 8;
+/** Hysteresis: leaving a state needs this multiple of its threshold. */
+const BACK_RATIO = 1.25;
+
+/** Below this free fraction PD stops balancing onto the disk, so the store compacts deleted ranges early. */
+const FILLING_RATIO = 0.3;
+
+/** The space that deferrable work must leave free. */
+export const leastFreeBytes = (reserveBytes: number): number => reserveBytes * NONE_RATIO;
+
+/** Classifies free space, given the previous state. With `reserveBytes` 0 there is always enough. */
+export function classifySpace(before: DiskSpace, freeBytes: number, reserveBytes: number): DiskSpace {
+  const bounds = { low: reserveBytes, none: reserveBytes * NONE_RATIO };
+  if (freeBytes < bounds.none * (before === "none" ? BACK_RATIO : 1)) return "none";
+  return freeBytes < bounds.low * (before === "enough" ? 1 : BACK_RATIO) ? "low" : "enough";
+}
+
+export interface DiskSpaceMonitorOptions {
+  readonly env: { readonly disk: Disk; readonly logger: Logger };
+  readonly directories: readonly string[];
+  readonly reserveBytes: number;
+  /** Called for every measurement, before anything follows from it. */
+  readonly onMeasured: (freeBytes: number, isFilling: boolean) => void;
+  readonly onChanged: (space: DiskSpace) => void;
+}
+
+/** Measures the free space of a store's directories, and remembers what it means. */
+export class DiskSpaceMonitor {
+  readonly #options: DiskSpaceMonitorOptions;
+  #space: DiskSpace = "enough";
+
+  constructor(options: DiskSpaceMonitorOptions) {
+    this.#options = options;
+  }
+
+  get space(): DiskSpace {
+    return this.#space;
+  }
+
+  /** Measures now. */
+  async check(): Promise<void> {
+    const { env, directories, reserveBytes, onMeasured, onChanged } = this.#options;
+    const spaces = await Promise.all(directories.map((directory) => env.disk.space(directory)));
+    const freeBytes = Math.min(...spaces.map((space) => space.freeBytes));
+    onMeasured(
+      freeBytes,
+      spaces.some((one) => one.freeBytes < one.totalBytes * FILLING_RATIO),
+    );
+    const space = classifySpace(this.#space, freeBytes, reserveBytes);
+    if (space === this.#space) return;
+    this.#space = space;
+    if (space === "enough") env.logger.log("info", "disk space has recovered", { freeBytes });
+    else
+      env.logger.log("error", "short of disk space: accepting only deletes and transferring leadership away", {
+        freeBytes,
+      });
+    onChanged(space);
+  }
+}

@@ -1,0 +1,34 @@
+/** Coalesces flushes: each scheduled task runs once, after the current event-loop iteration's I/O callbacks. */
+import type { Scheduler } from "@rhea/common";
+
+/** Work that is done once per event-loop iteration. */
+export interface Flushable {
+  flush(): void;
+}
+
+/** Runs tasks at the end of the event-loop iteration in which they were scheduled. */
+export class FlushQueue {
+  readonly #scheduler: Scheduler;
+  #tasks = new Set<Flushable>();
+  #isScheduled = false;
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  schedule(task: Flushable): void {
+    this.#tasks.add(task);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#scheduler.nextTurn(() => this.run());
+  }
+
+  /** Runs what is scheduled now. */
+  run(): void {
+    this.#isScheduled = false;
+    const tasks = this.#tasks;
+    if (tasks.size === 0) return;
+    this.#tasks = new Set();
+    for (const task of tasks) task.flush();
+  }
+}

@@ -1,0 +1,24 @@
+/** Checks shared by all RPC services of a store: protocol version and cluster id. */
+import { RheaError } from "@rhea/common";
+import type { StoreEngineOptions } from "./api.js";
+
+/** What this build speaks on a client's stream. */
+export const PROTOCOL_VERSION = 1;
+
+/** Why a client that names this cluster is refused; undefined for ours, and for 0: who does not know it yet learns it from the response. */
+export function clusterMismatch(
+  named: number,
+  { clusterId, storeId }: Pick<StoreEngineOptions, "clusterId" | "storeId">,
+): RheaError | undefined {
+  if (named === 0 || named === clusterId) return undefined;
+  return new RheaError(
+    "CLUSTER_MISMATCH",
+    `store ${storeId} of cluster ${clusterId} answers here, but cluster ${named} was expected: the address is out of date`,
+  );
+}
+
+/** Throws what {@link clusterMismatch} finds. */
+export function requireCluster(named: number, own: Pick<StoreEngineOptions, "clusterId" | "storeId">): void {
+  const mismatch = clusterMismatch(named, own);
+  if (mismatch !== undefined) throw mismatch;
+}

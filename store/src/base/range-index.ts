@@ -1,0 +1,70 @@
+/** The ranges that this store's regions hold or claim, by key. Invariant: no two overlap. */
+import { firstWhere } from "@rhea/common";
+import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
+
+/** Something with a range: a region. */
+export interface RangeHolder {
+  readonly regionId: number;
+  readonly descriptor: RegionDescriptor;
+}
+
+/** Finds regions by key. Sorted at the first lookup after a change, as changes are rare. */
+export class RangeIndex<T extends RangeHolder> {
+  readonly #holders = new Set<T>();
+  #sorted: T[] | undefined;
+  /** For each place in that order, the furthest end up to there. After a crash, claims overlap until they are released. */
+  #reach: string[] = [];
+
+  add(holder: T): void {
+    this.#holders.add(holder);
+    this.#sorted = undefined;
+  }
+
+  delete(holder: T): void {
+    this.#holders.delete(holder);
+    this.#sorted = undefined;
+  }
+
+  /** Removes and returns the `claims` that must yield to an overlapping holder. All are evaluated before any is removed. */
+  release(claims: readonly T[], givesWay: (claim: T, other: T) => boolean): readonly T[] {
+    const leaving = claims.filter((claim) =>
+      this.overlapping(claim.descriptor).some((other) => other !== claim && givesWay(claim, other)),
+    );
+    for (const claim of leaving) this.delete(claim);
+    return leaving;
+  }
+
+  /** Records that a holder's range changed, or what it has reserved. */
+  touch(): void {
+    this.#sorted = undefined;
+  }
+
+  /** All holders by start key. */
+  sorted(): readonly T[] {
+    if (this.#sorted !== undefined) return this.#sorted;
+    this.#sorted = [...this.#holders].sort((a, b) => (a.descriptor.start < b.descriptor.start ? -1 : 1));
+    let reach: string | undefined;
+    this.#reach = this.#sorted.map(({ descriptor: { end } }) => {
+      if (reach === undefined || (reach !== "" && (end === "" || end > reach))) reach = end;
+      return reach;
+    });
+    return this.#sorted;
+  }
+
+  /** The holder of a key (Latin-1). */
+  find(key: string): T | undefined {
+    const sorted = this.sorted();
+    const holder = sorted[firstWhere(sorted, ({ descriptor }) => descriptor.start > key) - 1];
+    if (holder === undefined) return undefined;
+    const { end } = holder.descriptor;
+    return end === "" || key < end ? holder : undefined;
+  }
+
+  /** All holders that share a key with the range. */
+  overlapping(range: KeyRange): T[] {
+    const sorted = this.sorted();
+    const from = firstWhere(this.#reach, (end) => end === "" || end > range.start);
+    const to = firstWhere(sorted, ({ descriptor }) => range.end !== "" && descriptor.start >= range.end);
+    return sorted.slice(from, to).filter((holder) => overlaps(holder.descriptor, range));
+  }
+}

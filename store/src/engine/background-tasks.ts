@@ -1,0 +1,141 @@
+/** Builds the components that work on a store's regions in the background, and ticks them once a second. */
+import type { RaftHost } from "@rhea/raft";
+import { Sweeper } from "../expiry/sweeper.js";
+import type { PeerTable } from "../peers/peer-table.js";
+import { RetentionManager } from "../retention/retention-manager.js";
+import { Merges } from "../merge/merges.js";
+import { Comparisons } from "../verify/comparisons.js";
+import { PinnedStates } from "../region/verify/pinned-states.js";
+import { ActiveRegions, expireSessions } from "../maintenance/active-regions.js";
+import { DiskReservations } from "../base/disk-reservations.js";
+import { DiskSpaceMonitor } from "../base/disk-space.js";
+import type { EngineParts } from "./engine-parts.js";
+import { PeerDestroyer } from "../peers/peer-destroyer.js";
+import { SizeChecker } from "../maintenance/size-checker.js";
+import { BUSY_REASONS, listUnsure } from "../peers/summaries.js";
+import type { BusyReason } from "../peers/summaries.js";
+
+const TICK_MS = 1_000;
+/** Retained data is deleted early while free space is below this multiple of the reserve, which is before writes are refused. */
+const SHORT_OF_SPACE = 2;
+
+interface Store {
+  readonly host: () => RaftHost;
+  readonly isClosing: () => boolean;
+  /** Called once a peer has been destroyed completely. */
+  readonly onGone: (regionId: number) => void;
+}
+
+export class BackgroundTasks {
+  readonly diskReservations: DiskReservations;
+  readonly space: DiskSpaceMonitor;
+  readonly retention: RetentionManager;
+  readonly destroyer: PeerDestroyer;
+  readonly merges: Merges;
+  readonly sizeChecker: SizeChecker;
+  readonly pinnedStates: PinnedStates;
+  readonly comparisons: Comparisons;
+  readonly activeRegions = new ActiveRegions();
+  readonly #sweeper: Sweeper;
+  readonly #parts: EngineParts;
+  readonly #store: Store;
+
+  constructor(parts: EngineParts, table: PeerTable, store: Store) {
+    const { options, overlay, limits, fatal } = parts;
+    this.#parts = parts;
+    this.#store = store;
+    this.diskReservations = new DiskReservations(options.env.disk);
+    this.retention = new RetentionManager({
+      env: options.env,
+      clusterId: options.clusterId,
+      storeId: options.storeId,
+      kv: options.kv,
+      overlay,
+      onFailed: fatal,
+      directory: options.retainedDirectory ?? `${options.snapshotDirectory}-kept`,
+      keepMs: limits.keepMs,
+      diskReservations: this.diskReservations,
+      reserveBytes: limits.reserveBytes,
+      liveRegions: (range) =>
+        table.ranges.overlapping(range).flatMap(({ state, descriptor }) => (state === "live" ? [descriptor] : [])),
+      unsureRegions: () => listUnsure(store.host().waitingGroups(), table.regions.values()),
+      resolveStore: (storeId) => options.resolveStore(storeId),
+      allStores: () => (options.knownStores?.() ?? []).map(({ storeId }) => storeId ?? 0),
+    });
+    this.destroyer = new PeerDestroyer({
+      options,
+      log: parts.log,
+      overlay,
+      fatal,
+      ranges: table.ranges,
+      retention: this.retention,
+      host: store.host,
+      isClosing: store.isClosing,
+      onGone: store.onGone,
+    });
+    const held = { destroyer: this.destroyer, ranges: table.ranges, regions: table.regions, orphans: table.orphans };
+    this.merges = new Merges({ ...parts, ...held, isClosing: store.isClosing });
+    this.space = new DiskSpaceMonitor({
+      env: options.env,
+      reserveBytes: limits.reserveBytes,
+      directories: [options.logDirectory, options.snapshotDirectory],
+      onMeasured: (free, isFilling) => this.retention.tick(free < SHORT_OF_SPACE * limits.reserveBytes, isFilling),
+      onChanged: (space) => store.host().setDiskSpace(space),
+    });
+    this.pinnedStates = new PinnedStates(options.env);
+    this.sizeChecker = new SizeChecker(options.env);
+    this.#sweeper = new Sweeper(options.env);
+    this.comparisons = new Comparisons({
+      env: options.env,
+      clusterId: options.clusterId,
+      storeId: options.storeId,
+      states: this.pinnedStates,
+      intervalMs: options.compareIntervalMs ?? 0,
+      resolveStore: (storeId) => options.resolveStore(storeId),
+      region: (regionId) => table.regions.get(regionId),
+      regions: () => table.regions.values(),
+      isBusy: () => this.busyReasons().length > 0,
+    });
+  }
+
+  /** Call it once all peers are loaded. `onTick` runs at the end of every tick. */
+  async start(onTick: () => void): Promise<void> {
+    // A nearly full disk must be detected before the first write.
+    await this.space.check().catch(this.#warnUnmeasured);
+    this.#scheduleTick(onTick);
+    this.comparisons.start();
+  }
+
+  /** Why writes are currently refused or stalled. */
+  busyReasons(): BusyReason[] {
+    const { isDiskStalled } = this.#store.host().stats();
+    const [isShort, isBehind] = [this.space.space !== "enough", this.#parts.overlay.isFull];
+    const holds = { disk_space: isShort, disk_stalled: isDiskStalled, engine_behind: isBehind };
+    return BUSY_REASONS.filter((reason) => holds[reason]);
+  }
+
+  async close(): Promise<void> {
+    this.sizeChecker.close();
+    await this.retention.close();
+    this.comparisons.close();
+    await this.pinnedStates.close();
+  }
+
+  readonly #warnUnmeasured = (error: unknown): void => {
+    this.#parts.options.env.logger.log("warn", "could not collect store statistics", { error: String(error) });
+  };
+
+  #scheduleTick(onTick: () => void): void {
+    const { env } = this.#parts.options;
+    env.scheduler.setTimer(TICK_MS, () => {
+      if (this.#store.isClosing()) return;
+      const regions = this.activeRegions.take();
+      Promise.all([this.sizeChecker.tick(), this.space.check()]).catch(this.#warnUnmeasured);
+      expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
+      this.merges.tick(regions);
+      this.#sweeper.tick(regions);
+      onTick();
+      this.#scheduleTick(onTick);
+    });
+  }
+}

@@ -1,0 +1,113 @@
+/** Builds the `RegionContext`, the only way in which a region's state machine reaches the layers above it. */
+import type { RaftHost } from "@rhea/raft";
+import { TrackingBudget } from "../key-tracking/tracking-budget.js";
+import type { ChangeLogs } from "../changelog/change-logs.js";
+import type { PeerTable } from "../peers/peer-table.js";
+import type { HostedKeyspaces } from "../keyspaces/hosted-keyspaces.js";
+import { Procedures } from "../procedures/procedures.js";
+import type { HotRanges } from "../region/hot-ranges.js";
+import type { RegionContext } from "../region/region.js";
+import { LargeResults } from "../sessions/large-results.js";
+import { RangeDeletions } from "../region/range-deletions.js";
+import { RewriteBudget } from "../sessions/rewrite-budget.js";
+import type { BackgroundTasks } from "./background-tasks.js";
+import type { EngineParts } from "./engine-parts.js";
+import { Batcher } from "../region/batcher.js";
+import type { PeerLifecycle } from "./peer-lifecycle.js";
+
+/** `host` and `lifecycle` are created after the context, so they are read lazily. */
+interface Engine {
+  readonly host: RaftHost;
+  readonly lifecycle: PeerLifecycle;
+  readonly changeLogs: ChangeLogs;
+  readonly hotRanges: HotRanges;
+  readonly keyspaces: HostedKeyspaces;
+}
+
+type Listeners = Pick<
+  RegionContext,
+  "onSnapshotApplied" | "onLeadership" | "onChanged" | "onStored" | "onFault" | "onApplied"
+>;
+
+export function createRegionContext(
+  parts: EngineParts,
+  table: PeerTable,
+  tasks: BackgroundTasks,
+  engine: Engine,
+): RegionContext {
+  const { options, limits, overlay } = parts;
+  return {
+    env: options.env,
+    storeId: options.storeId,
+    limits,
+    kv: options.kv,
+    overlay,
+    ranges: table.ranges,
+    writeBatcher: new Batcher(options.env.scheduler),
+    readBatcher: new Batcher(options.env.scheduler),
+    diskReservations: tasks.diskReservations,
+    pinnedStates: tasks.pinnedStates,
+    changeLogs: engine.changeLogs,
+    trackingBudget: new TrackingBudget(),
+    hotRanges: engine.hotRanges,
+    merges: tasks.merges,
+    keyspaces: engine.keyspaces,
+    largeResults: new LargeResults(options.env.clock),
+    rangeDeletions: new RangeDeletions(),
+    procedures: new Procedures(options),
+    rewrites: new RewriteBudget(options.env.clock),
+    get host() {
+      return engine.host;
+    },
+    isShortOfSpace: (regionId) => tasks.space.space !== "enough" || engine.host.isShortOfSpace(regionId),
+    get featureLevel() {
+      return parts.level.level;
+    },
+    // It fails only if the key-value engine does, which stops the process.
+    onFeatureLevel: (level) => void parts.level.raise(level).catch(() => undefined),
+    clientAddress: (storeId) => options.clientAddress?.(storeId) ?? options.resolveStore(storeId),
+    mayCreateChild: (plan) => engine.lifecycle.mayCreateChild(plan),
+    startChild: (child, campaign) => {
+      table.regions.set(child.regionId, child);
+      engine.lifecycle.start(child, campaign, true);
+    },
+    keep: (stored, reason) => tasks.retention.kept.keep(stored, reason),
+    vacate: (range) => tasks.retention.kept.vacate(range),
+    destroyRemoved: (region) => tasks.destroyer.leave(region),
+    markCorrupt: (region, reason) => engine.lifecycle.markCorrupt(region, reason),
+    ...createListeners(parts, tasks, engine),
+  };
+}
+
+function createListeners(parts: EngineParts, tasks: BackgroundTasks, engine: Engine): Listeners {
+  const { options } = parts;
+  const listeners: Listeners = {
+    onSnapshotApplied: () => parts.counters.snapshotsApplied++,
+    onLeadership: (region, isLeader, term) => {
+      if (isLeader) parts.counters.electionsWon++;
+      options.onRegionLeadership?.(region.regionId, isLeader, term);
+      listeners.onChanged(region);
+    },
+    onChanged: (region) => {
+      tasks.activeRegions.add(region);
+      void tasks.merges.reconcile(region);
+      engine.keyspaces.reconcile(region);
+      options.onRegionChanged?.(region.regionId);
+    },
+    onStored: (region) => {
+      tasks.activeRegions.add(region);
+      tasks.sizeChecker.note(region);
+    },
+    onFault: (region, error) => {
+      options.env.logger.log("error", error.message, { regionId: region.regionId, code: error.code });
+      if (error.code === "DISK_FAILED") parts.fatal(error);
+      engine.keyspaces.reconcile(region);
+      options.onRegionChanged?.(region.regionId);
+    },
+    onApplied: (commands) => {
+      parts.counters.entriesApplied++;
+      parts.counters.commandsApplied += commands;
+    },
+  };
+  return listeners;
+}

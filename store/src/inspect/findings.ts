@@ -1,0 +1,71 @@
+/** Collects the corruption found by an offline check, with helpers that record a read error and continue. */
+import { RheaError } from "@rhea/common";
+import { inSlices, type KvEngine, type KvEntry, type KvRange } from "../kv/engine.js";
+
+/** This many keys of a finding are named. */
+const NAMED_KEYS = 3;
+const SLICE_ROWS = 1_024;
+
+/** What is damaged, which determines the repair. */
+export type Subject =
+  /** It cannot start, or none of it can be trusted. */
+  | { readonly kind: "store" }
+  | { readonly kind: "region"; readonly id: number }
+  /** Data of a former replica; `id` is what `rheactl kept` calls them. */
+  | { readonly kind: "kept"; readonly id: number }
+  /** Rows that nobody reads: a record or a key may have been damaged. */
+  | { readonly kind: "stray" };
+
+/** One kind of damage in one place. */
+export interface Finding {
+  readonly subject: Subject;
+  readonly what: string;
+  /** How often. */
+  count: number;
+  /** The first few of users' keys, Latin-1. */
+  readonly keys: string[];
+}
+
+/** Collects damage; a million bad rows of one region are one finding. */
+export class Findings {
+  readonly #byText = new Map<string, Finding>();
+
+  add(subject: Subject, what: string, key?: string): void {
+    const text = JSON.stringify([subject, what]);
+    const finding = this.#byText.get(text) ?? { subject, what, count: 0, keys: [] };
+    this.#byText.set(text, finding);
+    finding.count++;
+    if (key !== undefined && finding.keys.length < NAMED_KEYS) finding.keys.push(key);
+  }
+
+  /** Gives what `read` does; undefined, and a finding about `what`, where it throws. */
+  async attempt<T>(subject: Subject, what: string, read: () => T | Promise<T>): Promise<T | undefined> {
+    try {
+      return await read();
+    } catch (error) {
+      this.add(subject, `${what} cannot be read (${reasonOf(error)})`);
+      return undefined;
+    }
+  }
+
+  /** Visits the rows of a range. Where the engine cannot go on, the rest of the range is a finding. */
+  async scan(subject: Subject, kv: KvEngine, range: KvRange, visit: (row: KvEntry) => void | Promise<void>) {
+    await this.attempt(subject, "a file of the engine", async () => {
+      for await (const rows of inSlices(kv.iterate(range), SLICE_ROWS)) {
+        for (const row of rows) {
+          const visiting = visit(row);
+          if (visiting !== undefined) await visiting;
+        }
+      }
+    });
+  }
+
+  list(): Finding[] {
+    return [...this.#byText.values()];
+  }
+}
+
+/** An error's message without the advice behind it: a finding has its own. */
+export function reasonOf(error: unknown): string {
+  return RheaError.from(error).message.split("; ")[0] ?? "";
+}

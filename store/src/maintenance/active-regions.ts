@@ -1,0 +1,34 @@
+/** Tracks the regions that need the once-a-second maintenance tick, so that idle regions cost nothing, and proposes their session expiry. */
+import { CommandKind } from "@rhea/proto";
+import type { Region } from "../region/region.js";
+import { planExpiry } from "../sessions/expiry.js";
+import { execute } from "../region/region-handle.js";
+
+/** A region stays on the list while it has sessions, rows or leases that expire, or a merge to finish, and comes back when anything of it changes. */
+export class ActiveRegions {
+  readonly #regions = new Set<Region>();
+
+  add(region: Region): void {
+    this.#regions.add(region);
+  }
+
+  /** The regions to examine now. */
+  take(): Region[] {
+    const taken = [...this.#regions].filter(({ state }) => state !== "destroyed");
+    this.#regions.clear();
+    for (const region of taken) {
+      const { sessions, expiries, mergeState, context } = region;
+      const countsTime = expiries.earliest !== undefined || context.keyspaces.earliestLeaseEnd(region) < Infinity;
+      if (sessions.bytes > 0 || mergeState !== undefined || (countsTime && region.isLeader)) this.#regions.add(region);
+    }
+    return taken;
+  }
+}
+
+/** If a proposal fails, or the feature level does not allow it yet, its region is due again in a second. */
+export function expireSessions(regions: readonly Region[], sessionMs: number, wallMs: number): void {
+  for (const { region, idleMs, issuedBefore } of planExpiry(regions, sessionMs, wallMs)) {
+    const command = { kind: CommandKind.CMD_EXPIRE_SESSIONS, step: idleMs, issuedAt: issuedBefore };
+    execute(region, command).catch(() => undefined);
+  }
+}

@@ -1,0 +1,111 @@
+/** Schedules the throttled background scans that measure region sizes, which PD splits and merges by (docs/internals/regions.md). */
+import type { Extent } from "@rhea/proto";
+import { measureRegion, type Survey } from "../region/measure.js";
+import type { Region } from "../region/region.js";
+import type { StoreEnvironment } from "../base/api.js";
+import { createBackgroundYielder, createYielder, scanCostMs } from "../base/time-slices.js";
+
+/** What it takes to begin a scan, however few rows it meets. */
+const BEGIN_COST_MS = 0.3;
+/** A worker continues while its accumulated throttle delay is below one tick. */
+const MAX_THROTTLE_DEBT_MS = 1_000;
+
+/** Scans one region at a time, then pauses for `throttleRatio` times the scan's cost. */
+interface Worker {
+  readonly isUrgent: boolean;
+  readonly throttleRatio: number;
+  readonly createYielder: typeof createYielder;
+  current: Region | undefined;
+  throttledUntilMs: number;
+}
+
+const costMs = ({ load }: Region): number => BEGIN_COST_MS + scanCostMs(load.approximateKeys, load.approximateSize);
+
+export class SizeChecker {
+  /** PD's split threshold; infinite until PD has sent its configuration. */
+  limit: Extent = { bytes: Infinity, keys: Infinity };
+  readonly #env: StoreEnvironment;
+  /** Regions that need a scan, and since when. */
+  readonly #due = new Map<Region, number>();
+  readonly #workers: readonly Worker[] = [
+    { isUrgent: true, throttleRatio: 5, createYielder, current: undefined, throttledUntilMs: 0 },
+    {
+      isUrgent: false,
+      throttleRatio: 100,
+      createYielder: createBackgroundYielder,
+      current: undefined,
+      throttledUntilMs: 0,
+    },
+  ];
+  #isClosed = false;
+
+  constructor(env: StoreEnvironment) {
+    this.#env = env;
+  }
+
+  /** Records that a region has started or changed. */
+  note(region: Region): void {
+    if (region.load.isDue && !this.#due.has(region)) this.#due.set(region, this.#env.clock.monotonicMs());
+  }
+
+  /** Called once a second. A region whose scan fails stays due. */
+  async tick(): Promise<void> {
+    if (this.#due.size > 0) await Promise.all(this.#workers.map((worker) => this.#run(worker)));
+  }
+
+  /** Scans a region now; what is found becomes its size. */
+  async measure(region: Region, maybeYield = createYielder(this.#env.clock, this.#env.scheduler)): Promise<Survey> {
+    const { load, context } = region;
+    const take = load.beginScan();
+    const survey = await measureRegion(region, maybeYield);
+    const hasChanged =
+      load.sizeError === undefined || survey.bytes !== load.approximateSize || survey.keys !== load.approximateKeys;
+    // Its records must not be written while a snapshot is being installed, nor after its end.
+    if (this.#isClosed || !isSteady(region) || !take(survey)) return survey;
+    context.overlay.markDirty(region);
+    context.overlay.endTurn();
+    if (hasChanged && region.isLeader) context.onChanged(region);
+    return survey;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  async #run(worker: Worker): Promise<void> {
+    const { clock, scheduler } = this.#env;
+    const isThrottled = (): boolean =>
+      this.#isClosed || worker.throttledUntilMs > clock.monotonicMs() + MAX_THROTTLE_DEBT_MS;
+    if (worker.current !== undefined || isThrottled()) return;
+    const maybeYield = worker.createYielder(clock, scheduler);
+    for (const region of this.#queueOf(worker)) {
+      if (isThrottled()) return;
+      if (!region.load.isDue || !isSteady(region) || this.#workers.some(({ current }) => current === region)) continue;
+      worker.current = region;
+      // Requeue at the back, even if the scan fails.
+      this.#due.set(region, clock.monotonicMs());
+      await this.measure(region, maybeYield).finally(() => {
+        worker.current = undefined;
+        worker.throttledUntilMs =
+          Math.max(clock.monotonicMs(), worker.throttledUntilMs) + worker.throttleRatio * costMs(region);
+      });
+    }
+  }
+
+  /** Orders by waiting time divided by cost, which favours small regions without starving large ones. */
+  #queueOf({ isUrgent }: Worker): Region[] {
+    const nowMs = this.#env.clock.monotonicMs();
+    const queue: { region: Region; priority: number }[] = [];
+    for (const [region, sinceMs] of this.#due) {
+      const { load } = region;
+      if (!load.isDue || region.state !== "live" || region.fault !== undefined) this.#due.delete(region);
+      else if (isUrgent === (region.isLeader && load.isUrgent(this.limit)))
+        queue.push({ region, priority: (nowMs - sinceMs) / costMs(region) });
+    }
+    return queue.sort((a, b) => b.priority - a.priority).map(({ region }) => region);
+  }
+}
+
+function isSteady({ state, fault, exclusive, isIncomplete }: Region): boolean {
+  return state === "live" && fault === undefined && exclusive === undefined && !isIncomplete;
+}

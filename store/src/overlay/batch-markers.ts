@@ -1,0 +1,159 @@
+/**
+ * Detects write batches that the storage engine lost silently. Batch n carries a marker that lists the regions of batches n and n - 1, so a lost batch
+ * shows at startup as a gap, along with the affected regions.
+ */
+import { BATCH_MARKER_RANGE, sequenceOfKey, batchMarkerKey } from "../format/keys.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
+import { inSlices, type KvBatch, type KvEngine, type KvRange } from "../kv/engine.js";
+
+/** A marker proves nothing any more after this many bytes of later batches: the engine's own log never holds as much. */
+const KEPT_BYTES = 128 << 20;
+/** Above this many markers the engine is made to write its log into tables, where it loses no batch in silence. */
+const KEPT_MARKERS = 20_000;
+
+type Split = readonly [child: number, parent: number];
+
+interface Marker {
+  readonly own: readonly number[];
+  readonly previous: readonly number[];
+  /** Regions that began with the batch, each with the one that it split off from. */
+  readonly splits?: readonly Split[];
+  /** Bytes of the batch; read by older builds. */
+  readonly bytes: number;
+  /** The oldest marker that counts; those before it may be there or not. Absent from older builds: all count. */
+  readonly first?: number;
+}
+
+/** What the markers found at open prove. */
+export type MarkerCheck =
+  | { readonly kind: "whole" }
+  /** These regions may have lost writes. */
+  | { readonly kind: "lost"; readonly regions: ReadonlySet<number>; readonly sequence: number }
+  /** Any region may have. */
+  | { readonly kind: "lostAny"; readonly sequence: number };
+
+/** Writes the markers of a store's batches and forgets old ones. */
+export class BatchMarkers {
+  readonly #kv: KvEngine;
+  #sequence: number;
+  #previous: readonly number[];
+  /** Of the next batch. */
+  #splits: Split[] = [];
+  /** The oldest marker that counts. What is before it is deleted once a durable marker says so. */
+  #first: number;
+  /** No marker is left before this one. */
+  #clearedTo = 0;
+  /** Bytes of the batches after `#countedFrom`. */
+  #bytes = 0;
+  #countedFrom: number;
+  #isForgetting = false;
+
+  /** `first`: the oldest found that counts; `newest`: the newest. */
+  constructor(kv: KvEngine, first = 0, newest?: FoundMarker) {
+    this.#kv = kv;
+    this.#first = first;
+    this.#sequence = newest?.sequence ?? 0;
+    this.#previous = newest?.marker.own ?? [];
+    this.#countedFrom = this.#sequence;
+  }
+
+  /** Records that the next batch makes `child` out of a part of `parent`. */
+  markSplit(child: number, parent: number): void {
+    this.#splits.push([child, parent]);
+  }
+
+  /**
+   * Adds the next marker to `batch`, which changes `regions` and has `bytes`. The result is to be called when the batch is durable, and
+   * so are all before it.
+   */
+  mark(batch: KvBatch, regions: readonly number[], bytes: number): () => void {
+    const sequence = ++this.#sequence;
+    const first = this.#first;
+    const splits = this.#splits.length === 0 ? {} : { splits: this.#splits };
+    const marker: Marker = { own: regions, previous: this.#previous, ...splits, bytes, first };
+    this.#splits = [];
+    batch.put(batchMarkerKey(sequence), sealedJson(marker));
+    this.#previous = regions;
+    return () => this.#onDurable(sequence, first, bytes);
+  }
+
+  /** Records with the next batch that the gap was handled, so that a later startup does not report it again. */
+  settle(check: MarkerCheck): void {
+    if (check.kind !== "whole") this.#beginAt(check.sequence + 1);
+  }
+
+  #onDurable(sequence: number, first: number, bytes: number): void {
+    if (sequence > this.#countedFrom) this.#bytes += bytes;
+    if (this.#isForgetting) return;
+    if (first > this.#clearedTo) {
+      this.#forget(async () => {
+        await this.#kv.clearRange(BATCH_MARKER_RANGE.start, batchMarkerKey(first));
+        this.#clearedTo = first;
+      });
+    } else if (sequence - first >= KEPT_MARKERS) {
+      this.#forget(async () => {
+        await this.#kv.reclaim(BATCH_MARKER_RANGE.start, BATCH_MARKER_RANGE.end);
+        this.#beginAt(sequence);
+      });
+    } else if (this.#bytes >= KEPT_BYTES) {
+      this.#beginAt(this.#countedFrom);
+    }
+  }
+
+  #beginAt(first: number): void {
+    this.#first = first;
+    this.#countedFrom = this.#sequence;
+    this.#bytes = 0;
+  }
+
+  #forget(work: () => Promise<void>): void {
+    this.#isForgetting = true;
+    // An engine that fails or is closed says so at its next batch.
+    const end = (): void => void (this.#isForgetting = false);
+    work().then(end, end);
+  }
+}
+
+/** Reads the markers and checks them for gaps, one by one: there may be very many. Throws CORRUPTION where one is unreadable. */
+export async function openBatchMarkers(kv: KvEngine): Promise<{ markers: BatchMarkers; check: MarkerCheck }> {
+  let newest: FoundMarker | undefined;
+  for await (const found of read(kv, { ...BATCH_MARKER_RANGE, reverse: true }, 1)) {
+    newest = found;
+    break;
+  }
+  const lost = new Set<number>();
+  let lostSequence = 0;
+  let isAnyLost = false;
+  let first: number | undefined;
+  const counted = newest?.marker.first;
+  // The oldest that counts must be there too; batches are numbered from 1. Older builds do not say which that is.
+  let expected = counted === undefined ? undefined : Math.max(counted, 1);
+  const start = batchMarkerKey(counted ?? 0);
+  for await (const { sequence, marker } of read(kv, { start, end: BATCH_MARKER_RANGE.end }, 1_000)) {
+    first ??= sequence;
+    const missing = sequence - (expected ?? sequence);
+    if (missing > 0) lostSequence = sequence - 1;
+    if (missing > 1) isAnyLost = true;
+    if (missing === 1) for (const region of marker.previous) lost.add(region);
+    for (const [child, parent] of marker.splits ?? []) if (lost.has(parent)) lost.add(child);
+    expected = sequence + 1;
+  }
+  const markers = new BatchMarkers(kv, first, newest);
+  if (lostSequence === 0) return { markers, check: { kind: "whole" } };
+  const sequence = lostSequence;
+  return { markers, check: isAnyLost ? { kind: "lostAny", sequence } : { kind: "lost", regions: lost, sequence } };
+}
+
+interface FoundMarker {
+  readonly sequence: number;
+  readonly marker: Marker;
+}
+
+async function* read(kv: KvEngine, range: KvRange, slice: number): AsyncGenerator<FoundMarker> {
+  for await (const rows of inSlices(kv.iterate(range), slice)) {
+    for (const { key, value } of rows) {
+      const sequence = sequenceOfKey(key);
+      yield { sequence, marker: unsealedJson(value, `marker ${sequence}`) as Marker };
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/** Caches each user's grants and weight from PD on disk, so that users are served after a restart while PD is down. */
+import type { Disk, Logger } from "@rhea/common";
+import type { AdmissionController, Tenant } from "@rhea/common/admission";
+import { TENANT_WEIGHT, weightOf, type User } from "@rhea/proto";
+import type { Permissions } from "../base/api.js";
+import { permissionsOf } from "../service/grants.js";
+import { CacheFile } from "./cache-file.js";
+
+/** The users of the cluster; none before PD or the file has named any. */
+export class UserCache {
+  readonly #file: CacheFile;
+  #permissions = new Map<string, Permissions>();
+  #users: readonly User[] = [];
+  #admission: AdmissionController | undefined;
+  #tenants: readonly Tenant[] = [];
+  /** Without users, now or before, there is no file. */
+  #hasFile = false;
+
+  constructor(disk: Disk, directory: string, logger: Logger) {
+    this.#file = new CacheFile(disk, directory, "users.json", logger);
+  }
+
+  /** Loads the persisted value. */
+  load(): Promise<void> {
+    return this.#file.load((users) => this.#take(users as User[]));
+  }
+
+  /** The users' tenants. The controller holds tenants weakly, so this keeps their weights and counters between connections. */
+  get tenants(): readonly Tenant[] {
+    return this.#tenants;
+  }
+
+  /** Sets the users' weights in `admission`, now and after every update. */
+  applyWeightsTo(admission: AdmissionController): void {
+    this.#admission = admission;
+    for (const tenant of this.#tenants) tenant.weight = TENANT_WEIGHT.default;
+    this.#tenants = this.#users.map((user) => {
+      const tenant = admission.tenant("user", user.name);
+      tenant.weight = weightOf(user);
+      return tenant;
+    });
+  }
+
+  /** Undefined for who is no user. */
+  permissionsOf(name: string): Permissions | undefined {
+    return this.#permissions.get(name);
+  }
+
+  /** Replaces all users, at once. */
+  update(users: readonly User[]): void {
+    this.#take(users);
+    if (this.#hasFile) this.#file.save(users);
+  }
+
+  #take(users: readonly User[]): void {
+    this.#permissions = new Map(users.map(({ name, grants }) => [name, permissionsOf(grants)]));
+    this.#hasFile ||= users.length > 0;
+    this.#users = users;
+    if (this.#admission !== undefined) this.applyWeightsTo(this.#admission);
+  }
+}

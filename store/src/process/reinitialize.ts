@@ -1,0 +1,74 @@
+/** Handles a stale disk, such as a restored volume snapshot: asks PD for permission to reinitialize as an empty store with a new id. */
+import { ERROR_CODES, RheaError, rateLimitedLogger } from "@rhea/common";
+import { PdMethods, type StoreInit } from "@rhea/proto";
+import type { Identity, IdentityDirectories } from "@rhea/raft";
+import type { StoreEnvironment } from "../base/api.js";
+import { PdChannel } from "../pd-client/pd-channel.js";
+import { setAside } from "./stale-data.js";
+
+const CALL_MS = 10_000;
+const PAUSE_MS = 1_000;
+/** Also retried: an operator may restore PD's metadata, and another cluster's PD may hold the address temporarily. */
+const WAITS: ReadonlySet<string> = new Set(["PD_RECORDS_LOST", "CLUSTER_MISMATCH", "DEADLINE_EXCEEDED", "CANCELLED"]);
+
+/**
+ * Waits for PD's consent and sets the data aside: the next start in these directories is that of a new store. `store` is who it was when it was
+ * refused. Throws `refusal`, with PD's reason, where somebody else has to replace the store. False if `isStopped` before that.
+ */
+export async function reinitialize(options: {
+  readonly env: StoreEnvironment;
+  readonly pd: readonly string[];
+  readonly places: IdentityDirectories;
+  readonly identity: Identity;
+  /** Some retained data must stay until an operator drops it. */
+  readonly isPinned: boolean;
+  readonly store: StoreInit;
+  readonly refusal: RheaError;
+  readonly isStopped: () => boolean;
+  readonly onPhase: (phase: string) => void;
+}): Promise<boolean> {
+  const { env, places, identity, isPinned, store, refusal, isStopped, onPhase } = options;
+  const pd = new PdChannel({ ...env, addresses: options.pd });
+  const logger = rateLimitedLogger(env.logger, env.clock);
+  const { storeId = 0, name } = store;
+  const wait = async (why: string): Promise<void> => {
+    onPhase(`its disk is stale (${refusal.message}); it starts over as soon as its data is no longer needed: ${why}`);
+    logger.log("warn", "this disk is stale: waiting until its data is no longer needed, or for `rheactl recover`", {
+      storeId,
+      name,
+      why,
+    });
+    await pd.pause(PAUSE_MS);
+  };
+  try {
+    while (!isStopped()) {
+      const why = await ask(pd, identity.clusterId, store, refusal);
+      if (why !== "") {
+        await wait(why);
+        continue;
+      }
+      if (isStopped()) break;
+      await setAside(places, identity, isPinned);
+      logger.log("warn", "set the stale disk's data aside: starting over", {
+        storeId,
+        name,
+        ...(isPinned ? { pinned: `delete it by hand in ${places.dataDirectory} when it is no longer needed` } : {}),
+      });
+      return true;
+    }
+    return false;
+  } finally {
+    pd.close();
+  }
+}
+
+/** Returns what PD is waiting for, or "" once it consents. */
+async function ask(pd: PdChannel, clusterId: number, store: StoreInit, refusal: RheaError): Promise<string> {
+  try {
+    return (await pd.call(PdMethods.BeginAnew, { header: { clusterId }, store }, CALL_MS)).waitsFor;
+  } catch (thrown) {
+    const error = RheaError.from(thrown);
+    if (ERROR_CODES[error.code].retryable || WAITS.has(error.code)) return `PD: ${error.message}`;
+    throw new RheaError(refusal.code, `${refusal.message}; ${error.message}`, { cause: error });
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Moves a stale (rolled-back) disk's data into subdirectories when a store reinitializes, and deletes it after a delay. A progress file makes the move
+ * resumable after a crash.
+ */
+import { readWholeFile, RheaError, replaceFile, type Disk, type Logger, type Scheduler } from "@rhea/common";
+import { verifyIdentity, type Identity, type IdentityDirectories } from "@rhea/raft";
+
+const NOTE = "begins-anew.json";
+const OLDER = "older-";
+const POLL_MS = 10_000;
+
+/** End of the name where something among the data is to be kept until a person drops it. */
+const PINNED = "-pinned";
+/** What a file system puts into its own root: it belongs to nobody's data. */
+const FOREIGN = "lost+found";
+
+interface Note {
+  /** The store that the data are of. */
+  readonly storeId: number;
+  /** Something among them is to be kept until a person drops it. */
+  readonly isPinned: boolean;
+  /** Everything is moved: what the directories have beside it is the new store's. */
+  readonly isAside: boolean;
+}
+
+/**
+ * Moves everything in a store's directories aside: its next start finds them empty. Nothing may be open there. Throws DISK_LOST where the directories are not
+ * those of `identity` any more: another process has taken them.
+ */
+export async function setAside(places: IdentityDirectories, identity: Identity, isPinned: boolean): Promise<void> {
+  const doubt = await verifyIdentity(places, identity);
+  if (doubt !== undefined) throw doubt;
+  await writeNote(places, { storeId: identity.storeId, isPinned, isAside: false });
+  await finishSettingAside(places);
+}
+
+/** For each start, before anything is opened. Gives the id of the store that the one in these directories replaces, while it has no identity of its own. */
+export async function finishSettingAside(places: IdentityDirectories): Promise<number | undefined> {
+  const { disk, dataDirectory, logDirectory } = places;
+  const path = `${dataDirectory}/${NOTE}`;
+  if ((await disk.stat(path)) === undefined) return undefined;
+  const { storeId, isPinned, isAside } = parse(path, (await readWholeFile(disk, path)).toString());
+  if (isAside) return storeId;
+  for (const directory of [logDirectory, dataDirectory]) {
+    const target = `${directory}/${OLDER}${storeId}${isPinned ? PINNED : ""}`;
+    await disk.mkdir(target);
+    for (const name of await disk.list(directory)) {
+      const stays = name.startsWith(OLDER) || name.startsWith(NOTE) || name === FOREIGN;
+      if (!stays) await disk.rename(`${directory}/${name}`, `${target}/${name}`);
+    }
+    await disk.syncDir(target);
+    await disk.syncDir(directory);
+  }
+  await writeNote(places, { storeId, isPinned, isAside: true });
+  return storeId;
+}
+
+/** The new store has its own identity. */
+export async function forgetNote({ disk, dataDirectory }: IdentityDirectories): Promise<void> {
+  await disk.remove(`${dataDirectory}/${NOTE}`);
+  await disk.syncDir(dataDirectory);
+}
+
+/**
+ * Deletes what was set aside once this process has run for `keepMs`, or as soon as the disk is short of space. Ends what it is at when closed.
+ */
+export async function deleteStaleDataLater(options: {
+  readonly places: IdentityDirectories;
+  readonly scheduler: Scheduler;
+  readonly logger: Logger;
+  readonly keepMs: number;
+  readonly reserveBytes: number;
+}): Promise<{ close(): void }> {
+  const { places, scheduler, logger, keepMs, reserveBytes } = options;
+  const { disk, dataDirectory, logDirectory } = places;
+  const found: string[] = [];
+  for (const directory of [logDirectory, dataDirectory]) {
+    const names = (await disk.list(directory)).filter((name) => name.startsWith(OLDER) && !name.endsWith(PINNED));
+    found.push(...names.map((name) => `${directory}/${name}`));
+  }
+  let waitedMs = 0;
+  let timer = scheduler.setTimer(0, () => undefined);
+  const isShort = async (): Promise<boolean> => {
+    const spaces = await Promise.all([dataDirectory, logDirectory].map((directory) => disk.space(directory)));
+    return spaces.some(({ freeBytes }) => freeBytes < 2 * reserveBytes);
+  };
+  const poll = async (): Promise<void> => {
+    if (waitedMs >= keepMs || (await isShort())) {
+      for (const directory of found) await disk.removeTree(directory);
+      logger.log("info", "deleted the data of a stale disk", { directories: found.join(", ") });
+      return;
+    }
+    const pauseMs = Math.min(POLL_MS, keepMs - waitedMs);
+    timer = scheduler.setTimer(pauseMs, () => {
+      waitedMs += pauseMs;
+      poll().catch((error: unknown) => {
+        logger.log("warn", "could not delete the data of a stale disk", { error: String(error) });
+      });
+    });
+  };
+  if (found.length > 0) await poll();
+  return { close: () => timer.cancel() };
+}
+
+function parse(path: string, text: string): Note {
+  try {
+    return JSON.parse(text) as Note;
+  } catch (cause) {
+    const advice = "replace this store under a new name";
+    throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { cause, details: { file: path } });
+  }
+}
+
+function writeNote({ disk, dataDirectory }: { disk: Disk; dataDirectory: string }, note: Note): Promise<void> {
+  return replaceFile(disk, dataDirectory, NOTE, Buffer.from(JSON.stringify(note)));
+}

@@ -1,0 +1,49 @@
+/** Hides rows whose TTL has expired from one attempt of a read. */
+import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
+import type { RegionTime } from "../region-time.js";
+
+/**
+ * A linearizable read hides a row only by the applied timestamp, which no later leader can be behind. Locally measured time is lost in a failover, so a
+ * key hidden by it could reappear.
+ */
+export class ExpiryFilter {
+  /** Set if a returned row has expired by local time but not yet by the log. The caller must advance region time and retry. */
+  isBehind = false;
+  /** Of the row opened last: the time that it has left; 0 if it is hidden or never expires. */
+  ttlMs = 0;
+  /** Of the hidden rows, which had to be read all the same. */
+  expiredBytes = 0;
+  readonly #time: RegionTime;
+  readonly #stamp: number;
+  readonly #isStale: boolean;
+  readonly #firstRequestedAt: number;
+  #requestedAt: number | undefined;
+
+  /** `firstRequestedAt` comes from the previous attempt. Later expiries are ignored, or the read might retry forever. */
+  constructor(time: RegionTime, isStale = false, firstRequestedAt = Infinity) {
+    this.#time = time;
+    this.#stamp = time.stamp;
+    this.#isStale = isStale;
+    this.#firstRequestedAt = firstRequestedAt;
+  }
+
+  /** The region time at which the read was asked, or later. Only reads that meet an expiry examine the clock. */
+  get requestedAt(): number {
+    return (this.#requestedAt ??= Math.min(this.#time.now(), this.#firstRequestedAt));
+  }
+
+  /** The value of a row, undefined if it has expired. Throws CORRUPTION. */
+  open(key: string, envelope: Buffer): Buffer | undefined {
+    const value = decodeEnvelope(key, envelope);
+    const expiresAt = expiryOf(envelope);
+    this.ttlMs = 0;
+    if (expiresAt === Infinity) return value;
+    if (expiresAt <= this.#stamp || (this.#isStale && expiresAt <= this.requestedAt)) {
+      this.expiredBytes += envelope.length;
+      return undefined;
+    }
+    this.isBehind ||= expiresAt <= this.requestedAt;
+    this.ttlMs = Math.max(1, expiresAt - Math.max(this.#stamp, this.requestedAt));
+    return value;
+  }
+}

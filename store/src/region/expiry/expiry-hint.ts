@@ -1,0 +1,38 @@
+/** A lower bound on the earliest TTL expiry in a region. It only schedules the background sweep, and never affects what a read or command sees. */
+import type { Sweep } from "@rhea/proto";
+
+/** Writes lower it; only the end of a scan raises it. */
+export class ExpiryHint {
+  /** Invariant: no row of the region expires before it. */
+  #earliest: number;
+  /** The latest sweep scan whose start this replica applied: its log index, and the earliest expiry written since, which the scan may have missed. */
+  #scan: { readonly index: number; earliest: number } | undefined;
+
+  constructor(earliest = Infinity) {
+    this.#earliest = earliest;
+  }
+
+  /** Region time; undefined: no row expires. */
+  get earliest(): number | undefined {
+    return this.#earliest === Infinity ? undefined : this.#earliest;
+  }
+
+  /** The index of the entry that began the present scan. */
+  get scanIndex(): number | undefined {
+    return this.#scan?.index;
+  }
+
+  /** Takes the expiry of a written row; Infinity: it has none. */
+  note(expiresAt: number): void {
+    if (expiresAt < this.#earliest) this.#earliest = expiresAt;
+    if (this.#scan !== undefined && expiresAt < this.#scan.earliest) this.#scan.earliest = expiresAt;
+  }
+
+  /** Takes an applied step of a scan. A replica that has missed its beginning keeps the lower hint, which costs a scan if it ever leads. */
+  follow({ begins, ends, earliest }: Pick<Sweep, "begins" | "ends" | "earliest">, index: number): void {
+    if (begins) this.#scan = { index, earliest: Infinity };
+    if (ends !== this.#scan?.index) return;
+    this.#earliest = Math.min(earliest === 0 ? Infinity : earliest, this.#scan.earliest);
+    this.#scan = undefined;
+  }
+}

@@ -1,0 +1,35 @@
+/** Rechecks at apply which of the rows listed by the leader's TTL sweep are still expired. Deterministic across replicas. */
+import { toLatin1 } from "@rhea/common";
+import type { StoreEnvironment } from "../../base/api.js";
+import { eachInSlices } from "../../base/time-slices.js";
+import { decodeEnvelope, expiryOf } from "../../format/value-envelope.js";
+import type { KvEngine } from "../../kv/engine.js";
+
+/** An entry examines no further row when it has read this many bytes. Changing that takes a feature level. */
+export const STEP_BYTES = 2 << 20;
+
+/**
+ * Which of `rows` (engine keys) are expired at `stamp`: they may have been written again since the leader saw them, and be much larger now.
+ * `isCutShort`: some were not examined. Throws CORRUPTION.
+ */
+export async function findExpired(
+  env: StoreEnvironment,
+  state: Pick<KvEngine, "get">,
+  rows: readonly Uint8Array[],
+  stamp: number,
+): Promise<{ readonly keys: readonly string[]; readonly isCutShort: boolean }> {
+  const found = { keys: [] as string[], isCutShort: false };
+  let bytes = 0;
+  const check = (row: Uint8Array): void => {
+    found.isCutShort ||= bytes > STEP_BYTES;
+    if (found.isCutShort) return;
+    const key = toLatin1(row);
+    const envelope = state.get(key);
+    if (envelope === undefined) return;
+    bytes += key.length + envelope.length;
+    decodeEnvelope(key, envelope);
+    if (expiryOf(envelope) <= stamp) found.keys.push(key);
+  };
+  await eachInSlices(env, rows, check, () => undefined);
+  return found;
+}

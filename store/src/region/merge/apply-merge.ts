@@ -1,0 +1,117 @@
+/**
+ * Applies the commands of a region merge: reserve (target), prepare (freezes the source), then commit, or else refuse, rollback and release. Each is
+ * validated against replicated state only, so all replicas reject a late or duplicate one.
+ */
+import { EMPTY_BYTES, RheaError } from "@rhea/common";
+import { CommandKind, MergeAttempt as WireAttempt, type Command } from "@rhea/proto";
+import type { CommittedEntry } from "@rhea/raft";
+import { encodeApplied } from "../../format/command-result.js";
+import type { MergeAttempt } from "../../format/merge-state.js";
+import { attemptFromProto } from "../../format/merge-record.js";
+import { whyIndivisible } from "../keyspace/indivisible.js";
+import type { Region } from "../region.js";
+import type { PendingCommand } from "../reply-sink.js";
+import { absorb } from "./commit-merge.js";
+import { isInAttempt, isSameEpoch, partnerOf, whyNotMergeable } from "./rules.js";
+
+/** Changes the region, or says why not. */
+type Effect = (region: Region, merge: MergeAttempt, index: number) => string | undefined;
+
+interface Application {
+  readonly command: Command;
+  readonly pending: PendingCommand | undefined;
+}
+
+const DECIDED = "that attempt is over";
+
+function whyNotFree({ mergeState, descriptor, context }: Region, asked: MergeAttempt["source"]): string | undefined {
+  if (mergeState !== undefined) return `it is merging with region ${partnerOf(mergeState)}`;
+  const isAsAsked = descriptor.regionId === asked.regionId && isSameEpoch(descriptor.epoch, asked.epoch);
+  return isAsAsked ? whyIndivisible(descriptor, context.overlay) : "its range or members have changed";
+}
+
+const reserve: Effect = (region, { target, source }, index) => {
+  const why = whyNotFree(region, target) ?? whyNotMergeable(region.descriptor, source);
+  if (why === undefined) region.setMergeState({ state: "reserved", attempt: index, target: region.descriptor, source });
+  return why;
+};
+
+const prepare: Effect = (region, merge) => {
+  const why = whyNotFree(region, merge.source);
+  if (why !== undefined) return why;
+  region.setMergeState({ state: "frozen", ...merge });
+  region.watchWaits.dismiss();
+  region.lockWaits.dismiss();
+  return undefined;
+};
+
+const refuse: Effect = (region, merge) => {
+  if (!isInAttempt(region.mergeState, merge, "reserved")) return DECIDED;
+  region.setMergeState({ state: "refused", ...merge });
+  return undefined;
+};
+
+/** Bumps the epoch even if the source never froze, to fence a prepare that is still in flight. */
+const rollBack: Effect = (region, merge) => {
+  const { mergeState, descriptor } = region;
+  const { epoch } = descriptor;
+  if (isInAttempt(mergeState, merge, "frozen")) region.setMergeState(undefined);
+  else if (mergeState?.state === "frozen" || !isSameEpoch(epoch, merge.source.epoch)) return DECIDED;
+  region.setDescriptor({ ...descriptor, epoch: { ...epoch, version: epoch.version + 1 } });
+  return undefined;
+};
+
+const release: Effect = (region, merge) => {
+  if (!isInAttempt(region.mergeState, merge, "refused")) return DECIDED;
+  region.setMergeState(undefined);
+  region.context.merges.counts.rolledBack++;
+  return undefined;
+};
+
+const attemptIn = ({ value }: Command): MergeAttempt => attemptFromProto(WireAttempt.decode(value ?? EMPTY_BYTES));
+
+function answer(region: Region, { pending }: Application, why: string | undefined): void {
+  const { regionId } = region;
+  if (why === undefined) {
+    pending?.sink.command(pending.id, encodeApplied(region.revision));
+    region.context.onChanged(region);
+  } else {
+    const details = { regionId };
+    pending?.sink.error(
+      pending.id,
+      new RheaError("OPERATION_REFUSED", `region ${regionId}: cannot merge: ${why}`, { details }),
+    );
+  }
+}
+
+function applying(effect: Effect) {
+  return (region: Region, entry: CommittedEntry, application: Application): void => {
+    const why = effect(region, attemptIn(application.command), entry.index);
+    region.advance(entry.index, entry.term);
+    answer(region, application, why);
+  };
+}
+
+async function commit(region: Region, entry: CommittedEntry, application: Application): Promise<void> {
+  const merge = attemptIn(application.command);
+  const isOpen = isInAttempt(region.mergeState, merge, "reserved");
+  if (isOpen && region.descriptor.epoch.confVer === merge.target.epoch.confVer) {
+    await absorb(region, merge, entry);
+    answer(region, application, undefined);
+    return;
+  }
+  // Members that were reset by force need not be on the source's stores.
+  const why = refuse(region, merge, entry.index) ?? "its members were set by force";
+  region.advance(entry.index, entry.term);
+  answer(region, application, why);
+}
+
+/** Handlers for `apply.ts`. Each advances the applied index. */
+export const APPLY_MERGE = {
+  [CommandKind.CMD_MERGE_RESERVE]: applying(reserve),
+  [CommandKind.CMD_MERGE_PREPARE]: applying(prepare),
+  [CommandKind.CMD_MERGE_COMMIT]: commit,
+  [CommandKind.CMD_MERGE_REFUSE]: applying(refuse),
+  [CommandKind.CMD_MERGE_ROLLBACK]: applying(rollBack),
+  [CommandKind.CMD_MERGE_RELEASE]: applying(release),
+};

@@ -1,0 +1,95 @@
+/** Applies a merge commit on one store: the target region takes over its frozen neighbour, the source, in one atomic engine batch. */
+import { RheaError, sleep } from "@rhea/common";
+import type { CommittedEntry } from "@rhea/raft";
+import { applyStateKey, mergedKey, regionKey } from "../../format/keys.js";
+import type { MergeAttempt } from "../../format/merge-state.js";
+import type { MergeTombstone } from "../../format/merge-record.js";
+import { sealedJson } from "../../format/region-record.js";
+import { expiryOf } from "../../format/value-envelope.js";
+import type { KvEntry } from "../../kv/engine.js";
+import type { Region } from "../region.js";
+import { shiftedRows } from "./shift-expiry.js";
+import { isInAttempt, mergedDescriptor } from "./rules.js";
+
+const POLL_MS = 20;
+/** The source's prepare was durable before the commit was proposed. It may still be replaying, but no peer can resend it, so the wait is bounded. */
+const TIMEOUT_MS = 10_000;
+
+/**
+ * Applies a commit that the log has accepted, and sets the applied index. Throws, with nothing changed, where the source's replica on this store is missing
+ * or cannot be trusted: this replica of the target is then replaced.
+ */
+export async function absorb(target: Region, merge: MergeAttempt, entry: CommittedEntry): Promise<void> {
+  const source = await frozenSource(target, merge);
+  const shiftMs = target.time.stamp - source.time.stamp;
+  const rows = await shiftedRows(source, shiftMs);
+  // A snapshot of the same frozen state may have begun to install meanwhile.
+  while (!isReady(target, source, merge)) await frozenSource(target, merge);
+  takeState(target, source, shiftMs, rows);
+  endSource(target, source);
+  target.advance(entry.index, entry.term);
+  target.context.merges.onMerged(source);
+}
+
+function isReady(target: Region, source: Region, merge: MergeAttempt): boolean {
+  const isIdle = source.exclusive === undefined && source.unfinished !== "snapshot";
+  return target.state === "live" && isSound(source) && isIdle && isInAttempt(source.mergeState, merge, "frozen");
+}
+
+const isSound = ({ state, fault }: Region): boolean => state === "live" && fault === undefined;
+
+async function frozenSource(target: Region, merge: MergeAttempt): Promise<Region> {
+  const { env, ranges, merges, storeId } = target.context;
+  const details = { regionId: target.regionId };
+  for (let waitedMs = 0; ;) {
+    const holder = ranges.find(merge.source.start);
+    const source = holder?.regionId === merge.source.regionId ? holder : undefined;
+    if (source !== undefined && isReady(target, source, merge)) return source;
+    if (target.state === "destroyed" || merges.isClosed)
+      throw new RheaError("SHUTTING_DOWN", `region ${target.regionId}: its peer is stopping`, { details });
+    if (source === undefined || !isSound(source) || waitedMs >= TIMEOUT_MS) {
+      const what = `it cannot take over region ${merge.source.regionId}, which has no sound replica on store ${storeId}`;
+      throw new RheaError("CORRUPTION", `region ${target.regionId}: ${what}; this peer must be replaced`, { details });
+    }
+    if (source.exclusive === undefined) waitedMs += POLL_MS;
+    await sleep(env.scheduler, POLL_MS);
+  }
+}
+
+function takeState(target: Region, source: Region, shiftMs: number, rows: readonly KvEntry[]): void {
+  const { descriptor, load } = target;
+  for (const { key, value } of rows) {
+    target.context.overlay.put(key, value);
+    target.expiries.note(expiryOf(value));
+  }
+  target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
+  target.watchWaits.dismiss();
+  target.revision = Math.max(target.revision, source.revision) + 1;
+  target.changes.absorb(descriptor, { range: source.descriptor, recording: source.changes.stored(), shiftMs });
+  target.sessions.absorb(
+    descriptor,
+    { range: source.descriptor, sessions: source.sessions, shiftMs },
+    target.time.stamp,
+  );
+  const bytes = load.approximateSize + source.load.approximateSize;
+  const keys = load.approximateKeys + source.load.approximateKeys;
+  load.estimate(bytes, keys);
+  target.setMergeState(undefined);
+  target.setDescriptor(mergedDescriptor(descriptor, source.descriptor));
+}
+
+/** Writes the source's tombstone. Its rows now belong to the target, so they are neither retained nor cleared. */
+function endSource(target: Region, source: Region): void {
+  const { overlay, ranges } = target.context;
+  const { regionId } = source;
+  const tombstone: MergeTombstone = { source: source.descriptor, into: target.regionId };
+  source.state = "destroyed";
+  ranges.delete(source);
+  overlay.forget(source);
+  overlay.put(regionKey(regionId), undefined);
+  overlay.put(applyStateKey(regionId), undefined);
+  overlay.put(mergedKey(regionId), sealedJson(tombstone));
+  overlay.attributeTo(regionId);
+  // As for the child of a split: what the engine has lost of the source is lost to the target.
+  overlay.markSplit(target.regionId, regionId);
+}

@@ -1,0 +1,73 @@
+/** Pins a region's replicated state at one applied index, for raft snapshots and replica consistency checks. */
+import { InvariantError } from "@rhea/common";
+import type { ConfState } from "@rhea/raft";
+import type { RegionDescriptor } from "../format/descriptor.js";
+import { USER_NAMESPACES, applyStateKey, namespaceRange, regionKey, sessionRange } from "../format/keys.js";
+import type { MergeState } from "../format/merge-state.js";
+import { decodeApplyState, decodeRegionRecord, type ApplyState, type Recording } from "../format/region-record.js";
+import { inSlices, type KvEngine, type KvEntry, type KvRange, type KvSnapshot } from "../kv/engine.js";
+
+/** Rows asked of the engine at a time. */
+const SLICE_ROWS = 512;
+
+/** A region's state in an engine snapshot. */
+export interface ReplicatedState {
+  readonly descriptor: RegionDescriptor;
+  readonly confState: ConfState;
+  readonly applied: ApplyState;
+  /** The merge state, under its stored name. */
+  readonly bond?: MergeState | undefined;
+  /** Where its sessions lie in the engine. */
+  readonly sessions: KvRange;
+  /** The location of the changelog. Replicas truncate it independently, so it is not compared. */
+  readonly recording?: Recording | undefined;
+}
+
+/** A state with the engine snapshot that holds it, to be closed by whoever has it. */
+export interface PinnedState extends ReplicatedState {
+  readonly snapshot: KvSnapshot;
+}
+
+/** Where replicated rows lie: a namespace of user keys, or the region's sessions. */
+export type RowPlace = (typeof USER_NAMESPACES)[number] | "sessions";
+
+/** Some rows of one place, in key order. */
+export interface RowSlice {
+  readonly place: RowPlace;
+  readonly rows: readonly KvEntry[];
+}
+
+/** Which region's state is pinned, and in which engine. */
+interface PinnedRegion {
+  readonly regionId: number;
+  readonly context: { readonly kv: KvEngine };
+}
+
+/** Pins a region's state as it is in the engine at the call, after a flush: then it is what was applied. Nothing may be working on the engine itself. */
+export async function pinState({ context, regionId }: PinnedRegion): Promise<PinnedState> {
+  const snapshot = context.kv.snapshot();
+  try {
+    const record = snapshot.get(regionKey(regionId));
+    const applied = snapshot.get(applyStateKey(regionId));
+    if (record === undefined || applied === undefined) {
+      throw new InvariantError(`region ${regionId}: no records in the engine after a flush`);
+    }
+    const { descriptor, confState, recording, bond } = decodeRegionRecord(record);
+    const sessions = sessionRange(regionId);
+    return { descriptor, confState, recording, bond, applied: decodeApplyState(applied), sessions, snapshot };
+  } catch (error) {
+    await snapshot.close();
+    throw error;
+  }
+}
+
+/** Scans all replicated rows, by namespace and then by key. The caller should yield between slices. */
+export async function* slicesOf(
+  snapshot: KvSnapshot,
+  { descriptor: { start, end }, sessions }: Pick<ReplicatedState, "descriptor" | "sessions">,
+): AsyncGenerator<RowSlice> {
+  const places = USER_NAMESPACES.map((place) => ({ place, range: namespaceRange(place, start, end) }));
+  for (const { place, range } of [...places, { place: "sessions" as const, range: sessions }]) {
+    for await (const rows of inSlices(snapshot.iterate(range), SLICE_ROWS)) yield { place, rows };
+  }
+}

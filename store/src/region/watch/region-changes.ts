@@ -1,0 +1,196 @@
+/**
+ * Records a region's changes for watches. Recording starts when a `keepChanges` lease is applied and stops when it expires, at the same log index on
+ * every replica. Invariant: while recording, the logs hold every change from {@link RegionChanges.oldest} on.
+ */
+import { InvariantError } from "@rhea/common";
+import type { KeepChanges } from "@rhea/proto";
+import type { ExpiryHint } from "../expiry/expiry-hint.js";
+import { isBefore, markAt, type Mark } from "../../format/changes.js";
+import type { KeyRange } from "../../format/descriptor.js";
+import type { Recording, RecordingLease, Segment } from "../../format/region-record.js";
+import type { Overlay } from "../../overlay/overlay.js";
+import type { ChangeLog } from "../../changelog/change-log.js";
+import type { ChangeLogs } from "../../changelog/change-logs.js";
+import { describeChanges, type Replacement } from "../../changelog/describe-changes.js";
+import { PreviousRows } from "./previous-rows.js";
+import { leaseOf, oldestOf, withLogs } from "../../changelog/segments.js";
+import { joinRecordings, rangeHistoriesOf, type Side } from "../../changelog/range-history.js";
+import type { WatchWaits } from "./watch-waits.js";
+
+/** What the recording needs of its region. */
+interface Owner {
+  readonly regionId: number;
+  readonly revision: number;
+  readonly time: { readonly stamp: number };
+  readonly expiries: ExpiryHint;
+  readonly context: { readonly changeLogs: ChangeLogs; readonly overlay: Overlay };
+  readonly watchWaits: Pick<WatchWaits, "onChange" | "dismiss">;
+  markRecordDirty(): void;
+}
+
+/** A log that has the changes of some keys from a mark on, and up to where it counts. */
+export interface ChangeSource extends KeyRange {
+  readonly log: ChangeLog;
+  readonly until: Mark;
+}
+
+export class RegionChanges {
+  readonly #region: Owner;
+  #lease: RecordingLease | undefined;
+  /** Invariant: there is at least one exactly if there is a lease. */
+  #segments: (Segment & { readonly log: ChangeLog })[];
+  /** While an entry is applied that is recorded. */
+  #before: PreviousRows | undefined;
+
+  constructor(region: Owner, stored: Recording | undefined) {
+    this.#region = region;
+    this.#segments = withLogs(stored?.segments ?? [], (logId) => region.context.changeLogs.get(logId));
+    if (stored !== undefined && this.#segments.length > 0) this.#lease = leaseOf(stored);
+  }
+
+  /** Undefined: nothing is recorded. */
+  get lease(): RecordingLease | undefined {
+    return this.#lease;
+  }
+
+  /** After the changes of the newest revision. */
+  get head(): Mark {
+    return markAt(2 * this.#region.revision + 1);
+  }
+
+  /** Whether a range deletion has recorded changes of a revision that has not come yet. */
+  get isAheadOfHead(): boolean {
+    const own = this.#segments.at(-1)?.log;
+    return own !== undefined && isBefore(this.head, own.end);
+  }
+
+  get logIds(): number[] {
+    return this.#segments.map(({ logId }) => logId);
+  }
+
+  /** For the region's record. */
+  stored(): Recording | undefined {
+    const segments = this.#segments.map(({ log: _log, ...segment }) => segment);
+    return this.#lease && { ...this.#lease, segments };
+  }
+
+  /** The mark from which all changes of a range are here, with their previous values if that is asked. */
+  oldest(range: KeyRange, withPrevious: boolean): Mark {
+    const { head } = this;
+    let oldest = markAt(withPrevious ? (this.#lease?.previous?.fromStep ?? head.step) : 0);
+    for (const { segments, previousFrom } of rangeHistoriesOf(this.#segments, range)) {
+      for (const mark of [oldestOf(segments), markAt(withPrevious ? previousFrom : 0)])
+        if (isBefore(oldest, mark)) oldest = mark;
+    }
+    return isBefore(oldest, head) ? oldest : head;
+  }
+
+  /** Where a range's changes are at a mark which is not before {@link RegionChanges.oldest}: in one log, or before a merge in several. */
+  sourcesAt(range: KeyRange, { step }: Mark): ChangeSource[] {
+    const common = this.#segments.findLastIndex(({ keys, fromStep }) => keys === undefined && fromStep <= step);
+    return rangeHistoriesOf(this.#segments.slice(Math.max(0, common)), range).map(({ start, end, segments }) => {
+      const at = segments.findLastIndex(({ fromStep }) => fromStep <= step);
+      const [own, next] = [segments[at], segments[at + 1]];
+      if (own === undefined) throw new InvariantError(`region ${this.#region.regionId}: no changelog at step ${step}`);
+      return { start, end, log: own.log, until: next === undefined ? this.head : markAt(next.fromStep) };
+    });
+  }
+
+  /** Applies a `keepChanges`. */
+  keep({ forMs, withPrevious }: KeepChanges): void {
+    const { stamp } = this.#region.time;
+    const lease = this.#lease;
+    const until = Math.max(lease?.until ?? 0, stamp + forMs);
+    const fromStep = lease?.previous?.fromStep ?? this.head.step;
+    this.#lease = {
+      ...lease,
+      since: lease?.since ?? stamp,
+      until,
+      previous: withPrevious ? { until, fromStep } : lease?.previous,
+    };
+    if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
+    // All that an ancestor's log has of this region is too old when the next one began so long ago.
+    const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < stamp);
+    this.#segments.splice(0, Math.max(0, oldestNeeded));
+    this.#region.markRecordDirty();
+  }
+
+  /** Ends the recording, so that every position in it is COMPACTED. Call it before the revision changes. */
+  discard(): void {
+    if (this.#lease === undefined) return;
+    this.#region.watchWaits.dismiss();
+    this.#lease = undefined;
+    this.#segments = [];
+    this.#region.markRecordDirty();
+  }
+
+  /** What the child of a split begins with; call it in the event-loop iteration in which the child gets its range. */
+  forChild(childId: number): Recording | undefined {
+    const own = this.stored();
+    if (own === undefined) return undefined;
+    const { logId, fromStep, fromStamp } = this.#newSegment(childId);
+    return { ...own, segments: [...own.segments, { logId, fromStep, fromStamp }] };
+  }
+
+  /** Takes over what a neighbour has recorded; call it when the region has the revision of the merge. `range`: its own, before. */
+  absorb(range: KeyRange, other: Side): void {
+    const { regionId, time, context } = this.#region;
+    const { step } = this.head;
+    const joined = joinRecordings([{ range, recording: this.stored(), shiftMs: 0 }, other], step);
+    if (joined === undefined) return;
+    const { log } = this.#segments.at(-1) ?? this.#newSegment(regionId);
+    const before = withLogs(joined.segments, (logId) => context.changeLogs.get(logId));
+    this.#lease = leaseOf(joined);
+    this.#segments = [...before, { log, logId: log.id, fromStep: step, fromStamp: time.stamp }];
+  }
+
+  #newSegment(regionId: number): Segment & { readonly log: ChangeLog } {
+    const { head } = this;
+    const log = this.#region.context.changeLogs.create(regionId, head);
+    return { log, logId: log.id, fromStep: head.step, fromStamp: this.#region.time.stamp };
+  }
+
+  /** Call it before an entry that may write values. Undefined: it is not recorded. */
+  beginEntry(): PreviousRows | undefined {
+    if (this.#lease === undefined) return undefined;
+    const { time, expiries, context } = this.#region;
+    const lease = this.#leaseAt(this.#lease, time.stamp);
+    const mayMeetExpired = (expiries.earliest ?? Infinity) <= time.stamp;
+    this.#before = lease && new PreviousRows(context.overlay, lease.previous !== undefined || mayMeetExpired);
+    return this.#before;
+  }
+
+  endEntry(): void {
+    this.#before = undefined;
+  }
+
+  /** Expires the lease, or only its recording of previous values. */
+  #leaseAt(lease: RecordingLease, stamp: number): RecordingLease | undefined {
+    if (stamp <= (lease.previous ?? lease).until) return lease;
+    this.#region.watchWaits.dismiss();
+    this.#lease = stamp <= lease.until ? { ...lease, previous: undefined } : undefined;
+    if (this.#lease === undefined) this.#segments = [];
+    this.#region.markRecordDirty();
+    return this.#lease;
+  }
+
+  /** Records the rows of the region's present revision, which an entry is about to write. */
+  recordWrites(rows: readonly { readonly key: string; readonly envelope: Buffer | undefined }[]): void {
+    const before = this.#before;
+    if (before === undefined) return;
+    const replaced = rows.map(({ key, envelope }) => ({ key, before: before.replace(key, envelope), after: envelope }));
+    this.record(this.#region.revision, replaced);
+  }
+
+  /** Records what a revision writes, in the same event-loop iteration. A range deletion calls it several times, in key order. */
+  record(revision: number, rows: readonly Replacement[]): void {
+    const own = this.#segments.at(-1)?.log;
+    if (own === undefined) return;
+    const { time, watchWaits } = this.#region;
+    const withPrevious = this.#lease?.previous !== undefined;
+    for (const change of describeChanges(rows, { revision, stamp: time.stamp, withPrevious })) {
+      own.append(change);
+      watchWaits.onChange(change);
+    }
+  }
+}

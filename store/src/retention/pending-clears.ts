@@ -1,0 +1,144 @@
+/**
+ * A durable queue of key ranges to delete in the background after their region is gone. Keys carry no region id, so a range must be cleared before a
+ * snapshot is installed on it.
+ */
+import { deferred, RheaError, type Deferred, type Logger } from "@rhea/common";
+import { overlaps, type KeyRange, subtractRanges } from "../format/descriptor.js";
+import {
+  PENDING_CLEAR_RANGE,
+  USER_NAMESPACES,
+  namespaceRange,
+  pendingClearKey,
+  sequenceOfKey,
+} from "../format/keys.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
+import { inSlices, type KvEngine } from "../kv/engine.js";
+import type { Overlay } from "../overlay/overlay.js";
+
+interface Clear extends KeyRange {
+  readonly sequence: number;
+  readonly done: Deferred;
+}
+
+export interface PendingClearsOptions {
+  readonly kv: KvEngine;
+  readonly overlay: Overlay;
+  /** Ranges of regions that hold data here and share a key with `range`: these are never cleared, whoever asks. */
+  readonly owned: (range: KeyRange) => readonly KeyRange[];
+  /** The same for retained data that is still in the engine. */
+  readonly kept: (range: KeyRange) => readonly KeyRange[];
+  readonly logger: Logger;
+  readonly onFailed: (error: RheaError) => void;
+}
+
+export class PendingClears {
+  readonly #options: PendingClearsOptions;
+  #clears: Clear[] = [];
+  /** Ranges that were cleared but not compacted yet. */
+  #unclaimed: KeyRange[] = [];
+  #sequence = 0;
+  #running: Promise<void> | undefined;
+  #isStarted = false;
+  #isClosed = false;
+
+  constructor(options: PendingClearsOptions) {
+    this.#options = options;
+  }
+
+  get size(): number {
+    return this.#clears.length;
+  }
+
+  /** Loads the persisted state. */
+  async load(): Promise<void> {
+    for await (const rows of inSlices(this.#options.kv.iterate(PENDING_CLEAR_RANGE), 100)) {
+      for (const { key, value } of rows) {
+        const range = unsealedJson(value, "pending clear") as KeyRange;
+        this.#sequence = Math.max(this.#sequence, sequenceOfKey(key));
+        this.#clears.push({ sequence: sequenceOfKey(key), start: range.start, end: range.end, done: deferred() });
+      }
+    }
+  }
+
+  /** Starts processing. Call it only after all regions are loaded, or their ranges would look unowned. */
+  start(): void {
+    this.#isStarted = true;
+    this.#run();
+  }
+
+  /** Records a range; its clearing begins once the record is durable. */
+  add(range: KeyRange): void {
+    const { start, end } = range;
+    const sequence = ++this.#sequence;
+    this.#options.overlay.put(pendingClearKey(sequence), sealedJson({ start, end }));
+    this.#clears.push({ sequence, start, end, done: deferred() });
+    this.#run();
+  }
+
+  /** Works the list off, if that is not in progress. */
+  #run(): void {
+    if (!this.#isStarted || this.#running !== undefined || this.#isClosed || this.#clears.length === 0) return;
+    this.#running = this.#work().catch((error: unknown) => this.#options.onFailed(RheaError.from(error)));
+  }
+
+  /** Resolves when nothing is left to be cleared in the range. Rejects with SHUTTING_DOWN when the store stops before. */
+  async finish(range: KeyRange): Promise<void> {
+    this.#run();
+    const awaited = this.#clears.filter((clear) => overlaps(clear, range));
+    if (awaited.length > 0 && this.#isClosed) throw stopping();
+    await Promise.all(awaited.map(({ done }) => done.promise));
+  }
+
+  /** Has the engine give the space of all that was cleared back to the disk; called when the disk fills. */
+  async reclaim(): Promise<void> {
+    for (let range = this.#unclaimed.shift(); range !== undefined && !this.#isClosed; range = this.#unclaimed.shift()) {
+      for (const namespace of USER_NAMESPACES) {
+        const { start, end } = namespaceRange(namespace, range.start, range.end);
+        await this.#options.kv.reclaim(start, end);
+      }
+    }
+  }
+
+  /** Starts no further clear; the list is durable. Resolves when the one in progress has ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const { done } of this.#clears) done.reject(stopping());
+    await this.#running;
+  }
+
+  async #work(): Promise<void> {
+    const { overlay } = this.#options;
+    for (let clear = this.#clears[0]; clear !== undefined && !this.#isClosed; clear = this.#clears[0]) {
+      await overlay.flush();
+      for (const part of this.#ownerless(clear)) await this.#clear(part);
+      overlay.put(pendingClearKey(clear.sequence), undefined);
+      // A waiter is about to write to the range, so the record must be durably gone first.
+      await overlay.flush();
+      this.#clears.shift();
+      this.#unclaimed.push({ start: clear.start, end: clear.end });
+      clear.done.resolve();
+    }
+    this.#running = undefined;
+  }
+
+  /** What of the range is nobody's. Live regions own nothing of it, unless something went wrong before. */
+  #ownerless({ start, end }: KeyRange): KeyRange[] {
+    const { owned: ownedOf, kept } = this.#options;
+    const owned = ownedOf({ start, end });
+    if (owned.length > 0) {
+      this.#options.logger.log("error", "a range that was to be cleared overlaps live regions: keeping their part", {
+        regions: owned.length,
+      });
+    }
+    return subtractRanges({ start, end }, [...owned, ...kept({ start, end })]);
+  }
+
+  async #clear(part: KeyRange): Promise<void> {
+    for (const namespace of USER_NAMESPACES) {
+      const { start, end } = namespaceRange(namespace, part.start, part.end);
+      await this.#options.kv.clearRange(start, end);
+    }
+  }
+}
+
+const stopping = (): RheaError => new RheaError("SHUTTING_DOWN", "the store shut down before the range was cleared");

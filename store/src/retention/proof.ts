@@ -1,0 +1,79 @@
+/**
+ * Decides from other stores' reports whether a peer was removed, and whether its range is safely replicated elsewhere. Reports contain only applied
+ * memberships, and a missing report proves nothing. Pure.
+ */
+import { PeerRole } from "@rhea/proto";
+import { FORCED_CONF_VERSIONS, type KeyRange, type RegionDescriptor, subtractRanges } from "../format/descriptor.js";
+
+/** Regions that stores hold live, by store. */
+export type Holdings = ReadonlyMap<number, readonly RegionDescriptor[]>;
+
+/**
+ * The newest membership of a region that a majority of its own voters holds; undefined where the responses prove none. `withRange`: all of them hold
+ * its whole range too, and none has split since.
+ */
+export function heldMembership(
+  regionId: number,
+  holdings: Holdings,
+  { withRange = false }: { readonly withRange?: boolean } = {},
+): RegionDescriptor | undefined {
+  const said = new Map<number, RegionDescriptor>();
+  for (const [storeId, regions] of holdings) {
+    const region = regions.find((held) => held.regionId === regionId);
+    if (region?.peers.some((peer) => peer.storeId === storeId) === true) said.set(storeId, region);
+  }
+  const newestFirst = [...said.values()].sort(
+    (a, b) => b.epoch.confVer - a.epoch.confVer || b.epoch.version - a.epoch.version,
+  );
+  return newestFirst.find((candidate) => {
+    const { confVer, version } = candidate.epoch;
+    const isHolder = (held: RegionDescriptor): boolean =>
+      held.epoch.confVer >= confVer &&
+      (!withRange || (held.epoch.version <= version && subtractRanges(candidate, [held]).length === 0));
+    const holders = new Set([...said].flatMap(([storeId, region]) => (isHolder(region) ? [storeId] : [])));
+    return voterSets(candidate).every(
+      (stores) => stores.filter((storeId) => holders.has(storeId)).length > stores.length / 2,
+    );
+  });
+}
+
+/** The stores of a region's voters; of the old and the new ones while the membership changes jointly. */
+function voterSets({ peers }: RegionDescriptor): number[][] {
+  const storesOf = (...roles: PeerRole[]): number[] =>
+    peers.flatMap(({ role, storeId }) => (roles.includes(role) ? [storeId] : []));
+  return [storesOf(PeerRole.VOTER, PeerRole.INCOMING_VOTER), storesOf(PeerRole.VOTER, PeerRole.DEMOTING_VOTER)];
+}
+
+/** What a quorum says of a peer: by which membership it is a member or was removed. */
+export type Membership =
+  { readonly kind: "removed" | "member"; readonly by: RegionDescriptor } | { readonly kind: "unknown" };
+
+/** Whether a quorum says that a peer is no member of its region any more. `confVer`: of a membership that had it, or an older one. */
+export function removalOf(
+  peer: { readonly regionId: number; readonly peerId: number; readonly confVer: number },
+  holdings: Holdings,
+): Membership {
+  const by = heldMembership(peer.regionId, holdings);
+  if (by === undefined) return { kind: "unknown" };
+  if (by.peers.some(({ peerId }) => peerId === peer.peerId)) return { kind: "member", by };
+  return by.epoch.confVer > peer.confVer ? { kind: "removed", by } : { kind: "unknown" };
+}
+
+/**
+ * Whether all keys of a former region lie in regions that came after it and that quorums hold: the region itself, or what split off from it or took it over,
+ * which has a higher version. Members that were reset by force since prove nothing: they may lack what the former ones had acknowledged.
+ */
+export function isHeldBySuccessors(former: RegionDescriptor, holdings: Holdings): boolean {
+  const ids = new Set([...holdings.values()].flatMap((regions) => regions.map(({ regionId }) => regionId)));
+  const successors: KeyRange[] = [...ids].flatMap((regionId) => {
+    const held = heldMembership(regionId, holdings, { withRange: true });
+    const isLater =
+      held !== undefined &&
+      held.epoch.confVer < former.epoch.confVer + FORCED_CONF_VERSIONS &&
+      (regionId === former.regionId
+        ? held.epoch.version >= former.epoch.version && held.epoch.confVer >= former.epoch.confVer
+        : held.epoch.version > former.epoch.version);
+    return isLater ? [held] : [];
+  });
+  return subtractRanges(former, successors).length === 0;
+}

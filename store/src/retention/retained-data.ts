@@ -1,0 +1,363 @@
+/**
+ * Retains a removed replica's data. The rows stay in place, described by a durable record, until the retention period is over and quorums elsewhere hold
+ * the whole range. If a new peer needs the range earlier, they move to snapshot files. Only {@link RetainedData.rows} reads them. The CLI and logs call
+ * this "kept" data. See docs/internals/data-safety.md.
+ */
+import { RheaError } from "@rhea/common";
+import type { StoreEnvironment } from "../base/api.js";
+import type { DiskReservations } from "../base/disk-reservations.js";
+import type { PendingClears } from "./pending-clears.js";
+import { overlaps, type KeyRange, type RegionDescriptor } from "../format/descriptor.js";
+import { RUNNING_TIME_KEY, retainedKey, retainedSessionKey, retainedSessionRange } from "../format/keys.js";
+import { sealedJson, unsealedJson } from "../format/region-record.js";
+import type { KvEngine } from "../kv/engine.js";
+import type { Overlay } from "../overlay/overlay.js";
+import type { StoredRegion } from "../region/region.js";
+import { writeSnapshot } from "../region/snapshot-save.js";
+import { encodeRetainedRecord, loadRetained, type RetainedRecord } from "./retained-record.js";
+import { rowsInEngine, rowsInFiles, type RetainedRow } from "./retained-rows.js";
+import { RunningTime } from "./running-time.js";
+
+const SAVE_TIME_MS = 30_000;
+/** Backoff between failed checks that other stores hold the range. */
+const FIRST_PAUSE_MS = 10_000;
+const LONGEST_PAUSE_MS = 300_000;
+
+export interface RetainedDataOptions {
+  readonly env: StoreEnvironment;
+  readonly kv: KvEngine;
+  readonly overlay: Overlay;
+  readonly clears: PendingClears;
+  /** For the files of data whose range was needed. */
+  readonly directory: string;
+  /** For how long data are kept, ms of running time. */
+  readonly keepMs: number;
+  readonly diskReservations: DiskReservations;
+  /** Free bytes that files of retained data leave on the disk. */
+  readonly reserveBytes: number;
+  /** Whether quorums hold all keys of a former region now. */
+  readonly isHeldElsewhere: (region: RegionDescriptor) => Promise<boolean>;
+  readonly onFailed: (error: RheaError) => void;
+}
+
+/** Retained data, as they are listed. */
+export interface RetainedInfo extends RetainedRecord {
+  readonly id: number;
+  /** Remaining retention in ms; null if retained until dropped explicitly. */
+  readonly leftMs: number | null;
+  /** They are due, but no quorum elsewhere has confirmed that it holds them. */
+  readonly isUnproven: boolean;
+}
+
+interface Retained {
+  readonly id: number;
+  record: RetainedRecord;
+  /** Set while the rows are being moved to files. */
+  moving: Promise<void> | undefined;
+  /** Deletion has begun, so the data is no longer listed or readable. */
+  isDeleting: boolean;
+  /** The uptime of the next check, and the current backoff. */
+  askAfterMs: number;
+  pauseMs: number;
+}
+
+export class RetainedData {
+  readonly #options: RetainedDataOptions;
+  readonly #retained = new Map<number, Retained>();
+  readonly #time: RunningTime;
+  #lastId = 0;
+  #timeSavedMs = 0;
+  #isShort = false;
+  #retiring: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(options: RetainedDataOptions) {
+    this.#options = options;
+    this.#time = new RunningTime(options.env.clock);
+  }
+
+  /** Bytes of all that is kept, roughly. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const { record } of this.#retained.values()) bytes += record.applied.approximateSize;
+    return bytes;
+  }
+
+  /** Loads the persisted state. */
+  async load(): Promise<void> {
+    const { kv } = this.#options;
+    const stored = kv.get(RUNNING_TIME_KEY);
+    if (stored !== undefined) {
+      const { runningMs, lastId } = unsealedJson(stored, "running time") as Record<string, number>;
+      this.#time.resume(runningMs ?? 0);
+      this.#lastId = lastId ?? 0;
+    }
+    for (const { id, record } of await loadRetained(kv)) this.#add(id, record);
+    await this.#removeStrayFiles();
+  }
+
+  /** Keeps the data of a peer that ends. The records go with the overlay's next batch, the one that ends the region. */
+  keep({ record, applied, sessions }: StoredRegion, reason: string, untilDropped = false): void {
+    const { env, keepMs, overlay } = this.#options;
+    const { descriptor, confState, peerId } = record;
+    const id = ++this.#lastId;
+    const dueMs = untilDropped ? null : this.#time.now() + keepMs;
+    const sinceMs = Math.floor(env.clock.wallMs());
+    const { record: retained } = this.#add(id, {
+      descriptor,
+      confState,
+      applied,
+      peerId,
+      reason,
+      sinceMs,
+      dueMs,
+      place: "engine",
+    });
+    overlay.put(retainedKey(id), encodeRetainedRecord(retained));
+    for (const [clientId, session] of sessions.copy().takeDirty())
+      overlay.put(retainedSessionKey(id, clientId), session?.());
+    overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
+  }
+
+  /** Ranges of retained data whose rows lie under their keys, as far as they share a key with `range`. */
+  inEngine(range: KeyRange): KeyRange[] {
+    return [...this.#retained.values()].flatMap(({ record: { place, descriptor } }) =>
+      place === "engine" && overlaps(descriptor, range) ? [descriptor] : [],
+    );
+  }
+
+  /** Frees a range for new data: moves retained rows to files, and finishes pending clears. */
+  async vacate(range: KeyRange): Promise<void> {
+    for (const retained of [...this.#retained.values()]) {
+      if (retained.record.place === "engine" && overlaps(retained.record.descriptor, range))
+        await this.#freeRange(retained);
+    }
+    await this.#options.clears.finish(range);
+  }
+
+  /**
+   * Deletes expired data that is replicated elsewhere. Called every second. `isShort`: disk space is low, so the retention period is ignored.
+   * `isFilling`: cleared ranges are compacted now.
+   */
+  tick(isShort: boolean, isFilling = false): void {
+    this.#isShort = isShort;
+    if ((this.#retained.size === 0 && !isShort && !isFilling) || this.#isClosed) return;
+    if (this.#retained.size > 0 && this.#time.now() - this.#timeSavedMs >= SAVE_TIME_MS) {
+      this.#saveTime();
+      this.#options.overlay.endTurn();
+    }
+    this.#retiring ??= this.#retireDue(isFilling)
+      .catch((error: unknown) => {
+        if (!this.#isClosed) this.#options.onFailed(RheaError.from(error));
+      })
+      .finally(() => (this.#retiring = undefined));
+  }
+
+  list(): RetainedInfo[] {
+    const nowMs = this.#time.now();
+    const present = [...this.#retained.values()].filter(({ isDeleting }) => !isDeleting);
+    return present.map(({ id, record, askAfterMs }) => ({
+      ...record,
+      id,
+      leftMs: record.dueMs === null ? null : Math.max(0, record.dueMs - nowMs),
+      isUnproven: askAfterMs > 0,
+    }));
+  }
+
+  /** Keeps data for `ms` from now on, or (null) until {@link RetainedData.drop}. Throws NOT_FOUND. */
+  async keepFor(id: number, ms: number | null): Promise<void> {
+    const retained = this.#require(id);
+    retained.record = { ...retained.record, dueMs: ms === null ? null : this.#time.now() + ms };
+    retained.askAfterMs = 0;
+    this.#options.overlay.put(retainedKey(id), encodeRetainedRecord(retained.record));
+    await this.#options.overlay.flush();
+  }
+
+  /** Clears retained data now, without asking anybody. Throws NOT_FOUND. */
+  async drop(id: number): Promise<void> {
+    await this.#release(this.#require(id));
+  }
+
+  /** The rows of retained data as they are now. Throws NOT_FOUND. */
+  async *rows(id: number): AsyncGenerator<RetainedRow[]> {
+    const { record } = this.#require(id);
+    if (record.place === "files") {
+      yield* rowsInFiles(this.#options.env.disk, this.#directoryOf(id));
+      return;
+    }
+    yield* rowsInEngine(this.#options.kv.snapshot(), record.descriptor, record.applied.stamp);
+  }
+
+  /** Ends after the step in progress; everything is on record. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    if (this.#retained.size > 0) this.#saveTime();
+    await this.#retiring;
+    for (const { moving } of this.#retained.values()) await moving?.catch(() => undefined);
+  }
+
+  #add(id: number, record: RetainedRecord): Retained {
+    const retained = { id, record, moving: undefined, isDeleting: false, askAfterMs: 0, pauseMs: FIRST_PAUSE_MS };
+    this.#retained.set(id, retained);
+    this.#lastId = Math.max(this.#lastId, id);
+    return retained;
+  }
+
+  #require(id: number): Retained {
+    const retained = this.#retained.get(id);
+    if (retained === undefined || retained.isDeleting)
+      throw new RheaError("NOT_FOUND", `kept data ${id} is not, or no longer, on this store`);
+    return retained;
+  }
+
+  #directoryOf(id: number): string {
+    return `${this.#options.directory}/${id}`;
+  }
+
+  #saveTime(): void {
+    this.#options.overlay.put(RUNNING_TIME_KEY, this.#encodeTime());
+  }
+
+  #encodeTime(): Buffer {
+    this.#timeSavedMs = this.#time.now();
+    return sealedJson({ runningMs: this.#timeSavedMs, lastId: this.#lastId });
+  }
+
+  async #retireDue(isFilling: boolean): Promise<void> {
+    for (const retained of [...this.#retained.values()]) {
+      const { dueMs } = retained.record;
+      const nowMs = this.#time.now();
+      if (dueMs === null || retained.moving !== undefined || nowMs < retained.askAfterMs) continue;
+      if (nowMs < dueMs && !this.#isShort) continue;
+      if (!(await this.#options.isHeldElsewhere(retained.record.descriptor))) {
+        this.#askLater(retained);
+        continue;
+      }
+      if (this.#isClosed) return;
+      // The retention may have been extended during the check.
+      if (retained.record.dueMs !== dueMs || !this.#retained.has(retained.id)) continue;
+      await this.#release(retained);
+      // Measure the freed space before deleting more data early.
+      if (this.#isShort) break;
+    }
+    if (!this.#isShort && !isFilling) return;
+    await this.#options.clears.finish({ start: "", end: "" });
+    await this.#options.clears.reclaim();
+  }
+
+  #askLater(retained: Retained): void {
+    if (retained.askAfterMs === 0) {
+      const { descriptor, reason } = retained.record;
+      this.#options.env.logger.log(
+        "warn",
+        "kept data has expired, but no quorum elsewhere holds its range: keeping it",
+        {
+          id: retained.id,
+          regionId: descriptor.regionId,
+          reason,
+        },
+      );
+    }
+    retained.askAfterMs = this.#time.now() + retained.pauseMs;
+    retained.pauseMs = Math.min(retained.pauseMs * 2, LONGEST_PAUSE_MS);
+  }
+
+  /** Deletes retained data. Call it synchronously with the decision, so that no extension is acknowledged in between. */
+  async #release(retained: Retained): Promise<void> {
+    retained.isDeleting = true;
+    const { overlay, clears, kv } = this.#options;
+    const sessions = retainedSessionRange(retained.id);
+    await kv.clearRange(sessions.start, sessions.end);
+    while (retained.moving !== undefined) await retained.moving.catch(() => undefined);
+    if (!this.#retained.delete(retained.id)) return;
+    const { place, descriptor } = retained.record;
+    // In one batch, and without a moment in which the range looks free: the end of the record, and that the range is to be cleared.
+    overlay.put(retainedKey(retained.id), undefined);
+    if (place === "engine") clears.add(descriptor);
+    await overlay.flush();
+    if (place === "files") await this.#removeFiles(retained.id);
+  }
+
+  /** Removes files that no record names: of data that were let go, or that a crash kept from being finished. */
+  async #removeStrayFiles(): Promise<void> {
+    await this.#orWarn(async () => {
+      const { env, directory } = this.#options;
+      if ((await env.disk.stat(directory)) === undefined) return;
+      for (const name of await env.disk.list(directory)) {
+        if (this.#retained.get(Number(name))?.record.place !== "files")
+          await env.disk.removeTree(`${directory}/${name}`);
+      }
+    });
+  }
+
+  #removeFiles(id: number): Promise<void> {
+    return this.#orWarn(() => this.#options.env.disk.removeTree(this.#directoryOf(id)));
+  }
+
+  async #orWarn(remove: () => Promise<void>): Promise<void> {
+    try {
+      await remove();
+    } catch (error) {
+      const { env, directory } = this.#options;
+      env.logger.log("warn", "could not remove the files of kept data", { directory, error: String(error) });
+    }
+  }
+
+  /** Moves the rows to files. If the disk is too full, deletes them instead, provided that other stores hold the range. */
+  async #freeRange(retained: Retained): Promise<void> {
+    const mayGo = async (): Promise<boolean> => {
+      const { descriptor, dueMs } = retained.record;
+      const isHeld = dueMs !== null && (await this.#options.isHeldElsewhere(descriptor));
+      return isHeld && retained.record.dueMs === dueMs;
+    };
+    if (this.#isShort && (await mayGo())) return this.#release(retained);
+    try {
+      await this.#move(retained);
+    } catch (error) {
+      if (!(await mayGo())) throw error;
+      await this.#release(retained);
+    }
+  }
+
+  async #move(retained: Retained): Promise<void> {
+    // The data may have been deleted or moved meanwhile, and the range may hold another region's rows.
+    if (retained.record.place === "files" || !this.#retained.has(retained.id)) return;
+    retained.moving ??= this.#moveToFiles(retained).finally(() => (retained.moving = undefined));
+    await retained.moving;
+  }
+
+  /** The files are durable before the record names them, and the record before the range is cleared. */
+  async #moveToFiles(retained: Retained): Promise<void> {
+    const { kv, overlay, clears } = this.#options;
+    const { id, record } = retained;
+    try {
+      await this.#writeFiles(retained);
+    } catch (error) {
+      await this.#removeFiles(id); // a full disk needs their space more than anybody
+      throw error;
+    }
+    retained.record = { ...retained.record, place: "files" };
+    overlay.put(retainedKey(id), encodeRetainedRecord(retained.record));
+    clears.add(record.descriptor);
+    await overlay.flush();
+    const sessions = retainedSessionRange(id);
+    await kv.clearRange(sessions.start, sessions.end);
+  }
+
+  async #writeFiles({ id, record }: Retained): Promise<void> {
+    const { kv, overlay, env, directory, diskReservations, reserveBytes } = this.#options;
+    await overlay.flush();
+    const own = this.#directoryOf(id);
+    await env.disk.removeTree(own);
+    await env.disk.mkdir(own);
+    const snapshot = kv.snapshot();
+    try {
+      const { descriptor, confState, applied } = record;
+      const state = { descriptor, confState, applied, sessions: retainedSessionRange(id) };
+      await writeSnapshot(env, snapshot, state, own, diskReservations.watch(own, reserveBytes));
+    } finally {
+      await snapshot.close();
+    }
+    await env.disk.syncDir(directory);
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Protects data when a peer is removed: confirms the removal with other stores, retains the data, and clears it once quorums elsewhere hold the range.
+ * Called by the engine; see docs/internals/data-safety.md.
+ */
+import type { Epoch, KeyRange, RegionDescriptor } from "../format/descriptor.js";
+import type { MembershipReport } from "./idle-peer.js";
+import { RetainedData, type RetainedDataOptions } from "./retained-data.js";
+import { OtherStores, type OtherStoresOptions } from "./other-stores.js";
+import { PendingClears } from "./pending-clears.js";
+import { isHeldBySuccessors, removalOf, type Holdings } from "./proof.js";
+import { RemovalChecks, type SuspectPeer } from "./removal-check.js";
+
+/** What it needs of the store. */
+export interface RetentionManagerOptions
+  extends Omit<RetainedDataOptions, "clears" | "isHeldElsewhere">, OtherStoresOptions {
+  /** Regions that hold data here and share a key with a range. */
+  readonly liveRegions: (range: KeyRange) => readonly RegionDescriptor[];
+  /** Local regions that do not count as proof, because they are damaged or await the stale-disk check. */
+  readonly unsureRegions: () => readonly number[];
+  /** All stores as far as known. */
+  readonly allStores: () => readonly number[];
+}
+
+export class RetentionManager {
+  readonly clears: PendingClears;
+  readonly kept: RetainedData;
+  readonly #options: RetentionManagerOptions;
+  readonly #others: OtherStores;
+  readonly #removalChecks: RemovalChecks;
+
+  constructor(options: RetentionManagerOptions) {
+    const { env, kv, overlay, liveRegions, onFailed } = options;
+    this.#options = options;
+    this.#others = new OtherStores(options);
+    this.#removalChecks = new RemovalChecks(this.#others, env.scheduler, env.logger);
+    const kept = (range: KeyRange): KeyRange[] => this.kept.inEngine(range);
+    this.clears = new PendingClears({ kv, overlay, owned: liveRegions, kept, logger: env.logger, onFailed });
+    const isHeldElsewhere = (region: RegionDescriptor) => this.#isHeldElsewhere(region);
+    this.kept = new RetainedData({ ...options, clears: this.clears, isHeldElsewhere });
+  }
+
+  /** Loads the persisted state, before any region is started. */
+  async load(): Promise<void> {
+    await this.clears.load();
+    await this.kept.load();
+  }
+
+  /** Asks a live peer's region whether it was removed: the epoch that a quorum confirms, or undefined. See {@link RemovalChecks.confirm}. */
+  confirmRemoval(peer: SuspectPeer, stores: readonly number[]): Promise<Epoch | undefined> {
+    return this.#removalChecks.confirm(peer, stores);
+  }
+
+  /** Asks once whether a peer is a member of its region. */
+  async checkMembership({ regionId, peerId, descriptor, hasLeft }: SuspectPeer): Promise<MembershipReport> {
+    let isListed = false;
+    const onRegion = (region: RegionDescriptor): void => {
+      isListed ||= region.regionId === regionId && region.peers.some((peer) => peer.peerId === peerId);
+    };
+    // The removal that a peer has applied itself counts as soon as the others have it.
+    const confVer = descriptor.epoch.confVer - (hasLeft ? 1 : 0);
+    for (const stores of this.#storesToQuery(descriptor)) {
+      const holdings = await this.#others.holdings(descriptor, stores, onRegion);
+      const membership = removalOf({ regionId, peerId, confVer }, holdings);
+      if (membership.kind !== "unknown") return { membership, isListed };
+    }
+    return { membership: { kind: "unknown" }, isListed };
+  }
+
+  /** Called once a second. `isShort`: delete retained data early. `isFilling`: compact cleared ranges now. */
+  tick(isShort: boolean, isFilling: boolean): void {
+    this.kept.tick(isShort, isFilling);
+    this.#others.closeIdle();
+  }
+
+  async close(): Promise<void> {
+    this.#removalChecks.close();
+    this.#others.close();
+    await Promise.all([this.clears.close(), this.kept.close()]);
+  }
+
+  /** First a region's members as they were, then everybody: by now they may all be others. */
+  #storesToQuery({ peers }: RegionDescriptor): (readonly number[])[] {
+    return [peers.map(({ storeId }) => storeId), this.#options.allStores()];
+  }
+
+  async #isHeldElsewhere(region: RegionDescriptor): Promise<boolean> {
+    const { storeId, liveRegions, unsureRegions } = this.#options;
+    const own = liveRegions(region).filter(({ regionId }) => !unsureRegions().includes(regionId));
+    for (const stores of this.#storesToQuery(region)) {
+      const holdings: Holdings = new Map([...(await this.#others.holdings(region, stores)), [storeId, own]]);
+      if (isHeldBySuccessors(region, holdings)) return true;
+    }
+    return false;
+  }
+}

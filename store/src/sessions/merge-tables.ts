@@ -1,0 +1,42 @@
+/** Merges the client session tables (retry deduplication) of two regions after a region merge. Pure and deterministic. */
+import type { SessionRecord } from "../format/session-record.js";
+import { SessionTable, isClientId } from "./session-table.js";
+
+/** The table with all its times `shiftMs` later. Watermarks are of the clients' clocks, and stay. */
+export function shifted(table: SessionTable, shiftMs: number): SessionTable {
+  const result = new SessionTable();
+  for (const [id, record] of table.records())
+    result.load(id, record.use === 0 ? record : { ...record, usedAt: record.usedAt + shiftMs });
+  return result;
+}
+
+/** The result has every command of either table, and the higher of their floors and watermarks. */
+export function mergeTables(a: SessionTable, b: SessionTable): SessionTable {
+  const [ofA, ofB] = [a.records(), b.records()];
+  const united = [...new Set([...ofA.keys(), ...ofB.keys()])].flatMap((id) => {
+    const [inA, inB] = [ofA.get(id), ofB.get(id)];
+    const record = inA !== undefined && inB !== undefined ? joined(inA, inB) : (inA ?? inB);
+    if (record === undefined) return [];
+    if (!isClientId(id)) return [{ id, record }];
+    // Where a table has no session of this client and user, it may have dropped one.
+    const forgottenBy = (table: SessionTable, own: SessionRecord | undefined): number =>
+      own?.user === record.user ? 0 : table.watermark(record.user);
+    const oldestIssuedAt = Math.max(record.oldestIssuedAt, forgottenBy(a, inA), forgottenBy(b, inB));
+    return [{ id, record: { ...record, oldestIssuedAt } }];
+  });
+  united.sort((x, y) => x.record.usedAt - y.record.usedAt || (x.id < y.id ? -1 : 1));
+  const table = new SessionTable();
+  for (const [at, { id, record }] of united.entries()) table.load(id, { ...record, use: isClientId(id) ? at + 1 : 1 });
+  return table;
+}
+
+function joined(a: SessionRecord, b: SessionRecord): SessionRecord {
+  const floor = Math.max(a.floor, b.floor);
+  return {
+    ...(a.usedAt >= b.usedAt ? a : b),
+    floor,
+    newestIssuedAt: Math.max(a.newestIssuedAt, b.newestIssuedAt),
+    oldestIssuedAt: Math.max(a.oldestIssuedAt, b.oldestIssuedAt),
+    results: new Map([...a.results, ...b.results].filter(([seq]) => seq >= floor)),
+  };
+}

@@ -20,3 +20,4 @@ export { MIX_PROCEDURE } from "./mix/commands.js";
 export { MIX_COMMANDS, Mix } from "./mix/mix.js";
 export type { Called, MixCaller } from "./mix/mix.js";
 export type { MixClient } from "./mix/client.js";
+export { TRANSACTION_COMMANDS, TRANSACTION_PROCEDURE, TransactionWorkload } from "./transactions/workload.js";

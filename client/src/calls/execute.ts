@@ -1,4 +1,4 @@
-/** `execute`: calls a stored procedure, a JavaScript function that the stores have loaded. */
+/** `execute`: calls a stored procedure, a JavaScript function that every replica runs. One that escapes the sandbox can make replicas diverge. */
 import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
 import { CommandKind, flawOfCall } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";

@@ -109,7 +109,7 @@ describe("a peer that a message made and nothing followed", () => {
     return subject;
   }
 
-  it("does not claim its range again after a restart, and so keeps no snapshot of its successor from landing", async () => {
+  it("does not claim its range again after a restart, and so keeps no snapshot of its successor from being installed", async () => {
     const subject = await restart(await overtaken());
     const { engine, env } = subject;
     const successor = engine.internal(60);

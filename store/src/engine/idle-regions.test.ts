@@ -39,11 +39,11 @@ async function afterSplit({ env, kv, engine, region }: Subject): Promise<{ walks
 }
 
 describe("a store with idle regions", () => {
-  it("does not walk the parts of a region that was empty when it split", async () => {
+  it("does not scan the parts of a region that was empty when it split", async () => {
     assert.deepEqual(await afterSplit(await openAtLevel(FEATURE_LEVEL)), { walks: 0, keys: [0, 0] });
   });
 
-  it("walks the parts of a region with rows, measured or not", async () => {
+  it("scans the parts of a region with rows, measured or not", async () => {
     for (const waitMs of [0, 2_000]) {
       const subject = await openAtLevel(FEATURE_LEVEL);
       await put(subject, "x", "1");

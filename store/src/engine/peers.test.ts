@@ -75,7 +75,7 @@ describe("peers that come and go", () => {
     assert.equal(await get(subject, "a"), "1");
   });
 
-  it("are destroyed on PD's word only if it proves the removal and a quorum of the region confirms it", async () => {
+  it("are destroyed on PD's request only if it proves the removal and a quorum of the region confirms it", async () => {
     const subject = await openBeside();
     await put(subject, "a", "1");
     const { engine, env, answers } = subject;
@@ -122,7 +122,7 @@ describe("peers that come and go", () => {
     assert.equal(engine.region(REGION), undefined);
   });
 
-  it("make room for a new peer of the region only when the old one's sessions are gone", async () => {
+  it("make space for a new peer of the region only when the old one's sessions are gone", async () => {
     const subject = await open();
     const { env, kv } = subject;
     const clearRange = kv.clearRange.bind(kv);
@@ -231,7 +231,7 @@ describe("peers that come and go", () => {
     }
   });
 
-  it("end on PD's word alone only while they have nothing: who took a snapshot in has a vote, and maybe the last copy", async () => {
+  it("end on PD's request alone only while they have nothing: who took a snapshot in has a vote, and maybe the last copy", async () => {
     const subject = await openBeside();
     const { engine, env, raft, answers } = subject;
     await leave(subject);

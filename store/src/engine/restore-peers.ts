@@ -53,7 +53,7 @@ async function restorePeer(
     case "finishDestroy":
       await tasks.destroyer.forget(
         lifecycle.register(recovery.stored),
-        recovery.stored.record.awaitingSnapshot ? "landed" : "own",
+        recovery.stored.record.awaitingSnapshot ? "installed" : "own",
       );
       return undefined;
     case "drop":

@@ -55,9 +55,9 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const served: { store?: RunningStore | undefined } = {};
   let phase = "begins";
   const lag = watchLoopLag(env);
-  const figures = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
+  const processStats = { refusals, loopLag: lag.times, cpuSeconds, residentBytes: () => process.memoryUsage.rss() };
   const [storeNow, phaseNow] = [() => served.store, () => phase];
-  const routes = createPages(storeNow, env, phaseNow, figures);
+  const routes = createPages(storeNow, env, phaseNow, processStats);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tuneV8(config, storeNow);
   const lowerPriorities = await watchBackgroundThreads();

@@ -80,7 +80,7 @@ describe("a read of a key whose time is up", () => {
 });
 
 describe("the sweep", () => {
-  it("deletes expired rows of every namespace and nothing else, and then the region is quiet", async () => {
+  it("deletes expired rows of every namespace and nothing else, and then the region is idle", async () => {
     const subject = await open();
     const { env, internal, region, kv } = subject;
     await putMany(subject, "a", 3_000, 500);
@@ -117,7 +117,7 @@ describe("the sweep", () => {
     assert.equal(stored(), "bcd");
   });
 
-  it("remembers what was written during a walk, and takes no word of a walk but the newest", async () => {
+  it("remembers what was written during a scan, and takes no result of a scan but the newest", async () => {
     const subject = await open();
     const { expiries, time } = subject.internal;
     await putFor(subject, "a", 100);
@@ -144,7 +144,7 @@ describe("the sweep", () => {
     assert.deepEqual([isStored(subject, "da"), isStored(subject, "dz")], [false, false]);
   });
 
-  it("walks a large region seldom, though rows expire all the time", async () => {
+  it("scans a large region seldom, though rows expire all the time", async () => {
     const subject = await open();
     const { env, kv } = subject;
     for (let i = 0; i < 16; i++) await put(subject, `large${i}`, "x".repeat(4 << 20));

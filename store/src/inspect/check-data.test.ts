@@ -145,7 +145,7 @@ describe("the check of a stopped store's data", () => {
     assert.match((await found())[0] ?? "", /^region 10: the key-value engine lost batch 4/);
   });
 
-  it("tells damage of kept data from that of a region", async () => {
+  it("tells damage of retained data from that of a region", async () => {
     const subject = await openBeside({ stores: [1, 2] });
     await put(subject, "a", "1");
     await leave(subject);
@@ -159,7 +159,7 @@ describe("the check of a stopped store's data", () => {
     assert.match((await found()).join("\n"), /^store: the record of kept 1 [^]*\nstore: a record cannot be read /);
   });
 
-  it("does not judge what a newer build has written", async () => {
+  it("does not check what a newer build has written", async () => {
     const { set, check } = await filled();
     await set(FEATURE_LEVEL_KEY, sealed(Buffer.from([FEATURE_LEVEL + 1, 0, 0, 0])));
     assert.equal((await rejection(check())).code, "VERSION_UNSUPPORTED");

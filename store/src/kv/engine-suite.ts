@@ -53,14 +53,14 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
       assert.deepEqual(await keysOf(engine.iterate({ start: "", end: "", reverse: true })), keys.toReversed());
     });
 
-    it("bounds a walk at start (inclusive) and end (exclusive), both ways", async () => {
+    it("bounds a scan at start (inclusive) and end (exclusive), both ways", async () => {
       await put({ a: "", b: "", c: "", d: "" });
       assert.deepEqual(await keysOf(engine.iterate({ start: "b", end: "d" })), ["b", "c"]);
       assert.deepEqual(await keysOf(engine.iterate({ start: "b", end: "d", reverse: true })), ["c", "b"]);
       assert.deepEqual(await keysOf(engine.iterate({ start: "bb", end: "bc" })), []);
     });
 
-    it("walks the state of the moment the walk was begun", async () => {
+    it("scans the state of the moment the scan was begun", async () => {
       await put({ a: "1", b: "1" });
       const iterator = engine.iterate({ start: "", end: "" });
       const batch = engine.batch();
@@ -115,7 +115,7 @@ export function describeKvEngine(name: string, open: (directory: string) => Prom
       assert.ok(engine.get("large")?.equals(value));
     });
 
-    it("equals a model under random batches and walks", async function () {
+    it("equals a model under random batches and scans", async function () {
       this.timeout(20_000);
       const key = fc.string({ unit: fc.constantFrom("a", "b", "\x00", "\xff"), maxLength: 3 });
       const operation = fc.tuple(key, fc.option(fc.string({ maxLength: 4, unit: "binary-ascii" })));

@@ -66,7 +66,7 @@ describe("measuring a region", () => {
     assert.ok(again.internal.load.approximateSize < 100);
   });
 
-  it("walks nothing while idle, nor after a restart, but once where the disk does not say how sure the size is", async () => {
+  it("scans nothing while idle, nor after a restart, but once where the disk does not say how sure the size is", async () => {
     for (const [level, walks] of [
       [FEATURE_LEVEL, 0],
       [5, 1],
@@ -78,7 +78,7 @@ describe("measuring a region", () => {
     }
   });
 
-  it("rests a hundred times the cost of a walk under overwrites, but finds an emptied region at once", async () => {
+  it("pauses for a hundred times the cost of a scan under overwrites, but finds an emptied region at once", async () => {
     const subject = await filled(16, 400_000);
     for (let i = 0; i < 10; i++) await put(subject, `large${i}`, "v".repeat(6_000_000));
     // 64 MiB cost 190 ms.

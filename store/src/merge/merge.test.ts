@@ -92,7 +92,7 @@ describe("a merge", function () {
     });
   }
 
-  it("is a step of PD, and both leaders report it while it lasts, also where the groups were quiet", async () => {
+  it("is a step of PD, and both leaders report it while it lasts, also where the groups were quiesced", async () => {
     const stores = await twoRegions();
     await stores.time.advance(5_000);
     const engine = stores.engine(1);
@@ -168,7 +168,7 @@ describe("a merge", function () {
     await stores.verify(1);
   });
 
-  it("lets the snapshot of a new peer of its source land, whose range was claimed before the reservation", async () => {
+  it("lets the snapshot of a new peer of its source be installed, whose range was claimed before the reservation", async () => {
     const stores = await twoRegions();
     await stores.start(4);
     await stores.at(1, (leader) => leader.addPeer({ peerId: 14, storeId: 4, role: "learner" }));
@@ -260,7 +260,7 @@ describe("a merge", function () {
       }
     });
 
-    it("is taken back without the missing store, whose frozen replica is no leftover; late commands of it change nothing", async () => {
+    it("is rolled back without the missing store, whose frozen replica is no leftover; late commands of it change nothing", async () => {
       const stores = await twoRegions();
       const merge = await untilFrozenUnheard(stores);
       await stores.time.until("the refusal", () => stores.replica(1, 1).mergeState?.state === "refused");
@@ -284,7 +284,7 @@ describe("a merge", function () {
     });
   });
 
-  it("ends the source's epoch when it is taken back before the prepare, so that a late one fails", async () => {
+  it("ends the source's epoch when it is rolled back before the prepare, so that a late one fails", async () => {
     const stores = await twoRegions();
     stores.isolate(3);
     const { outcome } = await stores.beginMerge(1, 2);
@@ -294,7 +294,7 @@ describe("a merge", function () {
     await refused(stores.time.finish(propose(stores.replica(2, 1), CMD_MERGE_PREPARE, merge)), "OPERATION_REFUSED");
   });
 
-  it("and a split of its source at once: the split wins, and the merge is taken back", async () => {
+  it("and a split of its source at once: the split wins, and the merge is rolled back", async () => {
     const stores = await twoRegions();
     const { outcome } = await stores.beginMerge(1, 2);
     await stores.split(2, "t", 3);
@@ -360,7 +360,7 @@ describe("a merge", function () {
     });
   }
 
-  it("is still taken back when all stores lose power after the refusal", async () => {
+  it("is still rolled back when all stores lose power after the refusal", async () => {
     const stores = await twoRegions();
     await untilFrozenUnheard(stores);
     await stores.time.until("the refusal", () => stores.replica(1, 1).mergeState?.state === "refused");
@@ -411,7 +411,7 @@ describe("a merge", function () {
       });
     }
 
-    it("is passed in a snapshot also when the power fails while that lands", async () => {
+    it("is passed in a snapshot also when the power fails while that is installed", async () => {
       const stores = await missedByStore3();
       await stores.split(1, "t", 3);
       await outrun(stores, 1, "b");
@@ -462,7 +462,7 @@ describe("a merge", function () {
     });
   });
 
-  it("is taken back when the last replicas of both regions go on by force", async () => {
+  it("is rolled back when the last replicas of both regions go on by force", async () => {
     const stores = await twoRegions();
     const merge = await untilFrozenUnheard(stores);
     for (const storeId of [2, 3]) stores.crash(storeId);
@@ -483,7 +483,7 @@ describe("a merge", function () {
     assert.equal(await stores.get(1, "n"), "right");
   });
 
-  it("is not begun by a store's word alone: nobody would end it", async () => {
+  it("is not begun by a store's request alone: nobody would end it", async () => {
     const stores = await twoRegions();
     const merge = attemptToProto({
       target: stores.replica(1, 1).descriptor,
@@ -546,7 +546,7 @@ describe("a merge", function () {
     assert.deepEqual(check.kind === "lost" && [...check.regions], [2, 1]);
   });
 
-  it("finds no odd replica in comparisons that it overtakes @slow", async () => {
+  it("finds no divergent replica in comparisons that it overtakes @slow", async () => {
     for (let afterMs = 0; afterMs <= 40; afterMs += 10) {
       const stores = await twoRegions(afterMs);
       await stores.put(2, "o", "brief", { ttlMs: 60_000 });

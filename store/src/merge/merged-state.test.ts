@@ -236,7 +236,7 @@ describe("what two regions held, after their merge", function () {
       });
     }
 
-    it("goes on from the newest position of a quiet region, however long its neighbour's history of merges is", async () => {
+    it("goes on from the newest position of an idle region, however long its neighbour's history of merges is", async () => {
       const stores = await new VirtualStores().begin("b");
       await begin(stores, 1, ["", "b"]);
       await begin(stores, 2, ["b", ""]);

@@ -104,7 +104,7 @@ describe("overlay", () => {
     assert.deepEqual(slices, [4, 3, 2], "a slice ends with the record that passes 2 MiB");
   });
 
-  it("keeps a walk at the moment it was begun while turns and batches go on", async () => {
+  it("keeps a scan at the moment it was begun while turns and batches go on", async () => {
     const kv = createFakeKv({ d1: "a", d3: "a" });
     const overlay = await openOverlay(kv);
     overlay.put("d2", Buffer.from("a"));
@@ -153,7 +153,7 @@ describe("overlay", () => {
     assert.equal(overlay.isFull, false);
   });
 
-  it("lets those who wait for room apply in order, and only as many as there is room for", async () => {
+  it("lets those who wait for space apply in order, and only as many as there is space for", async () => {
     const kv = createFakeKv();
     const overlay = await openOverlay(kv, { maxBytes: 1_000 });
     let most = 0;
@@ -174,7 +174,7 @@ describe("overlay", () => {
     assert.ok(most < 3_000, `${most} bytes at once`);
   });
 
-  it("tells whoever waited for room how applying failed", async () => {
+  it("tells whoever waited for space how applying failed", async () => {
     const kv = createFakeKv();
     const overlay = await openOverlay(kv, { maxBytes: 1 });
     kv.hold();
@@ -198,7 +198,7 @@ describe("overlay", () => {
     assert.equal(failures.length, 1);
   });
 
-  it("equals a plain map under random turns, held batches and walks", async function () {
+  it("equals a plain map under random turns, held batches and scans", async function () {
     this.timeout(20_000);
     const key = fc.nat(12).map((n) => `d${String.fromCharCode(97 + n)}`);
     const action = fc.oneof(

@@ -8,7 +8,7 @@ const store = (storeId: number, uuid: string, address: string): Store =>
   Store.decode(Store.encode({ storeId, name: uuid, uuid: Buffer.from(uuid), address }).finish());
 const show = (stores: readonly StoreInit[]) => stores.map(({ name, address }) => `${name ?? ""} ${address ?? ""}`);
 
-describe("the store's address book", () => {
+describe("the store's address cache", () => {
   it("lets a PD without records say where a known store is, never who it is, and keeps none of its rumours", () => {
     const env = createVirtualEnv();
     const book = new AddressCache(env.disk, "d", silentLogger);

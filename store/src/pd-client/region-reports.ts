@@ -74,7 +74,7 @@ export class RegionReports {
     });
   }
 
-  /** Of the regions whose turn it is, those in which something may have changed. */
+  /** The next regions in round-robin order, without those that cannot have changed. */
   *#nextToCheck(): Generator<number> {
     for (let left = Math.min(CHECKS_PER_ROUND, this.#reported.size / ROUNDS_PER_CHECK); left > 0; left--) {
       const next = this.#cursor.next().value ?? (this.#cursor = this.#reported.entries()).next().value;

@@ -183,7 +183,7 @@ export class PeerDestroyer {
       await this.#store.host().destroyGroup(region.regionId, { confVer, version });
     }
     if (retainedEpoch !== undefined) region.setDescriptor({ ...region.descriptor, epoch: retainedEpoch });
-    await this.forget(region, wasLive ? "own" : isInstalling ? "landed" : "none");
+    await this.forget(region, wasLive ? "own" : isInstalling ? "installed" : "none");
   }
 
   async appendTombstone(regionId: number, peerId: number, { confVer, version }: Epoch): Promise<void> {
@@ -191,7 +191,7 @@ export class PeerDestroyer {
   }
 
   /** Deletes the peer's metadata. `data` says what its range holds: data that it served, a snapshot that was just installed, or nothing. */
-  async forget(region: Region, data: "own" | "landed" | "none"): Promise<void> {
+  async forget(region: Region, data: "own" | "installed" | "none"): Promise<void> {
     const { overlay, options } = this.#store;
     const { regionId } = region;
     region.state = "destroyed";
@@ -203,7 +203,7 @@ export class PeerDestroyer {
       this.#store.retention.kept.keep(region.stored(), FORKED, true);
     else if (data === "own" && region.revision > 0)
       this.#store.retention.kept.keep(region.stored(), region.isIncomplete ? REMOVED_HALFWAY : whole);
-    else if (data === "landed" || region.isIncomplete) this.#store.retention.clears.add(region.descriptor);
+    else if (data === "installed" || region.isIncomplete) this.#store.retention.clears.add(region.descriptor);
     // A snapshot from after a merge may have begun to install where the source was.
     const grown =
       region.unfinished === "snapshot" && region.mergeState?.state === "reserved"

@@ -66,7 +66,7 @@ describe("what becomes of a group at open", () => {
     assert.deepEqual(planStartup([], [log(destroyed(11))], whole), []);
   });
 
-  it("a lost batch condemns the regions it may have held and no others", () => {
+  it("a lost batch marks as corrupt the regions it may have held and no others", () => {
     const lost = { kind: "lost", regions: new Set([3]), sequence: 7 } as const;
     assert.equal(planStartup([started], [log(live)], lost)[0]?.kind, "start");
     assert.equal(planStartup([started], [log(live)], { ...lost, regions: new Set([2]) })[0]?.kind, "fault");

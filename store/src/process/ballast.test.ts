@@ -5,7 +5,7 @@ import { Ballast } from "./ballast.js";
 
 const MIB = 1 << 20;
 
-describe("the room that a store holds for its next start", () => {
+describe("the space that a store holds for its next start", () => {
   let disk: TestDisk;
   /** What others have on the volume. */
   let othersBytes: number;

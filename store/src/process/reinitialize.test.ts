@@ -40,7 +40,7 @@ describe("a store that was refused as an older image", () => {
     return { end, isThere: (await env.disk.stat("data/identity.json")) !== undefined, phases };
   }
 
-  it("waits for a PD that is away, hangs, has lost its records or says what it waits for, and begins anew", async () => {
+  it("waits for a PD that is away, hangs, has lost its records or says what it waits for, and reinitializes", async () => {
     const { end, isThere, phases } = await ask([
       ...Array<RheaError>(99).fill(new RheaError("DEADLINE_EXCEEDED", "no answer")),
       new RheaError("PD_RECORDS_LOST", "PD knows nothing"),

@@ -4,7 +4,7 @@ import { silentLogger, type Disk } from "@rhea/common";
 import { nodeDisk, nodeScheduler } from "@rhea/common/env-node";
 import { createIdentity } from "@rhea/raft";
 import { folderPerTest } from "@rhea/testkit";
-import { deleteStaleDataLater, finishSettingAside, forgetNote, setAside } from "./stale-data.js";
+import { deleteStaleDataLater, finishSettingAside, removeProgressFile, setAside } from "./stale-data.js";
 
 describe("data that an older disk has brought", () => {
   const inFolder = folderPerTest();
@@ -40,7 +40,7 @@ describe("data that an older disk has brought", () => {
       assert.equal(await finishSettingAside(places()), 5);
       writeFileSync(inFolder("data/new"), "");
       assert.equal(await finishSettingAside(places()), 5, "until the new store has an identity");
-      await forgetNote(places());
+      await removeProgressFile(places());
       assert.equal(await finishSettingAside(places()), undefined);
       assert.deepEqual(names("data"), ["new", "older-5"]);
       assert.deepEqual(names("data/older-5"), ["identity.json", "kept", "leveldb"]);

@@ -5,7 +5,7 @@
 import { readWholeFile, RheaError, replaceFile, type Disk, type Logger, type Scheduler } from "@rhea/common";
 import { verifyIdentity, type Identity, type IdentityDirectories } from "@rhea/raft";
 
-const NOTE = "begins-anew.json";
+const PROGRESS_FILE = "begins-anew.json";
 const OLDER = "older-";
 const POLL_MS = 10_000;
 
@@ -14,7 +14,7 @@ const PINNED = "-pinned";
 /** What a file system puts into its own root: it belongs to nobody's data. */
 const FOREIGN = "lost+found";
 
-interface Note {
+interface Progress {
   /** The store that the data are of. */
   readonly storeId: number;
   /** Something among them is to be kept until a person drops it. */
@@ -28,16 +28,16 @@ interface Note {
  * those of `identity` any more: another process has taken them.
  */
 export async function setAside(places: IdentityDirectories, identity: Identity, isPinned: boolean): Promise<void> {
-  const doubt = await verifyIdentity(places, identity);
-  if (doubt !== undefined) throw doubt;
-  await writeNote(places, { storeId: identity.storeId, isPinned, isAside: false });
+  const mismatch = await verifyIdentity(places, identity);
+  if (mismatch !== undefined) throw mismatch;
+  await writeProgress(places, { storeId: identity.storeId, isPinned, isAside: false });
   await finishSettingAside(places);
 }
 
 /** For each start, before anything is opened. Gives the id of the store that the one in these directories replaces, while it has no identity of its own. */
 export async function finishSettingAside(places: IdentityDirectories): Promise<number | undefined> {
   const { disk, dataDirectory, logDirectory } = places;
-  const path = `${dataDirectory}/${NOTE}`;
+  const path = `${dataDirectory}/${PROGRESS_FILE}`;
   if ((await disk.stat(path)) === undefined) return undefined;
   const { storeId, isPinned, isAside } = parse(path, (await readWholeFile(disk, path)).toString());
   if (isAside) return storeId;
@@ -45,19 +45,19 @@ export async function finishSettingAside(places: IdentityDirectories): Promise<n
     const target = `${directory}/${OLDER}${storeId}${isPinned ? PINNED : ""}`;
     await disk.mkdir(target);
     for (const name of await disk.list(directory)) {
-      const stays = name.startsWith(OLDER) || name.startsWith(NOTE) || name === FOREIGN;
+      const stays = name.startsWith(OLDER) || name.startsWith(PROGRESS_FILE) || name === FOREIGN;
       if (!stays) await disk.rename(`${directory}/${name}`, `${target}/${name}`);
     }
     await disk.syncDir(target);
     await disk.syncDir(directory);
   }
-  await writeNote(places, { storeId, isPinned, isAside: true });
+  await writeProgress(places, { storeId, isPinned, isAside: true });
   return storeId;
 }
 
 /** The new store has its own identity. */
-export async function forgetNote({ disk, dataDirectory }: IdentityDirectories): Promise<void> {
-  await disk.remove(`${dataDirectory}/${NOTE}`);
+export async function removeProgressFile({ disk, dataDirectory }: IdentityDirectories): Promise<void> {
+  await disk.remove(`${dataDirectory}/${PROGRESS_FILE}`);
   await disk.syncDir(dataDirectory);
 }
 
@@ -102,15 +102,15 @@ export async function deleteStaleDataLater(options: {
   return { close: () => timer.cancel() };
 }
 
-function parse(path: string, text: string): Note {
+function parse(path: string, text: string): Progress {
   try {
-    return JSON.parse(text) as Note;
+    return JSON.parse(text) as Progress;
   } catch (cause) {
     const advice = "replace this store under a new name";
     throw new RheaError("CORRUPTION", `${path}: the file is damaged; ${advice}`, { cause, details: { file: path } });
   }
 }
 
-function writeNote({ disk, dataDirectory }: { disk: Disk; dataDirectory: string }, note: Note): Promise<void> {
-  return replaceFile(disk, dataDirectory, NOTE, Buffer.from(JSON.stringify(note)));
+function writeProgress({ disk, dataDirectory }: { disk: Disk; dataDirectory: string }, progress: Progress): Promise<void> {
+  return replaceFile(disk, dataDirectory, PROGRESS_FILE, Buffer.from(JSON.stringify(progress)));
 }

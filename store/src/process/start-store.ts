@@ -33,7 +33,7 @@ import { ISOLATED, openRecoveryPort } from "./recovery-port.js";
 import { RecoveryService } from "../recovery/recovery-service.js";
 import type { StoreConfig } from "./config.js";
 import { claimEngine } from "./engine-owner.js";
-import { deleteStaleDataLater, finishSettingAside, forgetNote } from "./stale-data.js";
+import { deleteStaleDataLater, finishSettingAside, removeProgressFile } from "./stale-data.js";
 import { serveEtcd, type OpenEtcdPort } from "./etcd-port.js";
 import type { FakePd } from "./fake-pd.js";
 import { startFeatureLevelPoll } from "./feature-level-poll.js";
@@ -212,7 +212,7 @@ async function claim(
   const isNew = (await readIdentity(places)) === undefined;
   if (isNew) dependencies.onPhase?.("asking PD for a store id");
   if (isNew) await makeIdentity(config, dependencies, places, kv, pd, replaces);
-  if (replaces !== undefined) await forgetNote(places);
+  if (replaces !== undefined) await removeProgressFile(places);
   const random = dependencies.env.rng.bytes(16);
   const identity = await claimIdentity(places, random);
   const bootNonce = bootNonceAfter(identity.earlierBoots, random);
@@ -321,8 +321,8 @@ async function openPorts(
       },
     },
   );
-  const door = { keyspaces: engine.keyspaces.all, scheduler: env.scheduler, open: openEtcdPort };
-  const etcd = await serveEtcd(config, ports.advertised.address, door).catch(async (error: unknown) => {
+  const etcdDependencies = { keyspaces: engine.keyspaces.all, scheduler: env.scheduler, open: openEtcdPort };
+  const etcd = await serveEtcd(config, ports.advertised.address, etcdDependencies).catch(async (error: unknown) => {
     await ports.close(0);
     throw error;
   });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { VirtualTime } from "@rhea/testkit";
 import { Batcher, type Batch } from "./batcher.js";
 
-describe("waves", () => {
+describe("batches", () => {
   let time: VirtualTime;
   let batcher: Batcher;
   beforeEach(() => {
@@ -70,7 +70,7 @@ describe("waves", () => {
     });
   }
 
-  it("gather until the last round of the wave before has ended", async () => {
+  it("gather until the last round of the batch before has ended", async () => {
     const before = [ask(500), ask(500)];
     const gathered = [];
     for (const task of before) {
@@ -93,7 +93,7 @@ describe("waves", () => {
     assert.deepEqual(next.ranAt, [0]);
   });
 
-  it("forget the cost of a wave that is over", async () => {
+  it("forget the cost of a batch that is over", async () => {
     ask(500);
     await time.advance(10);
     for (let i = 0; i < 20; i++) {
@@ -103,7 +103,7 @@ describe("waves", () => {
     }
   });
 
-  it("take no notice of a round of an older wave that ends late", async () => {
+  it("take no notice of a round of an older batch that ends late", async () => {
     const old = ask(500);
     await time.advance(10);
     const newer = ask(500);

@@ -12,7 +12,7 @@ const measured = (keys: number, rowBytes: number) =>
   });
 
 describe("the size of a region", () => {
-  it("is within a sixteenth of the truth unless a walk is due, whatever is written before, during and after walks", () => {
+  it("is within a sixteenth of the truth unless a scan is due, whatever is written before, during and after scans", () => {
     const size = fc.oneof({ weight: 9, arbitrary: fc.integer({ min: 1, max: 30_000 }) }, fc.constant(3 << 20));
     const step = fc.record({ kind: fc.constantFrom("put", "put", "delete", "begin", "end"), key: fc.nat(120), size });
     fc.assert(
@@ -41,7 +41,7 @@ describe("the size of a region", () => {
     );
   });
 
-  it("needs no walk for a few writes to a large region, and no urgent one for a few overwrites near the limit", () => {
+  it("needs no scan for a few writes to a large region, and no urgent one for a few overwrites near the limit", () => {
     const load = measured(990, 10_000);
     const after = (puts: number) => {
       for (let i = 0; i < puts; i++) load.put(10_000);
@@ -52,7 +52,7 @@ describe("the size of a region", () => {
     assert.deepEqual(after(140), [true, true]);
   });
 
-  it("is not taken from a walk that began before the range changed", () => {
+  it("is not taken from a scan that began before the range changed", () => {
     const load = measured(990, 10);
     const take = load.beginScan();
     load.estimate(5, 1);
@@ -60,7 +60,7 @@ describe("the size of a region", () => {
     assert.deepEqual([load.approximateKeys, load.isDue], [1, true]);
   });
 
-  it("takes no walk from before a split, also if the region was empty at the walk before", () => {
+  it("takes no scan from before a split, also if the region was empty at the scan before", () => {
     const load = new RegionLoad({ approximateSize: 0, approximateKeys: 0, revision: 0 });
     load.put(10);
     const take = load.beginScan();

@@ -119,7 +119,7 @@ describe("an entry with a key that its region does not own", () => {
   const list = { kind: CommandKind.CMD_PUT_LIST, entries: ["b", "y"].map((key) => ({ key: fromLatin1(key) })) };
   const clear = { kind: CommandKind.CMD_DELETE_RANGE, key: fromLatin1("a"), endKey: fromLatin1("z") };
 
-  it("is refused from level 2 on, and judged as before below it, whatever the replica itself knows", async () => {
+  it("is refused from level 2 on, and checked as before below it, whatever the replica itself knows", async () => {
     for (const known of [1, 2]) {
       assert.deepEqual(await apply(1, known, [put("y")]), ["a", "x", "y"]);
       assert.deepEqual(await apply(2, known, [put("y")]), ["a", "x"]);

@@ -8,7 +8,7 @@ import { RangeDeletions } from "./range-deletions.js";
 const CHILD = 20;
 
 describe("range deletions", () => {
-  it("of one user walk the engine one at a time, also in different regions", async () => {
+  it("of one user scan the engine one at a time, also in different regions", async () => {
     const [env, fast] = [createVirtualEnv(), createFakeKv()];
     const walks = { isSlow: false, now: 0, most: 0 };
     const kv: FakeKv = {

@@ -71,7 +71,7 @@ function takeConfiguration(region: Region, confState: ConfState, peers: readonly
   if (region.state === "destroyed") return;
   const change = pending.get(region);
   if (change === undefined)
-    throw new InvariantError(`region ${region.regionId}: a configuration at ${index} nobody judged`);
+    throw new InvariantError(`region ${region.regionId}: a configuration at ${index} was never validated`);
   pending.delete(region);
   const { descriptor } = region;
   const { version } = descriptor.epoch;

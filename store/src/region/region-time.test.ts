@@ -42,7 +42,7 @@ describe("region time never runs ahead of real time", () => {
     assert.equal(subject.internal.time.stamp, stamp + 10);
   });
 
-  it("when a new leader that counted on has not applied a restarted one's stamp yet", async () => {
+  it("when a new leader that counted on has not applied a restarted one's timestamp yet", async () => {
     const subject = await open();
     await put(subject, "k", "v");
     const { stamp } = subject.internal.time;
@@ -50,13 +50,13 @@ describe("region time never runs ahead of real time", () => {
     assert.equal(await writeAtElection(subject, stamp + 1), stamp + 1);
   });
 
-  it("when a new leader has not applied the region's first stamp yet, and its wall clock is ahead", async () => {
+  it("when a new leader has not applied the region's first timestamp yet, and its wall clock is ahead", async () => {
     const subject = await open();
     const first = subject.env.clock.wallMs() - HOUR_MS;
     assert.equal(await writeAtElection(subject, first), first);
   });
 
-  it("and goes on from the last stamp after a restart", async () => {
+  it("and goes on from the last timestamp after a restart", async () => {
     const before = await open();
     await put(before, "k", "v");
     const { stamp } = before.internal.time;

@@ -32,7 +32,7 @@ describe("a snapshot that takes its time", () => {
     assert.deepEqual(moments, [true]);
   });
 
-  it("is saved where the next entry is a deletion that a crash cut short, and shows nobody half of that where it lands", async () => {
+  it("is saved where the next entry is a deletion that a crash cut short, and shows nobody half of that where it is installed", async () => {
     const subject = await open();
     for (const key of ["a1", "a2"]) await put(subject, key, "1");
     subject.raft.isCutOff = true;

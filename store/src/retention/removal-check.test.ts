@@ -57,7 +57,7 @@ describe("a peer that is said to be removed", () => {
     assert.equal(result.confVer, 9);
   });
 
-  it("stays when a quorum has it as its member: the word was mistaken or forged", async () => {
+  it("stays when a quorum has it as its member: the report was mistaken or forged", async () => {
     const { pass, answers, result } = inquire([99]);
     for (const storeId of [2, 3]) answers.set(storeId, [region(3, [1, 2, 3])]);
     await pass(120_000);
@@ -76,7 +76,7 @@ describe("a peer that is said to be removed", () => {
     });
   }
 
-  it("is asked about once, however many bring the news, and not any more when it has ended", async () => {
+  it("is asked about once, however many report it, and not any more when it has ended", async () => {
     const { pass, answers, peer, removalChecks, result } = inquire([2]);
     const again = removalChecks.confirm(peer, [8]);
     answers.set(8, [region(4, [8])]);

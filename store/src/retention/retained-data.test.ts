@@ -45,7 +45,7 @@ const ROWS = {
 };
 const RETAINED = ["b=1", "c=2"];
 
-describe("kept data", () => {
+describe("retained data", () => {
   const inFolder = folderPerTest();
 
   interface Subject {

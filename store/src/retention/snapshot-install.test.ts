@@ -14,7 +14,7 @@ import { createVirtualEnv } from "../testing/virtual-env.js";
 
 const CHILD = 20;
 
-describe("a snapshot that lands over older data", () => {
+describe("a snapshot that is installed over older data", () => {
   const inFolder = folderPerTest();
 
   /** The real disk, with the store's relative paths below `directory`. */
@@ -63,7 +63,7 @@ describe("a snapshot that lands over older data", () => {
     assert.deepEqual(found, ["x=old"], step);
   }
 
-  it("leaves what is kept of a former replica whole after a crash at any step, and lands all the same", async () => {
+  it("leaves what is kept of a former replica whole after a crash at any step, and is installed all the same", async () => {
     const saved = await saveNewer(CHILD);
     const subject = await openSplit("subject", "old");
     const { kv, raft } = subject;

@@ -104,7 +104,7 @@ describe("clients' streams", () => {
     assert.equal(wire.responses, 3 + 100);
   });
 
-  it("ask for one turn for all reads of a wave", async () => {
+  it("ask for one turn for all reads of a batch", async () => {
     const { ask, pass, tenantOf } = await openStore();
     const tenant = tenantOf("reader");
     const run = tenant.run.bind(tenant);
@@ -188,7 +188,7 @@ describe("clients' streams", () => {
     assert.equal(user.tenant.memory.usedBytes, 0);
   });
 
-  it("serve all large messages and scans that wait in line, also behind a client that leaves", async () => {
+  it("serve all large messages and scans that wait in the queue, also behind a client that leaves", async () => {
     const { ask, pass } = await openStore();
     const command = Command.encode({
       kind: CommandKind.CMD_PUT,

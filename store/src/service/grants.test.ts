@@ -67,7 +67,7 @@ describe("grants", () => {
   });
 });
 
-describe("the line of a lock", () => {
+describe("the wait queue of a lock", () => {
   it("is only for who may take the lock", () => {
     const reads = [undefined, { waitMs: 1 }].map((lockWait) =>
       Read.decode(Read.encode({ kind: ReadKind.READ_LOCK, key: Buffer.from("a"), lockWait }).finish()),

@@ -110,7 +110,7 @@ describe("session table", () => {
     assert.equal(table.lookup({ ...command(1, 1), clientId: idOf(1), issuedAt: 9_001 }).kind, "expired");
   });
 
-  it("takes the room for one user's flood from that user, and lets its clock harm nobody else", () => {
+  it("takes the space for one user's flood from that user, and lets its clock harm nobody else", () => {
     const table = new SessionTable();
     table.record(command(1, 1), Buffer.alloc(1), at(3, 7), 0);
     for (let i = 1; i <= 100; i++)

@@ -5,7 +5,7 @@ import { createVirtualEnv } from "../testing/virtual-env.js";
 import { watchLoopLag } from "./loop-lag.js";
 
 describe("the lag of the event loop", () => {
-  it("counts every look that fell into a stop, in cumulative buckets of seconds", async () => {
+  it("counts every sample that fell into a stop, in cumulative buckets of seconds", async () => {
     const { time, clock, scheduler } = createVirtualEnv();
     let stoppedMs = 0;
     const lag = watchLoopLag({ scheduler, clock: { ...clock, monotonicMs: () => clock.monotonicMs() + stoppedMs } });

@@ -18,8 +18,8 @@ describe("a store's admission metrics", () => {
     tenants.push(engine.admission.tenant("user", "system/anonymous"));
 
     const store = { engine, dataDirectory: "/kv", usedSize: () => 0, users: { tenants: [ada] } };
-    const figures = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
-    const text = await createStoreMetrics(store, createVirtualEnv(), 0, figures)();
+    const processStats = { refusals: new Map(), loopLag: new Durations(), cpuSeconds: () => 0, residentBytes: () => 0 };
+    const text = await createStoreMetrics(store, createVirtualEnv(), 0, processStats)();
     for (const line of [
       'admission_rejected_total{kind="keyspace"} 1',
       "admission_memory_bytes 200",

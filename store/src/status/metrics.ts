@@ -273,7 +273,7 @@ export function createStoreMetrics(
   { engine, dataDirectory, usedSize, users }: Pick<RunningStore, "engine" | "dataDirectory" | "usedSize" | "users">,
   { clock, disk }: { readonly clock: Clock; readonly disk: Disk },
   startedMs: number,
-  figures: ProcessStats,
+  processStats: ProcessStats,
 ): () => Promise<string> {
   return async () => {
     const space = await disk.space(dataDirectory);
@@ -281,7 +281,7 @@ export function createStoreMetrics(
     const keyspaces = hostedKeyspaces(engine).map(({ name = "" }) => engine.admission.tenant("keyspace", name));
     const system = engine.admission.tenants().filter(({ name }) => /^(system|admin)\//.test(name));
     const tenants = [...users.tenants, ...system, ...keyspaces];
-    const source = { ...figures, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
+    const source = { ...processStats, tenants, engine, usedSize, space, uptimeMs, host: engine.host.stats() };
     const registry = new Registry();
     const histograms: object[] = [];
     for (const { type, name, help, labels, read } of STORE_METRICS) {

@@ -20,7 +20,7 @@ export function createPages(
   store: () => RunningStore | undefined,
   env: { readonly clock: Clock; readonly disk: Disk },
   phase: () => string,
-  figures: ProcessStats,
+  processStats: ProcessStats,
 ): Pages {
   const json = (value: unknown): Page => ({
     status: 200,
@@ -41,15 +41,15 @@ export function createPages(
       const checks = readiness(running);
       const isReady = checks.every(({ isFine }) => isFine);
       const lines = checks.map(({ name, isFine, detail }) => `[${isFine ? "+" : "-"}] ${name}: ${detail}\n`).join("");
-      const verdict = isReady ? "ok\n" : "not ready\n";
+      const summary = isReady ? "ok\n" : "not ready\n";
       return {
         status: isReady ? 200 : 503,
-        body: /(?:^|&)verbose\b/.test(query) || !isReady ? lines + verdict : verdict,
+        body: /(?:^|&)verbose\b/.test(query) || !isReady ? lines + summary : summary,
       };
     },
     "/metrics": onceServing(async (running) => {
       if (measured?.store !== running)
-        measured = { store: running, metrics: createStoreMetrics(running, env, startedMs, figures) };
+        measured = { store: running, metrics: createStoreMetrics(running, env, startedMs, processStats) };
       return { status: 200, contentType: "text/plain; version=0.0.4; charset=utf-8", body: await measured.metrics() };
     }),
     "/debug/regions": onceServing((running) => json(describeRegions(running))),

@@ -49,7 +49,7 @@ describe("a lock at a store", () => {
     assert.equal((await renew(subject, "a")).applied, false);
   });
 
-  it("is neither renewed nor released by a stranger", async () => {
+  it("is neither renewed nor released by another client", async () => {
     await take(subject, "a");
     assert.deepEqual([(await renew(subject, "b")).applied, (await release(subject, "b")).applied], [false, false]);
     assert.ok((await release(subject, "a")).applied);

@@ -43,7 +43,7 @@ describe("the rules of a merge", () => {
       assert.ok(hasMovedOn(replica, merge));
   });
 
-  it("commit only on the word of every store, and never after the refusal", () => {
+  it("commit only on the acknowledgement of every store, and never after the refusal", () => {
     const ready: MergeStepResponse = { reserved: true, frozen: true, movedOn: false, objection: "" };
     const next = (
       other: Partial<MergeStepResponse> | undefined,

@@ -123,12 +123,12 @@ export class PinnedStates {
     this.#reading = this.#reading.then(async () => {
       const { state } = entry;
       if (state === undefined || entry.end.signal.aborted) return;
-      const rest = createBackgroundYielder(this.#env.clock, this.#env.scheduler);
+      const throttle = createBackgroundYielder(this.#env.clock, this.#env.scheduler);
       const ended = new Promise<never>((_resolve, reject) => {
         const why = new RheaError("CANCELLED", "it is no longer needed");
         entry.end.signal.addEventListener("abort", () => reject(why));
       });
-      const maybeYield = (): Promise<void> => Promise.race([rest(), ended]);
+      const maybeYield = (): Promise<void> => Promise.race([throttle(), ended]);
       ended.catch(() => undefined);
       try {
         entry.answer = { kind: "done", digest: await digestState(state, maybeYield) };

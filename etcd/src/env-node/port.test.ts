@@ -237,6 +237,19 @@ describe("the etcd port", () => {
     assert.equal(signatures.count, 256);
   });
 
+  it("carries large JSON bodies over HTTP/1.1 under TLS (needs openssl)", async function () {
+    if (!hasOpenssl) this.skip();
+    const { own, files } = selfSigned("a");
+    const socket = connectTls(Number((await open(files)).split(":")[1]), "127.0.0.1", own);
+    // The session echoes the request, and `password` has the field number of `token`.
+    const password = "p".repeat(1e6);
+    const body = JSON.stringify({ password });
+    socket.write(
+      `POST /v3/auth/authenticate HTTP/1.1\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+    );
+    assert.ok((await textOf(socket)).endsWith(`\r\n\r\n{"token":"${password}"}`));
+  });
+
   it("keeps few records of a connection that is not being read (needs openssl)", async function () {
     if (!hasOpenssl) this.skip();
     this.timeout(60_000);

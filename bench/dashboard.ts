@@ -1,4 +1,4 @@
-/** `npm run bench -- dashboard [--regions N] [--keyspaces N] [--seconds N]`: how soon the dashboard appears, and what it costs the cluster. */
+/** `npm run bench -- dashboard [--regions N] [--keyspaces N] [--seconds N] [--data DIR]`: how soon the dashboard appears, and what it costs the cluster. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
@@ -17,7 +17,8 @@ import { number, row, say, sayMachine, wholeNumber } from "./report.js";
 
 const LIMIT_MS = 600_000;
 const MAX_SPLIT_KEYS = 16;
-const CONCURRENCY = 32;
+/** More new raft groups at once overload a small machine with elections. */
+const CONCURRENCY = 8;
 /** For new raft groups to quiesce. */
 const SETTLE_MS = 10_000;
 
@@ -26,6 +27,7 @@ const { values: flags } = parseArgs({
     regions: { type: "string", default: "10000" },
     keyspaces: { type: "string", default: "1000" },
     seconds: { type: "string", default: "25" },
+    data: { type: "string" },
   },
 });
 const regions = wholeNumber("regions", flags.regions);
@@ -60,27 +62,37 @@ async function splitRound(admin: Admin, keys: readonly string[]): Promise<boolea
   const ranges = (await allRoutes(admin)).flatMap(({ region }) => region ?? []);
   const positions = new Map(keys.map((key, index) => [key, index]));
   const positionOf = (bound: Uint8Array) => positions.get(Buffer.from(bound).toString());
-  await inParallel(ranges, async ({ regionId, startKey, endKey }) => {
+  const splits = ranges.flatMap(({ regionId, startKey, endKey }) => {
     const first = startKey.length === 0 ? 0 : (positionOf(startKey) ?? keys.length) + 1;
     const inside = keys.slice(first, positionOf(endKey));
-    const step = Math.ceil(inside.length / MAX_SPLIT_KEYS);
-    if (step === 0) return;
+    // Full splits in the last round need the fewest operations.
+    let step = 1;
+    while (step * (MAX_SPLIT_KEYS + 1) <= inside.length) step *= MAX_SPLIT_KEYS + 1;
     const splitKey = inside.filter((_, index) => (index + 1) % step === 0);
-    await admin.addOperation({ kind: "split", regionId, splitKey }).catch((error: unknown) => {
-      if (RheaError.from(error).code !== "OPERATION_REFUSED") throw error;
-    });
-    await until("the split is done", async () => (await admin.operations({ regionId })).length === 0, LIMIT_MS);
+    return splitKey.length === 0 ? [] : ({ kind: "split", regionId, splitKey } as const);
   });
+  const retryInNextRound = (error: unknown) => {
+    if (RheaError.from(error).code !== "OPERATION_REFUSED") throw error;
+  };
+  while (splits.length > 0) {
+    await Promise.all(splits.splice(0, CONCURRENCY).map((split) => admin.addOperation(split).catch(retryInNextRound)));
+    await until("the splits are done", async () => (await admin.operations({ limit: 1 })).length === 0, LIMIT_MS);
+  }
   return ranges.filter(({ startKey }) => positionOf(startKey) !== undefined).length === keys.length;
 }
 
 async function populate(admin: Admin): Promise<void> {
   // Balancing and merging would outlast the benchmark and hide the page's cost.
   await admin.setClusterConfig({ schedulingPaused: true });
-  // Scattered names split different regions, and so are created concurrently.
-  const names = Array.from({ length: keyspaces }, (_, index) => `tenant-${(index * 617) % 1_000}-${index}`);
-  await inParallel(names, (name) => admin.keyspaces.create(name, {}, { timeoutMs: LIMIT_MS }));
-  const missing = regions - (await allRoutes(admin)).length;
+  const names = Array.from({ length: keyspaces }, (_, index) => `tenant-${index}`);
+  const existing = new Set(await admin.keyspaces.names());
+  await inParallel(
+    names.filter((name) => !existing.has(name)),
+    (name) => admin.keyspaces.create(name, {}, { timeoutMs: LIMIT_MS }),
+  );
+  say(`    the keyspaces were created after ${number(process.uptime())} s`);
+  // An empty region follows each keyspace.
+  const missing = regions - 2 * keyspaces - 1;
   const keys = Array.from({ length: missing }, (_, index) => `key/${index}`).sort();
   await until(`there are ${regions} regions`, () => splitRound(admin, keys), LIMIT_MS);
 }
@@ -118,15 +130,14 @@ async function measurePage(pd: string, pids: ReadonlyMap<string, number>): Promi
 sayMachine(`dashboard: ${number(regions)} regions and ${number(keyspaces)} keyspaces on 3 stores`);
 await measureBundle();
 await withHandCluster(async (cluster, addresses) => {
-  const beginMs = performance.now();
   await cluster.start(cluster.members, addresses);
   const client = await cluster.client();
-  await untilReplicated(client);
+  await untilReplicated(client, LIMIT_MS);
   await populate(client.admin);
-  say(`    the cluster was populated after ${number((performance.now() - beginMs) / 1_000)} s`);
+  say(`    the regions were split after ${number(process.uptime())} s`);
   await measurePage(
     addresses["pd-0"] ?? "",
     new Map(cluster.members.map((member) => [member, cluster.process(member).pid])),
   );
   await cluster.stop(cluster.members, "SIGKILL"); // a graceful stop would transfer every leader
-});
+}, flags.data);

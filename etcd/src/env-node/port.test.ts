@@ -134,12 +134,9 @@ describe("the etcd port", () => {
   it("answers pipelined GETs of HTTP/1.1, also after a keyspace's name", async () => {
     const socket = connect(Number((await open()).split(":")[1]), "127.0.0.1");
     socket.write(
-      "KEYSPACE b\nGET /metrics HTTP/1.1\r\nHost: a\r\n\r\nGET /version HTTP/1.1\r\nConnection: close\r\n\r\n",
+      "KEYSPACE b\nGET /livez HTTP/1.1\r\nHost: a\r\n\r\nGET /version HTTP/1.1\r\nConnection: close\r\n\r\n",
     );
-    assert.match(
-      await textOf(socket),
-      /^HTTP\/1.1 200 .*\nprocess_resident_memory_bytes \d{7,}\n.*HTTP\/1.1 200 .*"etcdserver"/s,
-    );
+    assert.match(await textOf(socket), /^HTTP\/1.1 200 .*\nok\nHTTP\/1.1 200 .*"etcdserver"/s);
     assert.equal(entered, "b");
   });
 

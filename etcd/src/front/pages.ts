@@ -16,7 +16,7 @@ const CHECKS = new Map([
   ["/livez", ["serializable_read"]],
   ["/readyz", READY_CHECKS],
 ]);
-const NOT_FOUND = "404 page not found: this port has gRPC, /health, /livez, /readyz, /version and /metrics\n";
+const NOT_FOUND = "404 page not found: this port has gRPC, /v3, /health, /livez, /readyz, /version and /metrics\n";
 
 /** A replica's status, or an error message. */
 type ProbeResult = StatusResponse | string;

@@ -5,6 +5,7 @@ import { createAdminCalls, type Admin } from "./admin/admin.js";
 import { PdClient } from "./admin/pd-client.js";
 import { DATA_CALLS } from "./arguments/data-calls.js";
 import { withChecks } from "./arguments/signature.js";
+import { createAtomicCalls, type AtomicCalls } from "./calls/atomic.js";
 import { createBatchCalls, type BatchCalls } from "./calls/batch.js";
 import { createExecuteCalls, type ExecuteCalls } from "./calls/execute.js";
 import type { CallContext } from "./calls/call-context.js";
@@ -56,6 +57,7 @@ export interface RheaClient
     SequenceCalls,
     RaiseCalls,
     BatchCalls,
+    AtomicCalls,
     LockCalls,
     ExecuteCalls,
     WatchCalls,
@@ -130,6 +132,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     ...createScanCalls(ctx),
     ...createSequenceCalls(ctx),
     ...createRaiseCalls(ctx),
+    ...createAtomicCalls(ctx),
     ...createExecuteCalls(ctx),
     ...createBatchCalls(singleKey),
     ...createWatchCalls(ctx, env.scheduler, cluster),

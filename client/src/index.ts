@@ -18,6 +18,8 @@ export type { RegionFailure, WriteOutcome, WriteTarget } from "./calls/partial-w
 export type { Entry, IteratorOptions, ScanCalls, ScanOptions } from "./calls/scan.js";
 export type { SequenceCalls, SequenceEntry, SequencesOptions } from "./calls/sequences.js";
 export type { RaiseCalls, RaiseOptions } from "./calls/raise.js";
+export type { AtomicCalls, Transaction, TransactionResult } from "./calls/atomic.js";
+export { TRANSACTION_LIMITS } from "@rhea/proto";
 export type { BatchCalls, BatchOperation, BatchValue } from "./calls/batch.js";
 export type { ExecuteCalls, ProcedureCall } from "./calls/execute.js";
 export { InvalidLockAcquirerError, type Lock } from "./locks/lock.js";

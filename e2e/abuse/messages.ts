@@ -10,6 +10,7 @@ import {
   RaftMethods,
   ReadKind,
   RecoveryMethods,
+  TransactionMethods,
   VerifyMethods,
   type Method,
   type Region,
@@ -23,6 +24,7 @@ export type AnyMethod = Method<object, never, object, object>;
 export const METHODS = [
   KvMethods,
   MergeMethods,
+  TransactionMethods,
   VerifyMethods,
   PdMethods,
   RaftMethods,

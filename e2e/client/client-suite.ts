@@ -208,15 +208,50 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       assert.equal(keysOf(await other.scan()), "bcdtuvwxy");
     });
 
-    test("compares and puts all within one region, and refuses several", async ({ kv }) => {
+    test("compares and puts all in one region or several", async ({ kv }) => {
       const pair = (expect: string | undefined, update: string) => ["a", "b"].map((key) => ({ key, expect, update }));
       assert.equal(await kv.compareAndPutAll(pair(undefined, "1")), true);
       assert.equal(await kv.compareAndPutAll([...pair("1", "2"), { key: "c", expect: "0", update: "2" }]), false);
       const across = [...pair("1", "3"), { key: "x", update: "3" }];
-      await assert.rejects(kv.compareAndPutAll(across), { code: "INVALID_ARGUMENT" });
+      assert.equal(await kv.compareAndPutAll([...across, { key: "y", expect: "0", update: "3" }]), false);
       assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["1", "1", undefined]);
       assert.equal(await kv.compareAndPutAll(across, { perRegion: true }), true);
       assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["3", "3", "3"]);
+      assert.equal(await kv.compareAndPutAll([...pair("3", "4"), { key: "x", expect: "3", update: undefined }]), true);
+      assert.deepEqual((await kv.multiGet(["a", "b", "x"])).map(text), ["4", "4", undefined]);
+    });
+
+    test("commits a transaction across regions, or nothing of it", async ({ kv, other }) => {
+      await kv.atomic().put("a", "1").put("b", "").put("z", "1").commit();
+      const watch = await other.watch({ key: "a" });
+      const failed = await kv.atomic().put("a", "lost").check("z", undefined).get("a").commit();
+      assert.deepEqual(failed, { ok: false, values: [] });
+      const swap = kv.atomic().check("a", "1").put("a", "2", { ttlMs: 600_000 }).delete("z");
+      const { ok, values } = await swap.get("z").get("b").get("c").commit();
+      assert.deepEqual([ok, ...values.map(text)], [true, "1", "", undefined]);
+      assert.deepEqual((await other.atomic().get("a").get("z").commit()).values.map(text), ["2", undefined]);
+      assert.ok((await kv.ttl("a"))! <= 600_000);
+      for await (const event of watch) {
+        assert.equal("value" in event && text(event.value), "2");
+        break;
+      }
+    });
+
+    test("refuses a transaction beyond its limits, wherever its keys lie", async ({ kv }) => {
+      const many = kv.atomic();
+      for (let i = 0; i < 1_024; i++)
+        many.check(`${i % 8 ? "a" : "z"}${i}`, undefined).put(`${i % 8 ? "a" : "z"}${i}`, "1");
+      assert.equal((await many.commit()).ok, true);
+      await assert.rejects(many.get("b").commit(), { code: "BATCH_TOO_LARGE", message: /1025 keys/ });
+      const large = Buffer.alloc(MIB / 2 + 1);
+      await kv.atomic().put("a", large).put("b", large).put("z", large).commit();
+      for (const [read, written] of [
+        ["b", "c"],
+        ["b", "y"],
+        ["z", "c"],
+      ] as const)
+        await assert.rejects(kv.atomic().get("a").get(read).put(written, "1").commit(), { code: "BATCH_TOO_LARGE" });
+      assert.deepEqual(await kv.multiGet(["c", "y"]), [undefined, undefined]);
     });
 
     test("scans over regions both ways, with limits, pages and without values", async ({ kv }) => {
@@ -273,8 +308,9 @@ export function describeClient(name: string, open: (borders: readonly string[]) 
       const lack = "procedure move@1: a lacks 1";
       assert.deepEqual(told.sort(), ["11", "14", "17", "2", "5", "8", lack, lack]);
       await assert.rejects(kv.execute({ ...move, version: 2 }), { code: "PROCEDURE_NOT_FOUND" });
-      await assert.rejects(kv.execute({ ...move, keys: ["b", "z"] }), { message: /several regions/ });
-      assert.deepEqual((await other.multiGet(["a", "b", "z"])).map(text), ["2", "18", undefined]);
+      await assert.rejects(kv.execute({ ...move, keys: ["a", "z"] }), { message: lack });
+      assert.equal(await kv.execute({ ...move, keys: ["b", "z"] }), "15");
+      assert.deepEqual((await other.multiGet(["a", "b", "z"])).map(text), ["2", "15", "3"]);
     });
 
     test("carries the largest value, and refuses a larger one", async ({ kv, other }) => {

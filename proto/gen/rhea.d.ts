@@ -587,6 +587,7 @@ export declare const CommandKind: {
   readonly CMD_UNLOCK: 15;
   readonly CMD_EXECUTE: 16;
   readonly CMD_COMPARE_AND_WRITE_ALL: 17;
+  readonly CMD_TRANSACTION: 18;
   readonly CMD_SPLIT: 32;
   readonly CMD_MERGE_PREPARE: 33;
   readonly CMD_MERGE_COMMIT: 34;
@@ -611,6 +612,7 @@ export interface KeyValue {
   expect: Uint8Array | null;
   remove: boolean;
   ttlMs: number;
+  ops: number;
 }
 export interface KeyValueInit {
   readonly key?: Uint8Array | undefined;
@@ -618,8 +620,117 @@ export interface KeyValueInit {
   readonly expect?: Uint8Array | null | undefined;
   readonly remove?: boolean | undefined;
   readonly ttlMs?: number | undefined;
+  readonly ops?: number | undefined;
 }
 export declare const KeyValue: MessageCodec<KeyValue, KeyValueInit>;
+export declare const TxnOp: {
+  readonly TXN_NONE: 0;
+  readonly TXN_CHECK: 1;
+  readonly TXN_GET: 2;
+  readonly TXN_PUT: 4;
+  readonly TXN_DELETE: 8;
+};
+export type TxnOp = (typeof TxnOp)[keyof typeof TxnOp];
+export interface TxnValue {
+  value: Uint8Array | null;
+}
+export interface TxnValueInit {
+  readonly value?: Uint8Array | null | undefined;
+}
+export declare const TxnValue: MessageCodec<TxnValue, TxnValueInit>;
+export interface TxnResult {
+  values: TxnValue[];
+  tokens: number[];
+}
+export interface TxnResultInit {
+  readonly values?: readonly TxnValueInit[] | undefined;
+  readonly tokens?: readonly number[] | undefined;
+}
+export declare const TxnResult: MessageCodec<TxnResult, TxnResultInit>;
+export declare const TxnStepKind: {
+  readonly TXN_PREPARE: 0;
+  readonly TXN_COMMIT: 1;
+  readonly TXN_RESOLVE: 2;
+  readonly TXN_QUERY: 3;
+  readonly TXN_FORGET: 4;
+};
+export type TxnStepKind = (typeof TxnStepKind)[keyof typeof TxnStepKind];
+export declare const TxnFailure: {
+  readonly TXN_NO_FAILURE: 0;
+  readonly TXN_CHECK_FAILED: 1;
+  readonly TXN_RESULT_TOO_LARGE: 2;
+};
+export type TxnFailure = (typeof TxnFailure)[keyof typeof TxnFailure];
+export interface TxnStep {
+  kind: TxnStepKind;
+  id: string;
+  primaryKey: Uint8Array;
+  tokens: number[];
+  values: TxnValue[];
+  startKey: Uint8Array;
+  term: number;
+  failure: TxnFailure;
+}
+export interface TxnStepInit {
+  readonly kind?: TxnStepKind | undefined;
+  readonly id?: string | undefined;
+  readonly primaryKey?: Uint8Array | undefined;
+  readonly tokens?: readonly number[] | undefined;
+  readonly values?: readonly TxnValueInit[] | undefined;
+  readonly startKey?: Uint8Array | undefined;
+  readonly term?: number | undefined;
+  readonly failure?: TxnFailure | undefined;
+}
+export declare const TxnStep: MessageCodec<TxnStep, TxnStepInit>;
+export interface TxnIntent {
+  id: string;
+  primaryKey: Uint8Array;
+  token: number;
+  write: KeyValue | null;
+}
+export interface TxnIntentInit {
+  readonly id?: string | undefined;
+  readonly primaryKey?: Uint8Array | undefined;
+  readonly token?: number | undefined;
+  readonly write?: KeyValueInit | null | undefined;
+}
+export declare const TxnIntent: MessageCodec<TxnIntent, TxnIntentInit>;
+export interface TxnRecord {
+  id: string;
+  entries: KeyValue[];
+  tokens: number[];
+}
+export interface TxnRecordInit {
+  readonly id?: string | undefined;
+  readonly entries?: readonly KeyValueInit[] | undefined;
+  readonly tokens?: readonly number[] | undefined;
+}
+export declare const TxnRecord: MessageCodec<TxnRecord, TxnRecordInit>;
+export interface TxnStepRequest {
+  clusterId: number;
+  command: Uint8Array;
+}
+export interface TxnStepRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly command?: Uint8Array | undefined;
+}
+export declare const TxnStepRequest: MessageCodec<TxnStepRequest, TxnStepRequestInit>;
+export interface LocateLeaderRequest {
+  clusterId: number;
+  key: Uint8Array;
+}
+export interface LocateLeaderRequestInit {
+  readonly clusterId?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+}
+export declare const LocateLeaderRequest: MessageCodec<LocateLeaderRequest, LocateLeaderRequestInit>;
+export interface LocateLeaderResponse {
+  region: Region | null;
+}
+export interface LocateLeaderResponseInit {
+  readonly region?: RegionInit | null | undefined;
+}
+export declare const LocateLeaderResponse: MessageCodec<LocateLeaderResponse, LocateLeaderResponseInit>;
 export interface Command {
   kind: CommandKind;
   clientId: Uint8Array;
@@ -639,6 +750,8 @@ export interface Command {
   quarantine: QuarantineCommand | null;
   lock: LockCommand | null;
   procedure: ProcedureName | null;
+  crossRegion: boolean;
+  txn: TxnStep | null;
 }
 export interface CommandInit {
   readonly kind?: CommandKind | undefined;
@@ -659,6 +772,8 @@ export interface CommandInit {
   readonly quarantine?: QuarantineCommandInit | null | undefined;
   readonly lock?: LockCommandInit | null | undefined;
   readonly procedure?: ProcedureNameInit | null | undefined;
+  readonly crossRegion?: boolean | undefined;
+  readonly txn?: TxnStepInit | null | undefined;
 }
 export declare const Command: MessageCodec<Command, CommandInit>;
 export interface ProcedureName {
@@ -863,6 +978,7 @@ export interface Read {
   lockWait: LockWait | null;
   maxStalenessMs: number;
   changes: ChangesQuery | null;
+  withFeatureLevel: boolean;
 }
 export interface ReadInit {
   readonly kind?: ReadKind | undefined;
@@ -875,6 +991,7 @@ export interface ReadInit {
   readonly lockWait?: LockWaitInit | null | undefined;
   readonly maxStalenessMs?: number | undefined;
   readonly changes?: ChangesQueryInit | null | undefined;
+  readonly withFeatureLevel?: boolean | undefined;
 }
 export declare const Read: MessageCodec<Read, ReadInit>;
 export interface ChangeMark {
@@ -1001,6 +1118,7 @@ export interface ReadResult {
   lockOwner: LockOwner | null;
   ttlMs: number;
   changes: ChangesPage | null;
+  featureLevel: number;
   lastKey: Uint8Array | null;
   leaderStoreId: number;
   membersChanged: boolean;
@@ -1014,6 +1132,7 @@ export interface ReadResultInit {
   readonly lockOwner?: LockOwnerInit | null | undefined;
   readonly ttlMs?: number | undefined;
   readonly changes?: ChangesPageInit | null | undefined;
+  readonly featureLevel?: number | undefined;
   readonly lastKey?: Uint8Array | null | undefined;
   readonly leaderStoreId?: number | undefined;
   readonly membersChanged?: boolean | undefined;

@@ -1060,7 +1060,7 @@ function writeKeyspaceRole({ permissions: $permissions }, w = new Writer()) {
 }
 export const KeyspaceRole = { encode: writeKeyspaceRole, decode: (bytes) => readKeyspaceRole(readerOf(bytes)) };
 
-export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
+export const CommandKind = {"CMD_NONE":0,"CMD_PUT":1,"CMD_PUT_IF_ABSENT":2,"CMD_GET_AND_PUT":3,"CMD_COMPARE_AND_PUT":4,"CMD_COMPARE_AND_PUT_ALL":5,"CMD_MERGE":6,"CMD_PUT_LIST":7,"CMD_DELETE":8,"CMD_DELETE_LIST":9,"CMD_DELETE_RANGE":10,"CMD_GET_SEQUENCE":11,"CMD_RESET_SEQUENCE":12,"CMD_LOCK":13,"CMD_KEEP_LEASE":14,"CMD_UNLOCK":15,"CMD_EXECUTE":16,"CMD_COMPARE_AND_WRITE_ALL":17,"CMD_TRANSACTION":18,"CMD_SPLIT":32,"CMD_MERGE_PREPARE":33,"CMD_MERGE_COMMIT":34,"CMD_MERGE_ROLLBACK":35,"CMD_NOOP":36,"CMD_VERIFY":37,"CMD_QUARANTINE":38,"CMD_EXPIRE_SESSIONS":39,"CMD_SWEEP":40,"CMD_KEEP_CHANGES":41,"CMD_MERGE_RESERVE":42,"CMD_MERGE_REFUSE":43,"CMD_MERGE_RELEASE":44,"CMD_KEYSPACE":45,"CMD_RAISE":46,"CMD_RAISE_SEQUENCES":47};
 
 function readKeyValue(r) {
   let $key = NO_BYTES;
@@ -1068,6 +1068,7 @@ function readKeyValue(r) {
   let $expect = null;
   let $remove = false;
   let $ttlMs = 0;
+  let $ops = 0;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1076,20 +1077,212 @@ function readKeyValue(r) {
       case 26: $expect = r.bytes(); break;
       case 32: $remove = r.bool(); break;
       case 40: $ttlMs = r.uint64(); break;
+      case 48: $ops = r.uint32(); break;
       default: r.skipField(tag);
     }
   }
-  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs };
+  return { key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops };
 }
-function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs }, w = new Writer()) {
+function writeKeyValue({ key: $key, value: $value, expect: $expect, remove: $remove, ttlMs: $ttlMs, ops: $ops }, w = new Writer()) {
   if ($key != null && $key.length > 0) w.uint32(10).bytes($key);
   if ($value != null && $value.length > 0) w.uint32(18).bytes($value);
   if ($expect != null) w.uint32(26).bytes($expect);
   if ($remove != null && $remove !== false) w.uint32(32).bool($remove);
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(40).uint64($ttlMs);
+  if ($ops != null && $ops !== 0) w.uint32(48).uint32($ops);
   return w;
 }
 export const KeyValue = { encode: writeKeyValue, decode: (bytes) => readKeyValue(readerOf(bytes)) };
+
+export const TxnOp = {"TXN_NONE":0,"TXN_CHECK":1,"TXN_GET":2,"TXN_PUT":4,"TXN_DELETE":8};
+
+function readTxnValue(r) {
+  let $value = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $value = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { value: $value };
+}
+function writeTxnValue({ value: $value }, w = new Writer()) {
+  if ($value != null) w.uint32(10).bytes($value);
+  return w;
+}
+export const TxnValue = { encode: writeTxnValue, decode: (bytes) => readTxnValue(readerOf(bytes)) };
+
+function readTxnResult(r) {
+  let $values = [];
+  let $tokens = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $values.push(readTxnValue(r)); r.leave(end); break; }
+      case 16: $tokens.push(r.uint64()); break;
+      case 18: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { values: $values, tokens: $tokens };
+}
+function writeTxnResult({ values: $values, tokens: $tokens }, w = new Writer()) {
+  if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(10).fork()).ldelim();
+  if ($tokens != null && $tokens.length > 0) { w.uint32(18).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
+  return w;
+}
+export const TxnResult = { encode: writeTxnResult, decode: (bytes) => readTxnResult(readerOf(bytes)) };
+
+export const TxnStepKind = {"TXN_PREPARE":0,"TXN_COMMIT":1,"TXN_RESOLVE":2,"TXN_QUERY":3,"TXN_FORGET":4};
+
+export const TxnFailure = {"TXN_NO_FAILURE":0,"TXN_CHECK_FAILED":1,"TXN_RESULT_TOO_LARGE":2};
+
+function readTxnStep(r) {
+  let $kind = 0;
+  let $id = "";
+  let $primaryKey = NO_BYTES;
+  let $tokens = [];
+  let $values = [];
+  let $startKey = NO_BYTES;
+  let $term = 0;
+  let $failure = 0;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $kind = r.int32(); break;
+      case 18: $id = r.stringVerify(); break;
+      case 26: $primaryKey = r.bytes(); break;
+      case 32: $tokens.push(r.uint64()); break;
+      case 34: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
+      case 42: { const end = r.enter(); $values.push(readTxnValue(r)); r.leave(end); break; }
+      case 50: $startKey = r.bytes(); break;
+      case 56: $term = r.uint64(); break;
+      case 64: $failure = r.int32(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure };
+}
+function writeTxnStep({ kind: $kind, id: $id, primaryKey: $primaryKey, tokens: $tokens, values: $values, startKey: $startKey, term: $term, failure: $failure }, w = new Writer()) {
+  if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
+  if ($id != null && $id !== "") w.uint32(18).string($id);
+  if ($primaryKey != null && $primaryKey.length > 0) w.uint32(26).bytes($primaryKey);
+  if ($tokens != null && $tokens.length > 0) { w.uint32(34).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
+  if ($values != null) for (let i = 0; i < $values.length; i++) writeTxnValue($values[i], w.uint32(42).fork()).ldelim();
+  if ($startKey != null && $startKey.length > 0) w.uint32(50).bytes($startKey);
+  if ($term != null && $term !== 0) w.uint32(56).uint64($term);
+  if ($failure != null && $failure !== 0) w.uint32(64).int32($failure);
+  return w;
+}
+export const TxnStep = { encode: writeTxnStep, decode: (bytes) => readTxnStep(readerOf(bytes)) };
+
+function readTxnIntent(r) {
+  let $id = "";
+  let $primaryKey = NO_BYTES;
+  let $token = 0;
+  let $write = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $id = r.stringVerify(); break;
+      case 18: $primaryKey = r.bytes(); break;
+      case 24: $token = r.uint64(); break;
+      case 34: { const end = r.enter(); $write = readKeyValue(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { id: $id, primaryKey: $primaryKey, token: $token, write: $write };
+}
+function writeTxnIntent({ id: $id, primaryKey: $primaryKey, token: $token, write: $write }, w = new Writer()) {
+  if ($id != null && $id !== "") w.uint32(10).string($id);
+  if ($primaryKey != null && $primaryKey.length > 0) w.uint32(18).bytes($primaryKey);
+  if ($token != null && $token !== 0) w.uint32(24).uint64($token);
+  if ($write != null) writeKeyValue($write, w.uint32(34).fork()).ldelim();
+  return w;
+}
+export const TxnIntent = { encode: writeTxnIntent, decode: (bytes) => readTxnIntent(readerOf(bytes)) };
+
+function readTxnRecord(r) {
+  let $id = "";
+  let $entries = [];
+  let $tokens = [];
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: $id = r.stringVerify(); break;
+      case 18: { const end = r.enter(); $entries.push(readKeyValue(r)); r.leave(end); break; }
+      case 24: $tokens.push(r.uint64()); break;
+      case 26: { const end = r.enter(); while (r.pos < r.len) $tokens.push(r.uint64()); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { id: $id, entries: $entries, tokens: $tokens };
+}
+function writeTxnRecord({ id: $id, entries: $entries, tokens: $tokens }, w = new Writer()) {
+  if ($id != null && $id !== "") w.uint32(10).string($id);
+  if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(18).fork()).ldelim();
+  if ($tokens != null && $tokens.length > 0) { w.uint32(26).fork(); for (const v of $tokens) w.uint64(v); w.ldelim(); }
+  return w;
+}
+export const TxnRecord = { encode: writeTxnRecord, decode: (bytes) => readTxnRecord(readerOf(bytes)) };
+
+function readTxnStepRequest(r) {
+  let $clusterId = 0;
+  let $command = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $command = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, command: $command };
+}
+function writeTxnStepRequest({ clusterId: $clusterId, command: $command }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($command != null && $command.length > 0) w.uint32(18).bytes($command);
+  return w;
+}
+export const TxnStepRequest = { encode: writeTxnStepRequest, decode: (bytes) => readTxnStepRequest(readerOf(bytes)) };
+
+function readLocateLeaderRequest(r) {
+  let $clusterId = 0;
+  let $key = NO_BYTES;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: $clusterId = r.uint64(); break;
+      case 18: $key = r.bytes(); break;
+      default: r.skipField(tag);
+    }
+  }
+  return { clusterId: $clusterId, key: $key };
+}
+function writeLocateLeaderRequest({ clusterId: $clusterId, key: $key }, w = new Writer()) {
+  if ($clusterId != null && $clusterId !== 0) w.uint32(8).uint64($clusterId);
+  if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
+  return w;
+}
+export const LocateLeaderRequest = { encode: writeLocateLeaderRequest, decode: (bytes) => readLocateLeaderRequest(readerOf(bytes)) };
+
+function readLocateLeaderResponse(r) {
+  let $region = null;
+  while (r.pos < r.len) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: { const end = r.enter(); $region = readRegion(r); r.leave(end); break; }
+      default: r.skipField(tag);
+    }
+  }
+  return { region: $region };
+}
+function writeLocateLeaderResponse({ region: $region }, w = new Writer()) {
+  if ($region != null) writeRegion($region, w.uint32(10).fork()).ldelim();
+  return w;
+}
+export const LocateLeaderResponse = { encode: writeLocateLeaderResponse, decode: (bytes) => readLocateLeaderResponse(readerOf(bytes)) };
 
 function readCommand(r) {
   let $kind = 0;
@@ -1110,6 +1303,8 @@ function readCommand(r) {
   let $quarantine = null;
   let $lock = null;
   let $procedure = null;
+  let $crossRegion = false;
+  let $txn = null;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1131,12 +1326,14 @@ function readCommand(r) {
       case 130: { const end = r.enter(); $quarantine = readQuarantineCommand(r); r.leave(end); break; }
       case 138: { const end = r.enter(); $lock = readLockCommand(r); r.leave(end); break; }
       case 146: { const end = r.enter(); $procedure = readProcedureName(r); r.leave(end); break; }
+      case 152: $crossRegion = r.bool(); break;
+      case 162: { const end = r.enter(); $txn = readTxnStep(r); r.leave(end); break; }
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure };
+  return { kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn };
 }
-function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure }, w = new Writer()) {
+function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutstanding: $lowestOutstanding, issuedAt: $issuedAt, key: $key, value: $value, expect: $expect, endKey: $endKey, entries: $entries, step: $step, split: $split, ttlMs: $ttlMs, extension: $extension, verify: $verify, quarantine: $quarantine, lock: $lock, procedure: $procedure, crossRegion: $crossRegion, txn: $txn }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($clientId != null && $clientId.length > 0) w.uint32(18).bytes($clientId);
   if ($seq != null && $seq !== 0) w.uint32(24).uint64($seq);
@@ -1155,6 +1352,8 @@ function writeCommand({ kind: $kind, clientId: $clientId, seq: $seq, lowestOutst
   if ($quarantine != null) writeQuarantineCommand($quarantine, w.uint32(130).fork()).ldelim();
   if ($lock != null) writeLockCommand($lock, w.uint32(138).fork()).ldelim();
   if ($procedure != null) writeProcedureName($procedure, w.uint32(146).fork()).ldelim();
+  if ($crossRegion != null && $crossRegion !== false) w.uint32(152).bool($crossRegion);
+  if ($txn != null) writeTxnStep($txn, w.uint32(162).fork()).ldelim();
   return w;
 }
 export const Command = { encode: writeCommand, decode: (bytes) => readCommand(readerOf(bytes)) };
@@ -1538,6 +1737,7 @@ function readRead(r) {
   let $lockWait = null;
   let $maxStalenessMs = 0;
   let $changes = null;
+  let $withFeatureLevel = false;
   while (r.pos < r.len) {
     const tag = r.tag();
     switch (tag) {
@@ -1551,12 +1751,13 @@ function readRead(r) {
       case 66: { const end = r.enter(); $lockWait = readLockWait(r); r.leave(end); break; }
       case 72: $maxStalenessMs = r.uint32(); break;
       case 82: { const end = r.enter(); $changes = readChangesQuery(r); r.leave(end); break; }
+      case 88: $withFeatureLevel = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes };
+  return { kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel };
 }
-function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes }, w = new Writer()) {
+function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit: $limit, keysOnly: $keysOnly, stale: $stale, lockWait: $lockWait, maxStalenessMs: $maxStalenessMs, changes: $changes, withFeatureLevel: $withFeatureLevel }, w = new Writer()) {
   if ($kind != null && $kind !== 0) w.uint32(8).int32($kind);
   if ($key != null && $key.length > 0) w.uint32(18).bytes($key);
   if ($endKey != null && $endKey.length > 0) w.uint32(26).bytes($endKey);
@@ -1567,6 +1768,7 @@ function writeRead({ kind: $kind, key: $key, endKey: $endKey, keys: $keys, limit
   if ($lockWait != null) writeLockWait($lockWait, w.uint32(66).fork()).ldelim();
   if ($maxStalenessMs != null && $maxStalenessMs !== 0) w.uint32(72).uint32($maxStalenessMs);
   if ($changes != null) writeChangesQuery($changes, w.uint32(82).fork()).ldelim();
+  if ($withFeatureLevel != null && $withFeatureLevel !== false) w.uint32(88).bool($withFeatureLevel);
   return w;
 }
 export const Read = { encode: writeRead, decode: (bytes) => readRead(readerOf(bytes)) };
@@ -1811,6 +2013,7 @@ function readReadResult(r) {
   let $ttlMs = 0;
   let $changes = null;
   let $lastKey = null;
+  let $featureLevel = 0;
   let $leaderStoreId = 0;
   let $membersChanged = false;
   while (r.pos < r.len) {
@@ -1825,14 +2028,15 @@ function readReadResult(r) {
       case 56: $ttlMs = r.uint64(); break;
       case 66: { const end = r.enter(); $changes = readChangesPage(r); r.leave(end); break; }
       case 82: $lastKey = r.bytes(); break;
+      case 88: $featureLevel = r.uint32(); break;
       case 128: $leaderStoreId = r.uint64(); break;
       case 136: $membersChanged = r.bool(); break;
       default: r.skipField(tag);
     }
   }
-  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
+  return { value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, featureLevel: $featureLevel, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged };
 }
-function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
+function writeReadResult({ value: $value, exists: $exists, entries: $entries, more: $more, sequence: $sequence, lockOwner: $lockOwner, ttlMs: $ttlMs, changes: $changes, lastKey: $lastKey, featureLevel: $featureLevel, leaderStoreId: $leaderStoreId, membersChanged: $membersChanged }, w = new Writer()) {
   if ($value != null) w.uint32(10).bytes($value);
   if ($exists != null && $exists !== false) w.uint32(16).bool($exists);
   if ($entries != null) for (let i = 0; i < $entries.length; i++) writeKeyValue($entries[i], w.uint32(26).fork()).ldelim();
@@ -1842,6 +2046,7 @@ function writeReadResult({ value: $value, exists: $exists, entries: $entries, mo
   if ($ttlMs != null && $ttlMs !== 0) w.uint32(56).uint64($ttlMs);
   if ($changes != null) writeChangesPage($changes, w.uint32(66).fork()).ldelim();
   if ($lastKey != null) w.uint32(82).bytes($lastKey);
+  if ($featureLevel != null && $featureLevel !== 0) w.uint32(88).uint32($featureLevel);
   if ($leaderStoreId != null && $leaderStoreId !== 0) w.uint32(128).uint64($leaderStoreId);
   if ($membersChanged != null && $membersChanged !== false) w.uint32(136).bool($membersChanged);
   return w;

@@ -7,7 +7,7 @@
  * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
  * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
- * 8: what backup, restore and recovery need.
+ * 8: what backup, restore and recovery need, and transactions.
  */
 export const FEATURE_LEVEL = 8;
 
@@ -27,3 +27,5 @@ export const RAISE_LEVEL = 8;
 export const WEIGHTS_LEVEL = 8;
 /** From this level on keyspaces can have their own request limits, shared client CAs and password login. */
 export const KEYSPACE_CLIENTS_LEVEL = 8;
+/** From this level on a command can be atomic across regions. */
+export const TRANSACTIONS_LEVEL = 8;

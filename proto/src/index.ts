@@ -11,6 +11,7 @@ export {
   PdMethods,
   RaftMethods,
   RecoveryMethods,
+  TransactionMethods,
   VerifyMethods,
 } from "./methods.js";
 export type { Method } from "./methods.js";
@@ -24,6 +25,7 @@ export {
   MERGE_LEVEL,
   RAISE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
+  TRANSACTIONS_LEVEL,
   WEIGHTS_LEVEL,
 } from "./feature-level.js";
 export { TENANT_WEIGHT, weightOf, weightProblem, type Weighted } from "./tenant-weight.js";
@@ -43,6 +45,7 @@ export {
   MAX_CUT_HOLD_MS,
   PROCEDURE_LIMITS,
   TIMESTAMP_LIMITS,
+  TRANSACTION_LIMITS,
   WATCH_LIMITS,
   maxKeysOf,
 } from "./limits.js";

@@ -59,8 +59,21 @@ export const PROCEDURE_LIMITS = {
   depth: 64,
 } as const;
 
+/** The inclusive limits of one `atomic()` transaction, wherever its keys lie. */
+export const TRANSACTION_LIMITS = {
+  /** Distinct keys. */
+  keys: 1_024,
+  /** Checks, gets, puts and deletes together. */
+  operations: 4_096,
+  /** The encoded request: each operation's key and value, and up to 24 bytes more. */
+  requestBytes: 8 << 20,
+  /** The values that its gets return. Enforced at apply, so changing it takes a feature level. */
+  resultBytes: 1 << 20,
+} as const;
+
 /** The most keys that one command of a kind may list. Checked before the command enters the log, never at apply. */
 export function maxKeysOf(kind: CommandKind | null | undefined): number {
+  if (kind === CommandKind.CMD_TRANSACTION) return TRANSACTION_LIMITS.operations;
   return kind === CommandKind.CMD_EXECUTE ? PROCEDURE_LIMITS.keys : LIMITS.writtenKeys;
 }
 

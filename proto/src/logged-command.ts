@@ -5,6 +5,7 @@ import { Reader } from "./wire.js";
 /** The highest field numbers that a feature level knows: of a command, and of any message in one. */
 const LEVEL_3_FIELDS = { command: 16, inner: 3 };
 const LEVEL_4_FIELDS = { command: 17, inner: 5 };
+const LEVEL_7_FIELDS = { command: 18, inner: 5 };
 /** Protobuf lets no message have this number. */
 const UNUSED_FIELD = 19_000;
 
@@ -15,7 +16,7 @@ class EarlierReader extends Reader {
 
   constructor(bytes: Uint8Array, featureLevel: number) {
     super(bytes);
-    this.#known = featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
+    this.#known = featureLevel > 4 ? LEVEL_7_FIELDS : featureLevel > 3 ? LEVEL_4_FIELDS : LEVEL_3_FIELDS;
   }
 
   override enter(): number {
@@ -42,5 +43,5 @@ class EarlierReader extends Reader {
  * `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {
-  return Command.decode(featureLevel > 4 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
+  return Command.decode(featureLevel > 7 ? bytes : (new EarlierReader(bytes, featureLevel) as unknown as Uint8Array));
 }

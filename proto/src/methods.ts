@@ -77,6 +77,12 @@ export const MergeMethods = {
   Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, EQUALS),
 };
 
+/** Two-phase commit: stores to each other. */
+export const TransactionMethods = {
+  Step: method("/rhea.Transactions/Step", "unary", pb.TxnStepRequest, pb.CommandResult, EQUALS),
+  Locate: method("/rhea.Transactions/Locate", "unary", pb.LocateLeaderRequest, pb.LocateLeaderResponse, EQUALS),
+};
+
 /** Comparing replicas: stores to each other, and rheactl to the leader's store. */
 export const VerifyMethods = {
   Digest: method("/rhea.Verify/Digest", "unary", pb.DigestRequest, pb.DigestResponse, EQUALS),

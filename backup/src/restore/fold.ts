@@ -1,15 +1,18 @@
 /** Folds a restore point into sorted rows. Full copies are sorted already and are streamed; only the increments go through scratch space. */
-import { decodeRowBlock, firstWhere, type RowChange } from "@rhea/common";
+import { decodeRowBlock, firstWhere, isInRange, type RowChange } from "@rhea/common";
 import type { KeyRange } from "../cut/cut.js";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";
 import type { BlockRef, PointRange, Repository, RestorePoint } from "../repository/restore-point.js";
 import { ChangeSorter } from "./change-sorter.js";
-import { changesIn, containsKey, intersectionOf, overlapping, overlay, unionOf } from "./layers.js";
+import { committedWrites, type CommittedWrite } from "./intents.js";
+import { changesIn, containsKey, intersectionOf, mergeJoin, overlapping, overlay, unionOf } from "./layers.js";
 import type { Batches, KeyChange, Layer } from "./layers.js";
 import { memoryScratch, type Scratch } from "./scratch.js";
 
 /** The first character of an engine key. */
 export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
+/** These rows are never restored: folding turns them into values. */
+const [INTENTS, TXN_RECORDS] = ["t", "x"];
 export const ALL_KEYS: KeyRange = { start: "", end: "" };
 
 export interface FoldedRow {
@@ -55,13 +58,57 @@ function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
 
 const isSameBlock = (a: BlockRef, b: BlockRef): boolean => a.offset === b.offset && a.object.name === b.object.name;
 
-/** Reads and checks every object that the range needs, so a damaged backup fails here. */
+/** Reads and checks every object that the range needs, so a damaged backup fails here. Its values hold each transaction whole or not at all. */
 export async function foldPoint(
   repository: Repository,
   point: RestorePoint,
   options: FoldOptions = {},
 ): Promise<FoldedPoint> {
   const { range: wanted = ALL_KEYS, namespaces = Object.values(NAMESPACE) } = options;
+  if (!namespaces.includes(NAMESPACE.values)) return foldRows(repository, point, wanted, namespaces, options);
+  const folded = await foldRows(repository, point, wanted, [...namespaces, INTENTS, TXN_RECORDS], options);
+  // A primary key is above its intents, so it can lie beyond the end of the range.
+  async function* recordsIn(range: KeyRange): Batches<FoldedRow> {
+    const isFolded = wanted.end === "" || range.end <= wanted.end;
+    const source = isFolded ? folded : await foldRows(repository, point, range, [TXN_RECORDS], {});
+    try {
+      yield* source.rows(TXN_RECORDS, range);
+    } finally {
+      if (!isFolded) await source.close();
+    }
+  }
+  try {
+    const writes = await committedWrites(point, folded.rows(INTENTS), recordsIn);
+    return writes.length === 0 ? folded : withWrites(folded, writes);
+  } catch (error) {
+    await folded.close();
+    throw error;
+  }
+}
+
+function withWrites(folded: FoldedPoint, writes: readonly CommittedWrite[]): FoldedPoint {
+  async function* writesIn({ start, end } = ALL_KEYS): Batches<CommittedWrite> {
+    yield writes.filter(({ key }) => isInRange(key, start, end));
+  }
+  const newer = (row: FoldedRow | undefined, write: CommittedWrite | undefined): FoldedRow | undefined =>
+    write === undefined ? row : write.value && { ...write, value: write.value };
+  return {
+    ...folded,
+    valueBytes: writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), folded.valueBytes),
+    rows(namespace, range) {
+      const rows = folded.rows(namespace, range);
+      return namespace === NAMESPACE.values ? mergeJoin(rows, writesIn(range), newer) : rows;
+    },
+  };
+}
+
+async function foldRows(
+  repository: Repository,
+  point: RestorePoint,
+  wanted: KeyRange,
+  namespaces: readonly string[],
+  options: FoldOptions,
+): Promise<FoldedPoint> {
   const clipsOf = (range: KeyRange): KeyRange[] =>
     namespaces.flatMap((each) => intersectionOf(engineRange(each, range), engineRange(each, wanted)) ?? []);
   const ranges = point.ranges.filter((range) => clipsOf(range).length > 0);

@@ -97,7 +97,16 @@ const deleteRange: Signature = (name, call) => {
 
 const read = asyncCall({ key, options: options.READ });
 
+export const TRANSACTION_CALLS = {
+  check: syncCall({ key, value }),
+  get: syncCall({ key }),
+  put: syncCall({ key, value, options: options.TRANSACTION_PUT }),
+  delete: syncCall({ key }),
+  commit: asyncCall({ options: options.COMMIT }),
+};
+
 export const DATA_CALLS = {
+  atomic: syncCall({}),
   get: read,
   containsKey: read,
   ttl: read,

@@ -120,7 +120,7 @@ export const COMPARE_ALL = shape({ perRegion: boolean, ...WRITE_FIELDS }, [...WR
 export const BATCH = shape({ ...WRITE_FIELDS, ...READ_FIELDS }, [
   ...PUTS,
   ...READS,
-  { names: "atomic", advice: "use compareAndPutAll or execute" },
+  { names: "atomic", advice: "use atomic(), compareAndPutAll or execute" },
 ]);
 export const DELETE = shape(CALL_FIELDS, [DRY_RUN, CONDITION, PREVIOUS, ...rangeRefusals("deleteRange")]);
 export const DELETE_RANGE = shape({ ...RANGE_FIELDS, ...CALL_FIELDS }, [
@@ -143,6 +143,17 @@ export const RESET_SEQUENCE = shape(CALL_FIELDS, [
 ]);
 export const NO_PROCEDURE_TTL: Refusal = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
 export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL]);
+export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
+  ...WRITES,
+  { names: `${CONDITION.names} ${IF_ABSENT.names}`, advice: "add a check to the transaction" },
+  { ...PREVIOUS, advice: "add a get to the transaction" },
+  { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal to commit" },
+]);
+export const COMMIT = shape(CALL_FIELDS, [
+  DRY_RUN,
+  { names: TTL_NAMES, advice: "pass ttlMs to each put" },
+  { names: "readFrom readOnlySafe maxStalenessMs", advice: "a transaction always reads from the leaders" },
+]);
 export const TIMESTAMP = shape(CALL_FIELDS, [{ names: "count", advice: "use getTimestamps(count)" }]);
 
 export const SCAN = shape(SCAN_FIELDS, [

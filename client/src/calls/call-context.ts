@@ -37,7 +37,7 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
   if (keys > maxKeys)
     throw new RheaError(
       "BATCH_TOO_LARGE",
-      `${operation.name}: ${keys} keys for one region, ${maxKeys} are allowed: send it in parts`,
+      `${operation.name}: ${keys} keys in one command, ${maxKeys} are allowed: send it in parts`,
     );
   let { identity } = operation;
   if (identity === undefined) {
@@ -65,12 +65,18 @@ export function encodeCommand(ctx: CallContext, operation: Operation, body: Comm
     entries: body.entries,
     step: body.step,
     ttlMs: body.ttlMs,
+    crossRegion: body.crossRegion,
   };
+  setCommand(operation, init);
+}
+
+/** Encodes a command as it is. Throws BATCH_TOO_LARGE. */
+export function setCommand(operation: Operation, init: CommandInit): void {
   const bytes = toBytes(Command, init);
   if (bytes.length > LIMITS.commandBytes) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
-      `${operation.name}: ${bytes.length} bytes for one region, ${LIMITS.commandBytes} (8 MiB) are allowed: send it in parts`,
+      `${operation.name}: ${bytes.length} bytes in one command, ${LIMITS.commandBytes} (8 MiB) are allowed: send it in parts`,
     );
   }
   operation.command = bytes;

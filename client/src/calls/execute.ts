@@ -4,14 +4,14 @@ import { CommandKind, flawOfCall } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { CallContext } from "./call-context.js";
-import { inOneRegion } from "./one-region.js";
+import { sendAtomic } from "./atomic-command.js";
 
 /** Which procedure to run, and on what. */
 export interface ProcedureCall {
   /** As its module exports them. */
   readonly name: string;
   readonly version: number;
-  /** All keys that it may read or write: 1 to 256, in one region. */
+  /** All keys that it may read or write: 1 to 256. */
   readonly keys: readonly Key[];
   /** Up to 64 KiB, often JSON. Default: empty. */
   readonly args?: string | undefined;
@@ -21,7 +21,8 @@ export interface ProcedureCall {
 export interface ExecuteCalls {
   /**
    * Runs a procedure atomically, at most once, and resolves with what it returns (docs/guides/procedures.md). Rejects with PROCEDURE_FAILED if it throws or
-   * goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of the region lacks it; INVALID_ARGUMENT for keys in several regions.
+   * goes over a limit, which changes nothing; PROCEDURE_NOT_FOUND if a store of the region lacks it; INVALID_ARGUMENT for keys in several regions
+   * below feature level 8.
    */
   execute(call: ProcedureCall, options?: CallOptions): Promise<string | undefined>;
 }
@@ -42,7 +43,7 @@ export function createExecuteCalls(ctx: CallContext): ExecuteCalls {
         command: { kind: CommandKind.CMD_EXECUTE, procedure, entries, value },
         advice: "keep what belongs together in one key, or in one region",
       };
-      const result = await inOneRegion(ctx, call, options);
+      const result = await sendAtomic(ctx, call, options);
       return result.value === null ? undefined : asBuffer(result.value).toString();
     },
   };

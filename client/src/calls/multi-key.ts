@@ -17,7 +17,7 @@ import { readModeOf } from "../read-mode.js";
 import { fanOut, type FanOutWork, type Piece } from "./fan-out.js";
 import { commandResult, readResult, type CallContext } from "./call-context.js";
 import { writeList, type EntryPiece } from "./list-write.js";
-import { inOneRegion } from "./one-region.js";
+import { sendAtomic } from "./atomic-command.js";
 import { WriteRecord } from "./partial-write.js";
 
 /** A key with the value to write. */
@@ -54,8 +54,9 @@ export interface MultiKeyCalls {
   /** Deletes [start, end), atomically per region, not across. An absent bound is the end of the keyspace. */
   deleteRange(start: Key | undefined, end: Key | undefined, options?: CallOptions): Promise<void>;
   /**
-   * Writes all updates if all expectations hold, and says whether it did. All keys must lie in one region, else INVALID_ARGUMENT.
-   * `perRegion`: decides and writes region by region instead; true only if all of them did. At most 16,384 keys and 8 MiB per region.
+   * Writes all updates if all expectations hold, and says whether it did. Atomic across regions; at most 16,384 keys and 8 MiB.
+   * Below feature level 8 all keys must lie in one region, else INVALID_ARGUMENT.
+   * `perRegion`: decides and writes region by region instead; true only if all of them did. The limits then apply per region.
    */
   compareAndPutAll(
     entries: readonly CompareAndPutEntry[],
@@ -210,8 +211,7 @@ export function createMultiKeyCalls(ctx: CallContext): MultiKeyCalls {
       if (options?.perRegion === true) return writeInParts(ctx, pieces, work, options);
       const advice = "perRegion: true decides region by region";
       const keys = pieces.map(({ start }) => start);
-      return (await inOneRegion(ctx, { name: work.name, keys, command: work.command(pieces), advice }, options))
-        .applied;
+      return (await sendAtomic(ctx, { name: work.name, keys, command: work.command(pieces), advice }, options)).applied;
     },
   };
 }

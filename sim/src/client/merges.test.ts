@@ -38,12 +38,13 @@ async function start() {
 describe("a client after merges", function () {
   this.timeout(60_000);
 
-  it("is no longer refused an atomic call on keys that were apart", async () => {
+  it("makes an atomic call on keys that were apart", async () => {
     const { client, finish, mergeAll } = await start();
-    const swap = () => client.compareAndPutAll(["a", "f"].map((key) => ({ key, expect: "0", update: "1" })));
-    await assert.rejects(finish(swap()), { code: "INVALID_ARGUMENT", message: /several regions/ });
+    const swap = (expect: string, update: string) =>
+      client.compareAndPutAll(["a", "f"].map((key) => ({ key, expect, update })));
+    assert.equal(await finish(swap("0", "1")), true);
     await mergeAll();
-    assert.equal(await finish(swap()), true);
+    assert.equal(await finish(swap("1", "2")), true);
   });
 
   for (const reverse of [false, true])

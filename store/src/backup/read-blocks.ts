@@ -2,12 +2,12 @@
 import { RowBlockWriter, firstWhere, isInRange, type Environment } from "@rhea/common";
 import { SLICE_MS, nextTurn } from "../base/time-slices.js";
 import type { KeyRange } from "../format/descriptor.js";
-import { DATA, KEYSPACES, SEQUENCES, namespaceRange } from "../format/keys.js";
+import { DATA, INTENTS, KEYSPACES, SEQUENCES, TXN_RECORDS, namespaceRange } from "../format/keys.js";
 import { decodeEnvelope, expiryOf } from "../format/value-envelope.js";
 import { inSlices, type KvRange, type KvSnapshot } from "../kv/engine.js";
 import type { KeyHistory } from "../key-tracking/changed-keys.js";
 
-const NAMESPACES = [DATA, KEYSPACES, SEQUENCES] as const;
+const NAMESPACES = [DATA, KEYSPACES, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 /** Just below a power of two, so that the last row seldom doubles the writer's buffer. */
 const BLOCK_BYTES = 1_000_000;
 const SLICE_ROWS = 1_024;

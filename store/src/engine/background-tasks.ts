@@ -14,6 +14,7 @@ import { PeerDestroyer } from "../peers/peer-destroyer.js";
 import { SizeChecker } from "../maintenance/size-checker.js";
 import { BUSY_REASONS, listUnsure } from "../peers/summaries.js";
 import type { BusyReason } from "../peers/summaries.js";
+import { TransactionCoordinator } from "../transactions/coordinator.js";
 
 const TICK_MS = 1_000;
 /** Retained data is deleted early while free space is below this multiple of the reserve, which is before writes are refused. */
@@ -32,6 +33,7 @@ export class BackgroundTasks {
   readonly retention: RetentionManager;
   readonly destroyer: PeerDestroyer;
   readonly merges: Merges;
+  readonly transactions: TransactionCoordinator;
   readonly sizeChecker: SizeChecker;
   readonly pinnedStates: PinnedStates;
   readonly comparisons: Comparisons;
@@ -75,6 +77,7 @@ export class BackgroundTasks {
     });
     const held = { destroyer: this.destroyer, ranges: table.ranges, regions: table.regions, orphans: table.orphans };
     this.merges = new Merges({ ...parts, ...held, isClosing: store.isClosing });
+    this.transactions = new TransactionCoordinator(options, table.ranges);
     this.space = new DiskSpaceMonitor({
       env: options.env,
       reserveBytes: limits.reserveBytes,
@@ -116,6 +119,7 @@ export class BackgroundTasks {
 
   async close(): Promise<void> {
     this.sizeChecker.close();
+    this.transactions.router.close();
     await this.retention.close();
     this.comparisons.close();
     await this.pinnedStates.close();
@@ -133,6 +137,7 @@ export class BackgroundTasks {
       Promise.all([this.sizeChecker.tick(), this.space.check()]).catch(this.#warnUnmeasured);
       expireSessions(regions, this.#parts.limits.sessionMs, env.clock.wallMs());
       this.merges.tick(regions);
+      this.transactions.resolver.tick(regions);
       this.#sweeper.tick(regions);
       onTick();
       this.#scheduleTick(onTick);

@@ -32,6 +32,7 @@ import type { BusyReason, HeldPeer } from "../peers/summaries.js";
 import { PeerLifecycle } from "./peer-lifecycle.js";
 import { createRegionContext } from "./region-context.js";
 import { restorePeers } from "./restore-peers.js";
+import type { TransactionCoordinator } from "../transactions/coordinator.js";
 
 /** The engine. Made by `openStoreEngine`, which also gives it its host. */
 export class StoreEngineCore implements StoreEngine {
@@ -46,6 +47,7 @@ export class StoreEngineCore implements StoreEngine {
   readonly #cuts: CutService;
   readonly comparisons: Comparisons;
   readonly merges: Merges;
+  readonly transactions: TransactionCoordinator;
   readonly admission: AdmissionController;
   readonly keyspaces: HostedKeyspaces;
   readonly restoreGate: RestoreGate;
@@ -73,6 +75,7 @@ export class StoreEngineCore implements StoreEngine {
     });
     this.sizeChecker = this.#tasks.sizeChecker;
     this.merges = this.#tasks.merges;
+    this.transactions = this.#tasks.transactions;
     this.comparisons = this.#tasks.comparisons;
     this.hotRanges = new HotRanges(options.env.clock);
     this.changeLogs = new ChangeLogs({ env: options.env, kv: options.kv, overlay, limits });
@@ -215,6 +218,7 @@ export class StoreEngineCore implements StoreEngine {
     addRetentionService(server, this.kept, this.#parts.options);
     addVerifyService(server, this.comparisons);
     this.merges.addService(server);
+    this.transactions.router.addService(server);
     this.#cuts.addService(server);
     this.keyspaces.all.addService(server);
     this.#context.procedures.addService(server);

@@ -12,8 +12,12 @@ export const LOCKS = "k";
 export const SEQUENCES = "s";
 /** The rows of etcd keyspaces, each under the start of its region's range. No user's command reaches them. */
 export const KEYSPACES = "e";
+/** The locks and pending writes of cross-region transactions. */
+export const INTENTS = "t";
+/** The records of committed transactions that still have intents, each under its primary key. */
+export const TXN_RECORDS = "x";
 /** The namespaces that hold a region's replicated state by user key. */
-export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES] as const;
+export const USER_NAMESPACES = [DATA, KEYSPACES, LOCKS, SEQUENCES, INTENTS, TXN_RECORDS] as const;
 
 const REGION = `${LOCAL}r`;
 const APPLY_STATE = `${LOCAL}a`;

@@ -1,5 +1,6 @@
 /** The integrity check behind `rheactl offline data verify`: decodes everything in a stopped store's engine, and continues past corruption. */
 import type { Disk } from "@rhea/common";
+import { TxnIntent, TxnRecord } from "@rhea/proto";
 import { readChunks } from "../changelog/change-log.js";
 import { readFeatureLevel } from "../base/feature-level.js";
 import { decodeChangeLog } from "../format/changes.js";
@@ -56,6 +57,8 @@ const ROW_NAMES = {
   [keys.KEYSPACES]: "keyspace's row",
   [keys.LOCKS]: "lock",
   [keys.SEQUENCES]: "sequence",
+  t: "transaction intent",
+  x: "transaction record",
 } as const;
 
 /** Checks everything. Throws VERSION_UNSUPPORTED where a newer build has written the data: what is unknown here would be no damage. */
@@ -146,6 +149,8 @@ function isSound(namespace: string, { key, value }: KvEntry): boolean {
     const inner = decodeEnvelope(key, value);
     if (namespace === keys.LOCKS) decodeLock(inner);
     if (namespace === keys.SEQUENCES) decodeSequence(inner);
+    if (namespace === keys.INTENTS) TxnIntent.decode(inner);
+    if (namespace === keys.TXN_RECORDS) TxnRecord.decode(inner);
     return true;
   } catch {
     return false; // an unknown version is damage too: the feature level says that no newer build has written here

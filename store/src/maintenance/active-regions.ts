@@ -4,7 +4,7 @@ import type { Region } from "../region/region.js";
 import { planExpiry } from "../sessions/expiry.js";
 import { execute } from "../region/region-handle.js";
 
-/** A region stays on the list while it has sessions, rows or leases that expire, or a merge to finish, and comes back when anything of it changes. */
+/** A region stays on the list while it has sessions, intents, rows or leases that expire, or a merge to finish, and comes back when anything of it changes. */
 export class ActiveRegions {
   readonly #regions = new Set<Region>();
 
@@ -19,7 +19,12 @@ export class ActiveRegions {
     for (const region of taken) {
       const { sessions, expiries, mergeState, context } = region;
       const countsTime = expiries.earliest !== undefined || context.keyspaces.earliestLeaseEnd(region) < Infinity;
-      if (sessions.bytes > 0 || mergeState !== undefined || (countsTime && region.isLeader)) this.#regions.add(region);
+      if (
+        sessions.bytes > 0 ||
+        mergeState !== undefined ||
+        ((countsTime || !region.intents.isEmpty) && region.isLeader)
+      )
+        this.#regions.add(region);
     }
     return taken;
   }

@@ -406,7 +406,10 @@ describe("a merge", function () {
         await stores.start(3);
         await stores.becomes(shape);
         await stores.time.advance(3_000);
-        assert.deepEqual([stores.engine(3).merges.counts.merged, stores.engine(3).merges.staleReplicas.collected], [0, 1]);
+        assert.deepEqual(
+          [stores.engine(3).merges.counts.merged, stores.engine(3).merges.staleReplicas.collected],
+          [0, 1],
+        );
         for (const { regionId } of stores.engine(3).regions()) await stores.verify(regionId);
       });
     }

@@ -15,6 +15,7 @@ import {
 import { MapLayer, joinLayers, type Layer } from "./layer.js";
 import { mergeIterator } from "./merged-iterator.js";
 import type { BatchMarkers } from "./batch-markers.js";
+import { INTENTS, TXN_RECORDS } from "../format/keys.js";
 
 /** A record's bytes, or what makes them when the batch has time for it; undefined deletes it. */
 export type LocalRecord = Buffer | (() => Buffer) | undefined;
@@ -177,7 +178,9 @@ export class Overlay {
       await this.flush();
       deleted = 0;
     }
-    await this.flush();
+    // These namespaces are nearly always empty, and are cleared after the others, which have flushed.
+    const isOfTransactions = range.start.startsWith(INTENTS) || range.start.startsWith(TXN_RECORDS);
+    if (cleared.keys > 0 || !isOfTransactions) await this.flush();
     return cleared;
   }
 

@@ -6,10 +6,12 @@ import { decodeSession } from "../format/session-record.js";
 import { inSlices, type KvEngine } from "../kv/engine.js";
 import type { StoredRegion } from "../region/region.js";
 import { RegionSessions } from "../sessions/region-sessions.js";
+import { loadIntents } from "../region/transactions/intent-index.js";
 
 /** Loads every region. Throws CORRUPTION where a record is damaged or has no apply state. */
 export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {
   const regions: StoredRegion[] = [];
+  const intents = await loadIntents(kv);
   for await (const rows of inSlices(kv.iterate(REGION_RANGE), 500)) {
     for (const { value } of rows) {
       const record = decodeRegionRecord(value);
@@ -17,7 +19,12 @@ export async function loadRegions(kv: KvEngine): Promise<StoredRegion[]> {
       const applied = kv.get(applyStateKey(regionId));
       if (applied === undefined)
         throw new RheaError("CORRUPTION", `region ${regionId}: no apply state in the key-value engine`);
-      regions.push({ record, applied: decodeApplyState(applied), sessions: await loadSessions(kv, regionId) });
+      regions.push({
+        record,
+        applied: decodeApplyState(applied),
+        sessions: await loadSessions(kv, regionId),
+        intents: intents.slice(record.descriptor),
+      });
     }
   }
   return regions;

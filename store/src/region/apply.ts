@@ -39,6 +39,7 @@ import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import { applySplit } from "./split.js";
 import { writeRevision, type Row } from "./write-revision.js";
 import { applyQuarantine, applyVerify } from "./verify/apply-verify.js";
+import { deferOrReject, unlockedRows } from "./transactions/apply-guards.js";
 
 /** From this feature level on, apply rejects a command whose key is outside the region. Older entries are checked by epoch version only. */
 const KEY_CHECK_LEVEL = 2;
@@ -139,7 +140,7 @@ function applyEntry(region: Region, entry: CommittedEntry): void | Promise<void>
   };
   if (epoch.version === region.descriptor.epoch.version) {
     return withView(region, entry, applications, (view) => {
-      applyUserCommands(region, applications, view, proposed);
+      applyUserCommands(region, entry, applications, view, proposed);
       done();
     });
   }
@@ -201,6 +202,7 @@ function readEntry(region: Region, entry: CommittedEntry, proposed: ProposedEntr
 
 function applyUserCommands(
   region: Region,
+  entry: CommittedEntry,
   applications: readonly Application[],
   view: EntryView,
   proposed: ProposedEntry | undefined,
@@ -211,6 +213,7 @@ function applyUserCommands(
   for (const application of applications) {
     const { command, pending, stray } = application;
     if (stray !== undefined) pending?.sink.error(pending.id, keyError(region, toLatin1(stray)));
+    else if (deferOrReject(region, entry, command, pending)) pending?.sink.onValuesRead?.(view.bytesFor(command));
     else if (position === 0 && !view.admits(command, 0)) rejectForRetry(region, application, view);
     else if (!view.admits(command, position)) pending?.sink.error(pending.id, (busy ??= tooMuchRead(region)));
     else if (answeredFromSession(region, application, repeated)) pending?.sink.onValuesRead?.(view.bytesFor(command));
@@ -367,7 +370,7 @@ async function applyAlone(
     region.advance(entry.index, entry.term);
     return;
   }
-  if (answeredFromSession(region, application)) {
+  if (deferOrReject(region, entry, command, pending) || answeredFromSession(region, application)) {
     region.advance(entry.index, entry.term);
     return;
   }
@@ -404,8 +407,9 @@ const ALONE: Record<AloneKind, ApplyAlone> = {
       abandon([entry], 0, gone(region));
       return;
     }
-    if (keys.length > 0) writeRevision(region, keys.map(deletion));
-    if (isCutShort) region.expiries.note(region.time.stamp);
+    const unlocked = unlockedRows(region, keys);
+    if (unlocked.length > 0) writeRevision(region, unlocked.map(deletion));
+    if (isCutShort || unlocked.length < keys.length) region.expiries.note(region.time.stamp);
     region.expiries.follow(step, entry.index);
     finish(region, application, APPLIED);
     region.advance(entry.index, entry.term);

@@ -1,15 +1,16 @@
 /** Validates a region's write commands, applies backpressure, and batches them into raft proposals. */
 import { RheaError, toLatin1, type TimerHandle } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
+import { CommandKind, TxnStepKind, type Command } from "@rhea/proto";
 import type { BatchTask, Batcher } from "./batcher.js";
-import type { Epoch } from "../format/descriptor.js";
+import type { Epoch, KeyRange } from "../format/descriptor.js";
 import { encodeEntry } from "../format/entry.js";
 import { keyOutOfRange, touchedKeys } from "./commands/command-range.js";
-import { checkCommand, isOfKeyspace, levelOf, ruleOf, standsAlone } from "./commands/table.js";
+import { checkCommand, isOfKeyspace, levelOf, needsSpace, standsAlone } from "./commands/table.js";
 import { epochError, frozenError, keyError, notLeaderError } from "./epoch-errors.js";
 import { refusalOfFuture } from "./duplicates.js";
 import { ProposedEntry, type PendingCommand } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
+import { commandAccess } from "./transactions/conflicts.js";
 
 /** Milliseconds that a client is asked to wait when the store cannot take more. */
 const BUSY_RETRY_MS = 50;
@@ -60,11 +61,12 @@ export class ProposalQueue implements BatchTask {
 
   /** Queues a command, or rejects it through its sink. `epoch` is the client's, or undefined for an internal command. */
   submit(pending: PendingCommand, epoch: Epoch | undefined): void {
-    const refusal = this.#refusal(pending, epoch);
+    const refusal = this.refusal(pending, epoch);
     if (refusal !== undefined) {
       pending.sink.error(pending.id, refusal);
       return;
     }
+    if (!this.#region.intents.isEmpty && this.waitsForIntents(pending)) return;
     const present = this.#region.descriptor.epoch;
     if (this.#checkedFor !== present) {
       this.runBatch();
@@ -157,7 +159,10 @@ export class ProposalQueue implements BatchTask {
         procedures: context.procedures,
       });
       // A split's child needs its peers on the other stores at once.
-      const lazyCommit = !pending.some(({ command }) => standsAlone(command));
+      // Follower reads may be waiting for a resolve.
+      const lazyCommit = !pending.some(
+        ({ command }) => standsAlone(command) || command.txn?.kind === TxnStepKind.TXN_RESOLVE,
+      );
       const node = region.requireNode();
       // The timestamp is good for this term only.
       node.apply({ data, context, lazyCommit, expectedTerm: node.term });
@@ -169,7 +174,18 @@ export class ProposalQueue implements BatchTask {
     }
   }
 
-  #refusal(pending: PendingCommand, epoch: Epoch | undefined): RheaError | undefined {
+  /** If an intent blocks the command, queues it to be submitted again under the current epoch, and returns true. */
+  waitsForIntents(pending: PendingCommand): boolean {
+    const { intentWaits, descriptor } = this.#region;
+    return intentWaits.holds(pending, commandAccess(pending.command), () => this.submit(pending, descriptor.epoch));
+  }
+
+  /** Why the command cannot be proposed now. `range`: where its keys must lie. */
+  refusal(
+    pending: PendingCommand,
+    epoch: Epoch | undefined,
+    range: KeyRange = this.#region.descriptor,
+  ): RheaError | undefined {
     const region = this.#region;
     const { command } = pending;
     try {
@@ -180,7 +196,6 @@ export class ProposalQueue implements BatchTask {
     if (!region.isLeader) return notLeaderError(region);
     if (region.isFrozen && command.kind !== CommandKind.CMD_MERGE_ROLLBACK) return frozenError(region);
     const { featureLevel } = region.context;
-    const { grows } = ruleOf(command);
     const level = levelOf(command);
     if (level > featureLevel) {
       const why = `the cluster is at ${featureLevel} until all its stores and PD members run a version that speaks it`;
@@ -192,12 +207,12 @@ export class ProposalQueue implements BatchTask {
     if (epoch !== undefined && !isCheckedFor(command, epoch, present)) {
       return epochError(region, epoch, touchedKeys(command));
     }
-    const stray = keyOutOfRange(command, region.descriptor);
+    const stray = keyOutOfRange(command, range);
     if (stray !== undefined) return keyError(region, toLatin1(stray));
     const lack = command.procedure && region.context.procedures.refusal(command.procedure, region.descriptor);
     if (lack) return lack;
     if (region.context.overlay.isFull) return busy(region, "the key-value engine is behind", BUSY_RETRY_MS);
-    if (grows && region.context.isShortOfSpace(region.regionId)) {
+    if (needsSpace(command) && region.context.isShortOfSpace(region.regionId)) {
       return new RheaError(
         "DISK_FULL",
         `region ${region.regionId}: store ${region.context.storeId}, or most of its stores, have too little free space; reads and deletes still work`,

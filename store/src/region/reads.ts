@@ -16,6 +16,7 @@ import { Freshness } from "./freshness.js";
 import { readLock } from "./lock-read.js";
 import type { PendingRead, ReplySink } from "./reply-sink.js";
 import type { RegionView } from "./view.js";
+import { readAccess } from "./transactions/conflicts.js";
 
 /** Rows asked of an iterator at a time. */
 const SLICE_ROWS = 256;
@@ -157,13 +158,17 @@ function withRoutingHints(region: RegionView, { read, epoch }: PendingRead, resu
   return Object.assign(result, { membersChanged, leaderStoreId: hasAsked ? (region.leader?.storeId ?? 0) : 0 });
 }
 
+function waitsForIntents(region: RegionView, pending: PendingRead): boolean {
+  return region.intentWaits.holds(pending, readAccess(pending.read), () => serve(region, pending));
+}
+
 function fail(region: RegionView, { id, sink }: PendingRead, error: unknown): void {
   const answer = RheaError.from(error);
   if (answer.code === "CORRUPTION") region.reportFault(answer);
   sink.error(id, answer);
 }
 
-/** Undefined: the read waits for a lock or a change. */
+/** Undefined: the read waits for a lock, a change or an intent. */
 function executeRead(
   region: RegionView,
   pending: PendingRead,
@@ -182,6 +187,7 @@ function executeRead(
   if (epoch !== undefined && epoch.version !== region.descriptor.epoch.version) {
     throw epochError(region, epoch, [toLatin1(read.key)]);
   }
+  if (!region.intents.isEmpty && waitsForIntents(region, pending)) return undefined;
   switch (read.kind) {
     case ReadKind.READ_GET: {
       const value = readValue(region, DATA, read.key, expiryFilter);
@@ -194,7 +200,8 @@ function executeRead(
       const value = readValue(region, DATA, read.key, expiryFilter);
       sink.onValuesRead?.(value?.length ?? 0);
       countRead(region, read.key, value);
-      return { exists: value !== undefined, ttlMs: expiryFilter.ttlMs };
+      const featureLevel = read.withFeatureLevel ? region.context.featureLevel : undefined;
+      return { exists: value !== undefined, ttlMs: expiryFilter.ttlMs, featureLevel };
     }
     case ReadKind.READ_LOCK:
       ownKey(region, read.key);

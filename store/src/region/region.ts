@@ -33,12 +33,16 @@ import { ReadQueue } from "./reads.js";
 import { RegionTime } from "./region-time.js";
 import type { PendingCommand } from "./reply-sink.js";
 import type { RegionView, StoreView } from "./view.js";
+import { IntentIndex } from "./transactions/intent-index.js";
+import { IntentWaitQueue } from "./transactions/wait-queue.js";
 
 /** What a region starts from: its stored records. */
 export interface StoredRegion {
   readonly record: RegionRecord;
   readonly applied: ApplyState;
   readonly sessions: RegionSessions;
+  /** Default: the region has none. */
+  readonly intents?: IntentIndex;
 }
 
 /** A child region that a split creates on this store. */
@@ -122,6 +126,7 @@ export class Region implements RegionView, OverlayParticipant {
   readonly reads: ReadQueue;
   readonly lockWaits: LockWaits = new LockWaits(this);
   readonly watchWaits: WatchWaits = new WatchWaits(this);
+  readonly intentWaits: IntentWaitQueue = new IntentWaitQueue(this);
   readonly load: RegionLoad;
   /** For incremental backups, which rely on every change to a row raising `revision`. */
   readonly changedKeys: ChangedKeys;
@@ -131,6 +136,7 @@ export class Region implements RegionView, OverlayParticipant {
   time: RegionTime;
   expiries: ExpiryHint;
   sessions: RegionSessions;
+  intents: IntentIndex;
   /** Writes so far; replicated. */
   revision: number;
   /** Where a sequence without a row starts; replicated. */
@@ -178,6 +184,7 @@ export class Region implements RegionView, OverlayParticipant {
     this.time = new RegionTime(context.env.clock, applied.stamp);
     this.load = new RegionLoad(applied);
     this.sessions = stored.sessions;
+    this.intents = stored.intents ?? new IntentIndex();
     this.unfinished = unfinishedIn(stored);
     this.proposals = new ProposalQueue(this);
     this.reads = new ReadQueue(this);
@@ -324,6 +331,8 @@ export class Region implements RegionView, OverlayParticipant {
     this.load.estimate(applied.approximateSize, applied.approximateKeys);
     this.expiries = new ExpiryHint(applied.earliestExpiry);
     this.sessions = stored.sessions;
+    this.intents = stored.intents ?? new IntentIndex();
+    this.intentWaits.wake();
     this.#isRecordDirty = false;
     this.#isRecordDurable = true;
     this.unfinished = unfinishedIn(stored);
@@ -362,7 +371,7 @@ export class Region implements RegionView, OverlayParticipant {
 
   /** All that is stored of the peer, as it is now. */
   stored(): StoredRegion {
-    return { record: this.record(), applied: this.applyState(), sessions: this.sessions };
+    return { record: this.record(), applied: this.applyState(), sessions: this.sessions, intents: this.intents };
   }
 
   collect(put: (key: string, value: LocalRecord) => void): () => void {

@@ -20,6 +20,7 @@ import {
   snapshotDamaged,
   type SnapshotManifest,
 } from "./snapshot-format.js";
+import { IntentIndex } from "./transactions/intent-index.js";
 
 /** LevelDB writes data twice, to its log and to its tables. The snapshot's receiver has already checked for more free space than that. */
 const ENGINE_COPIES = 2;
@@ -72,8 +73,10 @@ async function install(
   const changes =
     manifest.changes && new ChangesInstaller(context.changeLogs, regionId, manifest.changes, applied.stamp);
   try {
-    const sessions = await context.diskReservations.use(files.directory, ENGINE_COPIES * manifest.bytes, () =>
-      ingest(region, manifest, file, changes),
+    const { sessions, intents } = await context.diskReservations.use(
+      files.directory,
+      ENGINE_COPIES * manifest.bytes,
+      () => ingest(region, manifest, file, changes),
     );
     const record: RegionRecord = {
       descriptor: manifest.descriptor,
@@ -90,7 +93,7 @@ async function install(
     overlay.put(applyStateKey(regionId), encodeApplyState(applied));
     overlay.attributeTo(regionId);
     await overlay.flush();
-    region.replaceState({ record, applied, sessions });
+    region.replaceState({ record, applied, sessions, intents });
     context.ranges.add(region);
   } finally {
     changes?.release();
@@ -150,7 +153,7 @@ async function ingest(
   manifest: SnapshotManifest,
   file: DiskFile,
   changes: ChangesInstaller | undefined,
-): Promise<RegionSessions> {
+): Promise<{ sessions: RegionSessions; intents: IntentIndex }> {
   const { context, regionId } = region;
   const { overlay } = context;
   await context.vacate(manifest.descriptor);
@@ -164,6 +167,7 @@ async function ingest(
   }
   await overlay.clearRange(regionId, sessionRange(regionId));
   const sessions = new RegionSessions();
+  const intents = new IntentIndex();
   const maybeYield = createYielder(context.env.clock, context.env.scheduler);
   for await (const operations of readRows(manifest, file)) {
     for (const { key, value } of operations) {
@@ -176,13 +180,14 @@ async function ingest(
         overlay.put(sessionKey(regionId, clientId), value);
       } else {
         overlay.put(key, value);
+        intents.onWrite(key, value);
       }
     }
     overlay.attributeTo(regionId);
     await overlay.flush();
     await maybeYield();
   }
-  return sessions;
+  return { sessions, intents };
 }
 
 /** The rows of a snapshot's data file, in key order, then sessions and changes. Throws CORRUPTION at a damaged frame. */

@@ -32,6 +32,8 @@ export async function applySplit(
   parent.setDescriptor(parts.parent);
   load.divide(parts.children.length + 1);
   const children = parts.children.flatMap((descriptor) => makeChild(parent, descriptor) ?? []);
+  parent.intents = parent.intents.slice(parts.parent);
+  parent.intentWaits.wake();
   parent.advance(entry.index, entry.term);
   await context.overlay.flush();
   for (const child of children) context.startChild(child, parent.isLeader);
@@ -59,6 +61,7 @@ function makeChild(parent: Region, descriptor: RegionDescriptor): Region | undef
     },
     applied: { ...parent.applyState(), index: FIRST_INDEX, term: FIRST_TERM },
     sessions: parent.sessions.copy(),
+    intents: parent.intents.slice(descriptor),
   };
   if (own === undefined || !context.mayCreateChild({ descriptor, peerId: own.peerId })) {
     // A peer of the child was here and is gone, or waits for its own snapshot: what is left of the range belongs to nobody.

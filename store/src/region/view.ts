@@ -18,6 +18,8 @@ import type { LockWaits } from "./lock-waits.js";
 import type { SharedProposal } from "./shared-proposal.js";
 import type { RegionTime } from "./region-time.js";
 import type { PendingRead } from "./reply-sink.js";
+import type { IntentIndex } from "./transactions/intent-index.js";
+import type { IntentWaitQueue } from "./transactions/wait-queue.js";
 
 export interface StoreView {
   readonly env: StoreEnvironment;
@@ -56,6 +58,8 @@ export interface RegionView extends RangeHolder {
   readonly sequenceFloor: number;
   readonly load: RegionLoad;
   readonly reads: { serveAgain(pending: PendingRead): void };
+  readonly intents: IntentIndex;
+  readonly intentWaits: IntentWaitQueue;
   readonly lockWaits: LockWaits;
   readonly changes: RegionChanges;
   readonly watchWaits: WatchWaits;

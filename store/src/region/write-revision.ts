@@ -16,6 +16,7 @@ export function writeRevision(region: Region, rows: readonly Row[]): void {
   for (const { key, envelope } of rows) {
     tracked?.add(key);
     region.context.overlay.put(key, envelope);
+    if (region.intents.onWrite(key, envelope)) region.intentWaits.wake();
     region.lockWaits.onWrite(key, envelope);
     region.context.hotRanges.note(region, key, envelope?.length ?? 0);
     if (envelope === undefined) {

@@ -295,7 +295,9 @@ export class ClientStream {
     const counted = admitCopy(region, command, this.#user, sink);
     if (counted instanceof RheaError) return counted;
     const timed = this.#times.timed(writeTimes.get(command.kind), arrivedMs, counted);
-    region.proposals.submit({ id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id }, epoch);
+    const pending = { id, sink: timed, command, bytes: asBuffer(bytes), user: this.#user.id };
+    if (command.crossRegion) this.#store.engine.transactions.submit(region, pending, epoch);
+    else region.proposals.submit(pending, epoch);
     return undefined;
   }
 

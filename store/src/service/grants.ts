@@ -1,9 +1,10 @@
 /** Whether a user's grants cover all that a command or read touches. Pure. An unknown kind is refused. */
 import { isInRange, toLatin1 } from "@rhea/common";
-import { ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
+import { CommandKind, ReadKind, type Command, type Grant, type Read } from "@rhea/proto";
 import type { Permissions } from "../base/api.js";
 import type { KeyRange } from "../format/descriptor.js";
 import { ruleOf } from "../region/commands/table.js";
+import { isWrite } from "../region/transactions/operations.js";
 
 /** Works out what grants come to. Writing includes reading: several commands answer with the value of before. */
 export function permissionsOf(grants: readonly Grant[]): Permissions {
@@ -11,9 +12,11 @@ export function permissionsOf(grants: readonly Grant[]): Permissions {
 }
 
 /** Whether all keys that the command may change can be written. */
-export function mayWrite({ writable }: Permissions, command: Command): boolean {
+export function mayWrite({ readable, writable }: Permissions, command: Command): boolean {
   const { from, keys } = ruleOf(command);
   if (from !== "client") return false;
+  if (command.kind === CommandKind.CMD_TRANSACTION)
+    return command.entries.every((entry) => hasKey(isWrite(entry) ? writable : readable, entry.key));
   switch (keys) {
     case "key":
       return hasKey(writable, command.key);

@@ -4,10 +4,12 @@ import type { AdmissionController } from "@rhea/common/admission";
 import type { StoreEngine } from "../base/api.js";
 import type { EngineCounters } from "../base/counters.js";
 import type { Region } from "../region/region.js";
+import type { TransactionCoordinator } from "../transactions/coordinator.js";
 
 /** The engine as streams and routes see it. */
 export interface ServedEngine extends Pick<StoreEngine, "storeId" | "host" | "regions"> {
   readonly counters: EngineCounters;
+  readonly transactions: TransactionCoordinator;
   readonly admission: AdmissionController;
   readonly isClosing: boolean;
   readonly restoreGate: { readonly isClosed: boolean };

@@ -6,7 +6,7 @@
  * checksum of each part's keys, and reports an unknown outcome for any other part with that seq.
  */
 import { crc32, fromLatin1, toLatin1 } from "@rhea/common";
-import { CommandKind, type Command } from "@rhea/proto";
+import { CommandKind, TRANSACTIONS_LEVEL, type Command } from "@rhea/proto";
 import { overlaps, type KeyRange } from "../format/descriptor.js";
 import { emptySession, encodeSession, type SessionRecord } from "../format/session-record.js";
 import { SessionTable, type Origin, type SessionLookup } from "./session-table.js";
@@ -98,7 +98,7 @@ export class RegionSessions {
   /** See {@link SessionTable.record}. */
   record(command: Command, result: Uint8Array, origin: Origin, stamp: number): boolean {
     if (this.#plain !== undefined) return this.#plain.record(command, result, origin, stamp);
-    const kept = this.#partsOf(command).map(({ table, isMerged }) => {
+    const kept = this.#partsOf(command, origin.featureLevel >= TRANSACTIONS_LEVEL).map(({ table, isMerged }) => {
       const stored = isMerged && isDivisible(command) ? Buffer.concat([result, checksumOf(command)]) : result;
       return table.record(command, stored, origin, stamp);
     });
@@ -187,13 +187,15 @@ export class RegionSessions {
   }
 
   /** A command that no client divides always comes with the same first key. */
-  #partsOf(command: Command): readonly Part[] {
+  #partsOf(command: Command, maySpanRegions = command.crossRegion): readonly Part[] {
     const parts = this.#parts;
     if (parts.length === 1) return parts;
     const { kind, entries } = command;
     if (kind === CommandKind.CMD_DELETE_RANGE)
       return this.#within({ start: toLatin1(command.key), end: toLatin1(command.endKey) });
-    const keyed = isDivisible(command) ? entries : [entries[0] ?? command];
+    // After a split, the retry of an atomic command goes to the region of its highest key, so each of its keys' tables needs it.
+    const isAtomic = maySpanRegions && (kind === CommandKind.CMD_EXECUTE || kind === CommandKind.CMD_TRANSACTION);
+    const keyed = isAtomic || isDivisible(command) ? entries : [entries[0] ?? command];
     const touched = new Set<Part | undefined>();
     for (const key of keyed.map((entry) => toLatin1(entry.key)))
       touched.add(parts.findLast(({ start }, at) => at === 0 || start <= key));

@@ -92,6 +92,27 @@ export const STORE_METRICS = [
     "Unreachable stores",
     ({ host }) => host.links.filter(({ failures }) => failures > 0).length,
   ),
+  counter(
+    "transaction_attempts_total",
+    "Cross-region transaction attempts coordinated here, by outcome: completed, or failed and left to the client to retry",
+    ({ engine }) => Object.entries(engine.transactions.counts),
+    "outcome",
+  ),
+  gauge(
+    "transaction_intents",
+    "Keys locked by transactions in regions led here",
+    ({ engine }) => engine.transactions.resolver.backlog.intents,
+  ),
+  gauge(
+    "transaction_records",
+    "Committed transactions whose intents are being resolved, in regions led here",
+    ({ engine }) => engine.transactions.resolver.backlog.records,
+  ),
+  gauge(
+    "transaction_oldest_seconds",
+    "Age of the oldest intent or transaction record in regions led here",
+    ({ engine }) => engine.transactions.resolver.backlog.oldestMs / 1_000,
+  ),
   gauge("client_streams", "Open client streams", ({ engine }) => engine.counters.clientStreams),
   counter(
     "comparisons_total",

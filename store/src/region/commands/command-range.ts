@@ -3,6 +3,7 @@ import { toLatin1 } from "@rhea/common";
 import type { Command } from "@rhea/proto";
 import type { KeyRange } from "../../format/descriptor.js";
 import { ruleOf } from "./table.js";
+import { localEntries } from "../transactions/operations.js";
 
 /**
  * Returns a key of the command that is outside the range, if any. For deleteRange both bounds count; `planSplit` validates splits. Runs twice per
@@ -13,7 +14,7 @@ export function keyOutOfRange(command: Command, range: KeyRange): Uint8Array | u
     case "key":
       return owns(range, command.key) ? undefined : command.key;
     case "entries":
-      for (const { key } of command.entries) if (!owns(range, key)) return key;
+      for (const { key } of localEntries(command)) if (!owns(range, key)) return key;
       return undefined;
     case "range":
       return boundOutOfRange(command, range);

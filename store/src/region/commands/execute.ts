@@ -28,6 +28,10 @@ function failed({ procedure }: Command, why: string, copiedBytes: number): Decis
   return { result: { error: { code: "PROCEDURE_FAILED", message } }, changes: [], copiedBytes };
 }
 
+export function valuesTooLarge(command: Command, readBytes: number): Decision {
+  return failed(command, `the values of its keys have more than ${PROCEDURE_LIMITS.valueBytes} bytes`, readBytes);
+}
+
 function decide(view: View, command: Command, { stamp, procedures }: ApplyContext): Decision {
   const { procedure } = command;
   const code = procedures?.find(({ name, version }) => name === procedure?.name && version === procedure.version)?.code;
@@ -40,8 +44,7 @@ function decide(view: View, command: Command, { stamp, procedures }: ApplyContex
   for (const key of new Set(keys.toSorted())) {
     const value = view(key);
     values.set(key, value);
-    if ((readBytes += value?.length ?? 0) > PROCEDURE_LIMITS.valueBytes)
-      return failed(command, `the values of its keys have more than ${PROCEDURE_LIMITS.valueBytes} bytes`, readBytes);
+    if ((readBytes += value?.length ?? 0) > PROCEDURE_LIMITS.valueBytes) return valuesTooLarge(command, readBytes);
   }
   const rows = keys.map((key): Row => ({ key: key.slice(DATA.length), value: values.get(key) }));
   const outcome = runProcedure(code, rows, command.value ?? EMPTY_BYTES);

@@ -6,6 +6,8 @@ import {
   LIMITS,
   MERGE_LEVEL,
   SEVERAL_CHILDREN_LEVEL,
+  TRANSACTIONS_LEVEL,
+  TxnStepKind,
   maxKeysOf,
   type Command,
   type KeyValue,
@@ -29,6 +31,8 @@ import {
 import { EXECUTE_RULE } from "./execute.js";
 import { LOCK_RULES } from "./locks.js";
 import { RAISE_RULES } from "./raise.js";
+import { CROSS_REGION_KINDS, isPut } from "../transactions/operations.js";
+import { STEP_RULES, TRANSACTION_RULE } from "../transactions/rules.js";
 
 /** The feature level from which a write may have a TTL. */
 export const ROWS_EXPIRE = 4;
@@ -217,6 +221,7 @@ const RULES = {
   ...LOCK_RULES,
   ...RAISE_RULES,
   [CommandKind.CMD_EXECUTE]: EXECUTE_RULE,
+  [CommandKind.CMD_TRANSACTION]: TRANSACTION_RULE,
   [CommandKind.CMD_NOOP]: { ...DELETES, keys: "none", check: nothing, decide: () => applied([]) },
   [CommandKind.CMD_SPLIT]: {
     ...OWN,
@@ -243,16 +248,25 @@ const RULES = {
 
 /** The wire can carry any number. */
 const BY_NUMBER: Partial<Record<number, CommandRule>> = RULES;
+const BY_STEP: Partial<Record<number, CommandRule>> = STEP_RULES;
 
 /** The kinds that get an entry of their own. */
 export type AloneKind = { [K in CommandKind]: (typeof RULES)[K]["decide"] extends "alone" ? K : never }[CommandKind];
 
-export function ruleOf({ kind }: Command): CommandRule {
-  return BY_NUMBER[kind] ?? RESERVED;
+export function ruleOf({ kind, txn }: Command): CommandRule {
+  return (txn === null ? BY_NUMBER[kind] : BY_STEP[txn.kind]) ?? RESERVED;
+}
+
+/** Whether a full disk refuses the command. It never refuses the steps of a transaction after the prepare, which release locks. */
+export function needsSpace(command: Command): boolean {
+  const { kind, txn, entries } = command;
+  if (kind !== CommandKind.CMD_TRANSACTION) return ruleOf(command).grows;
+  return (txn === null || txn.kind === TxnStepKind.TXN_PREPARE) && entries.some(isPut);
 }
 
 /** The feature level that must be in effect before the command enters a log. */
 export function levelOf(command: Command): number {
+  if (command.crossRegion) return TRANSACTIONS_LEVEL;
   if (command.split !== null && command.split.furtherChildren.length > 0) return SEVERAL_CHILDREN_LEVEL;
   return Math.max(ruleOf(command).level, command.ttlMs === 0 ? 1 : ROWS_EXPIRE);
 }
@@ -266,6 +280,11 @@ export const isOfKeyspace = ({ kind }: Command): boolean => kind === CommandKind
 
 /** Checks kind, sizes and session fields of a command of `bytes` encoded bytes. Throws the caller's error. */
 export function checkCommand(command: Command, bytes: number): void {
+  // A step derives from a command that has been checked, and may be slightly larger.
+  if (command.txn !== null) {
+    ruleOf(command).check(command);
+    return;
+  }
   if (bytes > LIMITS.commandBytes) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
@@ -278,6 +297,7 @@ export function checkCommand(command: Command, bytes: number): void {
   check(command);
   const hasOwnFields = command.split !== null || command.verify !== null || command.quarantine !== null;
   const hasStrayField =
+    (command.crossRegion && !CROSS_REGION_KINDS.has(command.kind)) ||
     (command.lock !== null && !(command.kind in LOCK_RULES)) ||
     (command.procedure !== null && command.kind !== CommandKind.CMD_EXECUTE);
   // They would be kept in memory and in every log, and count against no limit.

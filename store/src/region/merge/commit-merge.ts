@@ -62,6 +62,7 @@ function takeState(target: Region, source: Region, shiftMs: number, rows: readon
     target.context.overlay.put(key, value);
     target.expiries.note(expiryOf(value));
   }
+  target.intents.include(source.intents, source.descriptor);
   target.sequenceFloor = Math.max(target.sequenceFloor, source.sequenceFloor);
   target.watchWaits.dismiss();
   target.revision = Math.max(target.revision, source.revision) + 1;

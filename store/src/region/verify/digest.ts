@@ -34,6 +34,8 @@ const PART_OF = {
   e: "values",
   s: "sequences",
   k: "locks",
+  t: "values",
+  x: "values",
   sessions: "sessions",
 } as const satisfies Record<RowPlace, Part>;
 /** Small rows are gathered up to this many bytes: a call of the hash costs more than they do. */

@@ -7,6 +7,7 @@ import { DATA } from "../../format/keys.js";
 import { decodeEnvelope } from "../../format/value-envelope.js";
 import type { KvEngine, KvEntry } from "../../kv/engine.js";
 import { ruleOf } from "../commands/table.js";
+import { localEntries } from "../transactions/operations.js";
 
 /** An entry reads no further row for its watchers after this many bytes: a thousand small deletes could each replace 6 MiB. */
 const MAX_BYTES = 16 << 20;
@@ -39,7 +40,7 @@ export class PreviousRows {
       if (command === undefined) continue;
       const { blindly, keys: where } = ruleOf(command);
       if (blindly === undefined || (blindly === "puts" && !this.#needsPuts)) continue;
-      for (const { key } of where === "key" ? [command] : command.entries) keys.push(prefixedLatin1(DATA, key));
+      for (const { key } of where === "key" ? [command] : localEntries(command)) keys.push(prefixedLatin1(DATA, key));
     }
     let bytes = 0;
     const read = (key: string): void => {

@@ -1,0 +1,63 @@
+/** An in-memory index of a region's intents and transaction records, so that other requests need no engine read to find a conflict. */
+import { isInRange } from "@rhea/common";
+import { TxnIntent } from "@rhea/proto";
+import type { KeyRange } from "../../format/descriptor.js";
+import { INTENTS, TXN_RECORDS, namespaceRange } from "../../format/keys.js";
+import { decodeEnvelope } from "../../format/value-envelope.js";
+import { inSlices, type KvEngine } from "../../kv/engine.js";
+
+const INTENT_PREFIX = INTENTS.charCodeAt(0);
+const RECORD_PREFIX = TXN_RECORDS.charCodeAt(0);
+
+/** Invariant: it lists exactly the rows in the region's range. Apply depends on it. Keys are user keys in Latin-1. */
+export class IntentIndex {
+  /** The id of the attempt that holds each key. */
+  readonly holders = new Map<string, string>();
+  /** The primary keys that have a transaction record. */
+  readonly records = new Set<string>();
+
+  get isEmpty(): boolean {
+    return this.holders.size === 0 && this.records.size === 0;
+  }
+
+  /** Follows a write of any engine key. Returns whether it removed an intent or a record. */
+  onWrite(engineKey: string, envelope: Buffer | undefined): boolean {
+    const prefix = engineKey.charCodeAt(0);
+    if (prefix !== INTENT_PREFIX && prefix !== RECORD_PREFIX) return false;
+    const key = engineKey.slice(1);
+    if (envelope === undefined) (prefix === INTENT_PREFIX ? this.holders : this.records).delete(key);
+    else if (prefix === INTENT_PREFIX) this.holders.set(key, holderOf(engineKey, envelope));
+    else this.records.add(key);
+    return envelope === undefined;
+  }
+
+  /** Adds the part of another index that lies in a range. */
+  include(other: IntentIndex, { start, end }: KeyRange): this {
+    for (const [key, id] of other.holders) if (isInRange(key, start, end)) this.holders.set(key, id);
+    for (const key of other.records) if (isInRange(key, start, end)) this.records.add(key);
+    return this;
+  }
+
+  /** A copy of the part in a range. */
+  slice(range: KeyRange): IntentIndex {
+    return new IntentIndex().include(this, range);
+  }
+}
+
+function holderOf(engineKey: string, envelope: Buffer): string {
+  try {
+    return TxnIntent.decode(decodeEnvelope(engineKey, envelope)).id;
+  } catch {
+    // The key stays locked. Resolving it reads the row again, and fails that replica rather than the whole store.
+    return "";
+  }
+}
+
+/** Indexes the rows of all regions when the store opens. */
+export async function loadIntents(kv: KvEngine): Promise<IntentIndex> {
+  const index = new IntentIndex();
+  for (const namespace of [INTENTS, TXN_RECORDS])
+    for await (const rows of inSlices(kv.iterate(namespaceRange(namespace, "", "")), 500))
+      for (const { key, value } of rows) index.onWrite(key, value);
+  return index;
+}

@@ -1,0 +1,123 @@
+/** The operations of a transaction (checks, gets, puts, deletes), and their evaluation against a region's state. Pure. */
+import { RheaError, prefixedLatin1, toLatin1 } from "@rhea/common";
+import { CommandKind, TRANSACTION_LIMITS, TxnOp, TxnResult, toBytes } from "@rhea/proto";
+import type { Command, KeyValue, TxnValue } from "@rhea/proto";
+import { DATA } from "../../format/keys.js";
+import { checkKey, checkKeyCount, checkTtl, checkValue } from "../commands/checks.js";
+import { NOT_APPLIED, inKeyOrder, matches, type Change, type Decision, type View } from "../commands/decision.js";
+
+const READS = TxnOp.TXN_CHECK | TxnOp.TXN_GET;
+const WRITES = TxnOp.TXN_PUT | TxnOp.TXN_DELETE;
+
+const isCheck = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_CHECK) !== 0;
+export const isGet = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_GET) !== 0;
+export const isPut = ({ ops }: KeyValue): boolean => (ops & TxnOp.TXN_PUT) !== 0;
+export const isWrite = ({ ops }: KeyValue): boolean => (ops & WRITES) !== 0;
+export const dataKey = ({ key }: KeyValue): string => prefixedLatin1(DATA, key);
+
+/** The kinds of command that may span regions. */
+export const CROSS_REGION_KINDS: ReadonlySet<CommandKind> = new Set([
+  CommandKind.CMD_TRANSACTION,
+  CommandKind.CMD_COMPARE_AND_PUT_ALL,
+  CommandKind.CMD_COMPARE_AND_WRITE_ALL,
+  CommandKind.CMD_EXECUTE,
+]);
+
+/** Sessions keep results, so the wording is replicated state: changing it takes a feature level. */
+export const RESULT_TOO_LARGE: Decision = {
+  result: {
+    error: {
+      code: "BATCH_TOO_LARGE",
+      message: `atomic: the values to return exceed ${TRANSACTION_LIMITS.resultBytes} bytes: get fewer keys`,
+    },
+  },
+  changes: [],
+};
+
+/** Validates a client's CMD_TRANSACTION before it is proposed. Throws the caller's error. */
+export function checkTransaction(command: Command): void {
+  const { entries } = command;
+  if (entries.length === 0) throw new RheaError("INVALID_ARGUMENT", "atomic without entries");
+  for (const entry of entries) {
+    const { key, value, expect, ops, remove, ttlMs } = entry;
+    checkKey(key);
+    checkValue(value, "atomic");
+    if (ops === 0 || ops >= WRITES)
+      throw new RheaError("INVALID_ARGUMENT", `atomic: ops ${ops} is not a set of TxnOp with at most one write`);
+    if (remove || (expect !== null && !isCheck(entry)) || (value.length + ttlMs > 0 && !isPut(entry)))
+      throw new RheaError("INVALID_ARGUMENT", `atomic: an entry has a field that its ops (${ops}) do not use`);
+    if (ttlMs > 0) checkTtl({ ...command, ttlMs }, true);
+  }
+  checkKeyCount(new Set(entries.map(({ key }) => toLatin1(key))).size, TRANSACTION_LIMITS.keys);
+}
+
+/** The highest key. Its region coordinates and commits the transaction. */
+export function primaryKeyOf({ entries, key }: Command): Uint8Array {
+  let highest = entries[0]?.key ?? key;
+  for (const entry of entries) if (Buffer.compare(entry.key, highest) > 0) highest = entry.key;
+  return highest;
+}
+
+/** Expresses a command of {@link CROSS_REGION_KINDS} as operations. A procedure's writes are not known before it runs. */
+export function operationsOf({ kind, entries, ttlMs }: Command): readonly KeyValue[] {
+  if (kind === CommandKind.CMD_TRANSACTION) return entries;
+  if (kind === CommandKind.CMD_EXECUTE) return entries.map((entry) => ({ ...entry, ops: TxnOp.TXN_GET }));
+  return entries.map((entry) => ({
+    ...entry,
+    ttlMs,
+    ops: TxnOp.TXN_CHECK | (entry.remove ? TxnOp.TXN_DELETE : TxnOp.TXN_PUT),
+  }));
+}
+
+/** The operations below the committing region, which begins at `startKey`, in the order in which they are prepared. */
+export function remoteOperations(command: Command, startKey: Uint8Array): KeyValue[] {
+  return inKeyOrder(operationsOf(command).filter(({ key }) => Buffer.compare(key, startKey) < 0));
+}
+
+/** The entries of a command that the region applying it must own: all, except in a commit step. */
+export function localEntries({ txn, entries }: Command, all: readonly KeyValue[] = entries): readonly KeyValue[] {
+  return txn === null ? all : all.filter(({ key }) => Buffer.compare(key, txn.startKey) >= 0);
+}
+
+/** The engine keys that the checks and gets read. */
+export function readKeys(operations: readonly KeyValue[]): string[] {
+  return operations.filter(({ ops }) => (ops & READS) !== 0).map(dataKey);
+}
+
+export function checksHold(view: View, operations: readonly KeyValue[]): boolean {
+  return inKeyOrder(operations.filter(isCheck)).every((entry) => matches(view(dataKey(entry)), entry.expect));
+}
+
+/** The results of the gets, or undefined if they exceed the limit. */
+export function readValues(view: View, operations: readonly KeyValue[]): TxnValue[] | undefined {
+  const values: TxnValue[] = [];
+  let bytes = 0;
+  for (const entry of operations.filter(isGet)) {
+    const value = view(dataKey(entry)) ?? null;
+    if ((bytes += value?.length ?? 0) > TRANSACTION_LIMITS.resultBytes) return undefined;
+    values.push({ value });
+  }
+  return values;
+}
+
+/** The last write of each key, by engine key. */
+export function lastWrites(operations: readonly KeyValue[]): Map<string, KeyValue> {
+  return new Map(operations.filter(isWrite).map((entry) => [dataKey(entry), entry]));
+}
+
+/** The effect of a put or delete on an engine key at region time `nowMs`. */
+export function changeOf(key: string, write: KeyValue, nowMs: number): Change {
+  if (!isPut(write)) return { key, value: undefined };
+  return { key, value: write.value, expiresAt: write.ttlMs === 0 ? undefined : nowMs + write.ttlMs };
+}
+
+/** Evaluates the checks and writes of `local`, and the gets of `all`. */
+export function evaluate(view: View, local: readonly KeyValue[], nowMs: number, all = local): Decision {
+  if (!checksHold(view, local)) return NOT_APPLIED;
+  const values = readValues(view, all);
+  if (values === undefined) return RESULT_TOO_LARGE;
+  return {
+    result: { applied: true, value: values.length === 0 ? null : toBytes(TxnResult, { values }) },
+    changes: [...lastWrites(local)].map(([key, write]) => changeOf(key, write, nowMs)),
+  };
+}

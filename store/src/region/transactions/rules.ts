@@ -1,0 +1,175 @@
+/**
+ * The command table's rows for a one-region transaction and for the steps of two-phase commit. Pure. They run only after `conflicts.ts`
+ * has found no intent of another attempt on their keys. Every step may be duplicated or arrive late.
+ */
+import { InvariantError, asBuffer, prefixedLatin1 } from "@rhea/common";
+import { CommandKind, TRANSACTIONS_LEVEL, TRANSACTION_LIMITS, toBytes } from "@rhea/proto";
+import { TxnFailure, TxnIntent, TxnOp, TxnRecord, TxnResult, TxnStepKind } from "@rhea/proto";
+import type { Command, KeyValue, KeyValueInit, TxnStep } from "@rhea/proto";
+import { INTENTS, TXN_RECORDS } from "../../format/keys.js";
+import {
+  NOT_APPLIED,
+  applied,
+  type Change,
+  type Decision,
+  type ApplyContext,
+  type View,
+} from "../commands/decision.js";
+import { EXECUTE_RULE, valuesTooLarge } from "../commands/execute.js";
+import {
+  RESULT_TOO_LARGE,
+  changeOf,
+  checkTransaction,
+  checksHold,
+  dataKey,
+  evaluate,
+  isGet,
+  isWrite,
+  lastWrites,
+  localEntries,
+  operationsOf,
+  readKeys,
+  readValues,
+  remoteOperations,
+} from "./operations.js";
+
+const intentKey = ({ key }: KeyValue): string => prefixedLatin1(INTENTS, key);
+const recordKey = (command: Command): string => prefixedLatin1(TXN_RECORDS, stepOf(command).primaryKey);
+
+function stepOf({ txn }: Command): TxnStep {
+  if (txn === null) throw new InvariantError("a command without a step was applied as a transaction step");
+  return txn;
+}
+
+function intentAt(view: View, entry: KeyValue): TxnIntent | undefined {
+  const row = view(intentKey(entry));
+  return row && TxnIntent.decode(row);
+}
+
+/** Writes all intents or none. A repeated prepare keeps the existing ones, with their tokens. */
+function prepare(view: View, command: Command, { revision }: ApplyContext): Decision {
+  const { entries } = command;
+  const { id, primaryKey } = stepOf(command);
+  if (!checksHold(view, entries)) return NOT_APPLIED;
+  const values = readValues(view, entries);
+  if (values === undefined) return RESULT_TOO_LARGE;
+  const writes = lastWrites(entries);
+  const missing = new Map<string, KeyValue | undefined>();
+  const tokens = entries.map((entry) => {
+    const existing = intentAt(view, entry);
+    if (existing === undefined) missing.set(intentKey(entry), writes.get(dataKey(entry)));
+    return existing?.token ?? revision;
+  });
+  const changes = [...missing].map(([key, entry]) => {
+    const write = entry && { ops: entry.ops, value: entry.value, ttlMs: entry.ttlMs };
+    return { key, value: toBytes(TxnIntent, { id, primaryKey, token: revision, write }) };
+  });
+  return { result: { applied: true, value: toBytes(TxnResult, { values, tokens }) }, changes };
+}
+
+/** The commit point: evaluates the client's command, writes this region's keys, and stores the transaction record. */
+function commit(localView: View, command: Command, context: ApplyContext): Decision {
+  const { id, failure, startKey, tokens, values } = stepOf(command);
+  const isProcedure = command.kind === CommandKind.CMD_EXECUTE;
+  if (failure === TxnFailure.TXN_CHECK_FAILED) return NOT_APPLIED;
+  if (failure === TxnFailure.TXN_RESULT_TOO_LARGE) return isProcedure ? valuesTooLarge(command, 0) : RESULT_TOO_LARGE;
+  const remote = remoteOperations(command, startKey);
+  const intents = new Map(remote.map((entry, at) => [dataKey(entry), { key: entry.key, token: tokens[at] ?? 0 }]));
+  const remoteValues = new Map(remote.filter(isGet).map((entry, at) => [dataKey(entry), values[at]?.value]));
+  const view: View = (key) => {
+    const value = intents.has(key) ? remoteValues.get(key) : localView(key);
+    return value ? asBuffer(value) : undefined;
+  };
+  const all = operationsOf(command);
+  const decision = isProcedure
+    ? EXECUTE_RULE.decide(view, command, context)
+    : evaluate(view, localEntries(command, all), context.stamp, all);
+  const computed = new Map(decision.changes.filter(({ key }) => intents.has(key)).map((one) => [one.key, one]));
+  // Committing an intent without a write is the same as aborting it, which needs no record.
+  if (decision.result.applied !== true || (computed.size === 0 && !remote.some(isWrite))) return decision;
+  const record = toBytes(TxnRecord, {
+    id,
+    entries: [...intents].map(([engineKey, { key }]) => ({ key, ...writeOf(computed.get(engineKey), context.stamp) })),
+    tokens: [...intents.values()].map(({ token }) => token),
+  });
+  const local = decision.changes.filter(({ key }) => !intents.has(key));
+  return { ...decision, changes: [...local, { key: recordKey(command), value: record }] };
+}
+
+/** Each region has its own clock, so an expiry travels as a TTL. */
+function writeOf(change: Change | undefined, nowMs: number): KeyValueInit {
+  if (change === undefined) return {};
+  const { value, expiresAt = nowMs } = change;
+  return value === undefined ? { ops: TxnOp.TXN_DELETE } : { ops: TxnOp.TXN_PUT, value, ttlMs: expiresAt - nowMs };
+}
+
+/** Removes the attempt's intents, and applies the writes of those that were committed. */
+function resolve(view: View, command: Command, context: ApplyContext): Decision {
+  const { id, tokens } = stepOf(command);
+  const changes: Change[] = [];
+  for (const [at, entry] of command.entries.entries()) {
+    const intent = intentAt(view, entry);
+    if (intent?.id !== id) continue;
+    changes.push({ key: intentKey(entry), value: undefined });
+    // An intent that a late prepare has created again has a newer token. Its write could overwrite later ones.
+    if (intent.token !== tokens[at]) continue;
+    const write = isWrite(entry) ? entry : intent.write;
+    if (write !== null) changes.push(changeOf(dataKey(entry), write, context.stamp));
+  }
+  return applied(changes);
+}
+
+/** The attempt's encoded record, if it has one. */
+function recordOf(view: View, command: Command): Buffer | null {
+  const row = view(recordKey(command));
+  return row !== undefined && TxnRecord.decode(row).id === stepOf(command).id ? row : null;
+}
+
+const query = (view: View, command: Command): Decision => ({
+  result: { applied: true, value: recordOf(view, command) },
+  changes: [],
+});
+
+const forget = (view: View, command: Command): Decision =>
+  applied(recordOf(view, command) === null ? [] : [{ key: recordKey(command), value: undefined }]);
+
+const SHARED = {
+  level: TRANSACTIONS_LEVEL,
+  keys: "entries",
+  // It depends on the entries: see `needsSpace`.
+  grows: false,
+  viewedBytes: TRANSACTION_LIMITS.requestBytes + TRANSACTION_LIMITS.resultBytes,
+} as const;
+const STEP = { ...SHARED, from: "store", check: stepOf } as const;
+const RECORD_STEP = { ...STEP, views: (command: Command) => [recordKey(command)] } as const;
+
+export const TRANSACTION_RULE = {
+  ...SHARED,
+  from: "client",
+  blindly: "deletes",
+  check: checkTransaction,
+  views: ({ entries }: Command) => readKeys(entries),
+  decide: (view: View, { entries }: Command, context: ApplyContext) => evaluate(view, entries, context.stamp),
+} as const;
+
+export const STEP_RULES = {
+  [TxnStepKind.TXN_PREPARE]: {
+    ...STEP,
+    views: ({ entries }: Command) => [...readKeys(entries), ...entries.map(intentKey)],
+    decide: prepare,
+  },
+  [TxnStepKind.TXN_COMMIT]: {
+    ...STEP,
+    blindly: "deletes",
+    views: (command: Command) => readKeys(localEntries(command, operationsOf(command))),
+    decide: commit,
+  },
+  [TxnStepKind.TXN_RESOLVE]: {
+    ...STEP,
+    blindly: "deletes",
+    views: ({ entries }: Command) => entries.map(intentKey),
+    decide: resolve,
+  },
+  [TxnStepKind.TXN_QUERY]: { ...RECORD_STEP, decide: query },
+  [TxnStepKind.TXN_FORGET]: { ...RECORD_STEP, decide: forget },
+} as const;

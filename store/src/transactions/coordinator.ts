@@ -1,0 +1,142 @@
+/**
+ * Runs two-phase commit with presumed abort for client commands that span regions, on the leader of their primary (highest) key. It
+ * prepares the other regions in key order, so attempts cannot deadlock, and then commits in its own. It stores nothing before the commit.
+ */
+import { EMPTY_BYTES, RheaError, fromLatin1, toLatin1 } from "@rhea/common";
+import { Command, TRANSACTION_LIMITS, TxnFailure, TxnResult, TxnStepKind, toBytes } from "@rhea/proto";
+import type { KeyValue, TxnRecord, TxnStepInit, TxnValue } from "@rhea/proto";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { RangeIndex } from "../base/range-index.js";
+import type { Epoch } from "../format/descriptor.js";
+import { keyOutOfRange } from "../region/commands/command-range.js";
+import type { Region } from "../region/region.js";
+import { responseToDuplicate } from "../region/duplicates.js";
+import type { PendingCommand, ReplySink } from "../region/reply-sink.js";
+import { primaryKeyOf, remoteOperations } from "../region/transactions/operations.js";
+import { IntentResolver, readRecord, type Attempt } from "./resolver.js";
+import { StepRouter } from "./step-router.js";
+
+/** What became of a commit step. "no record": its intents have nothing to write. */
+type Outcome = TxnRecord | "no record" | "unknown";
+
+export class TransactionCoordinator {
+  /** Cross-region attempts since the start: those that gave the client a result, and those that it has to retry. */
+  readonly counts = { completed: 0, failed: 0 };
+  readonly router: StepRouter;
+  readonly resolver: IntentResolver;
+  readonly #idPrefix: string;
+  /** Invariant: an attempt's commit is proposed only while its id is in here. */
+  readonly #undecided = new Set<string>();
+  #started = 0;
+
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>) {
+    this.#idPrefix = `${options.storeId}.${options.incarnation}`;
+    this.router = new StepRouter(options, ranges, this.#undecided);
+    this.resolver = new IntentResolver(options.env, this.router);
+  }
+
+  /** Takes a command with `crossRegion`. If the region owns all its keys, it is an ordinary proposal. */
+  submit(region: Region, pending: PendingCommand, epoch: Epoch): void {
+    const { id, sink, command } = pending;
+    if (keyOutOfRange(command, region.descriptor) === undefined) {
+      region.proposals.submit(pending, epoch);
+      return;
+    }
+    const withLowerKeys = { start: "", end: region.descriptor.end };
+    const primaryKey = primaryKeyOf(command);
+    const range = toLatin1(primaryKey) < region.descriptor.start ? region.descriptor : withLowerKeys;
+    const response = region.proposals.refusal(pending, epoch, range) ?? earlierResult(region, pending);
+    if (response instanceof RheaError) sink.error(id, response);
+    else if (response !== undefined) sink.command(id, response);
+    else this.#run(region, pending, primaryKey).catch(this.resolver.onFailure);
+  }
+
+  async #run(region: Region, pending: PendingCommand, primaryKey: Uint8Array): Promise<void> {
+    // The commit is valid only in this term and epoch. Afterwards another leader may report the attempt as aborted.
+    const [term, { epoch, start }] = [region.node?.term ?? 0, region.descriptor];
+    const attempt = { id: `${this.#idPrefix}.${term}.${++this.#started}`, primaryKey };
+    const startKey = fromLatin1(start);
+    const remote = remoteOperations(pending.command, startKey);
+    let outcome: Outcome = "no record";
+    this.#undecided.add(attempt.id);
+    const prepared = await this.#prepare(attempt, remote).catch(prepareFailure);
+    if (prepared instanceof RheaError) pending.sink.error(pending.id, prepared);
+    else outcome = await proposeCommit(region, pending, { ...prepared, ...attempt, startKey, term }, epoch);
+    this.#undecided.delete(attempt.id);
+    this.counts[prepared instanceof RheaError || outcome === "unknown" ? "failed" : "completed"]++;
+    const keys = new Set(remote.map(({ key }) => toLatin1(key)));
+    if (outcome === "no record") await this.resolver.abort(attempt, keys);
+    else if (outcome === "unknown") await this.resolver.recover(attempt, keys);
+    else await this.resolver.commit(attempt, outcome);
+  }
+
+  /** Returns the commit step's input. A failed check is committed too: the session table must give all retries one result. */
+  async #prepare(attempt: Attempt, operations: readonly KeyValue[]): Promise<TxnStepInit> {
+    const tokens: number[] = [];
+    const values: TxnValue[] = [];
+    let bytes = 0;
+    for await (const result of this.router.inOrder({ ...attempt, kind: TxnStepKind.TXN_PREPARE }, operations)) {
+      if (!result.applied) return { failure: TxnFailure.TXN_CHECK_FAILED };
+      const part = TxnResult.decode(result.value ?? EMPTY_BYTES);
+      tokens.push(...part.tokens);
+      values.push(...part.values);
+      for (const { value } of part.values) bytes += value?.length ?? 0;
+      if (bytes > TRANSACTION_LIMITS.resultBytes) return { failure: TxnFailure.TXN_RESULT_TOO_LARGE };
+    }
+    return { tokens, values };
+  }
+}
+
+/** Spares a retry the prepares. The commit step consults the session table again. */
+function earlierResult(region: Region, { command, user = 0 }: PendingCommand): Uint8Array | RheaError | undefined {
+  if (command.clientId.length === 0) return undefined;
+  const known = region.sessions.lookup(command, user);
+  return known.kind === "new" ? undefined : responseToDuplicate(region, command, user, known);
+}
+
+/** Another region's routing error must not reach the client, which would apply it to the coordinator's region. */
+function prepareFailure(thrown: unknown): TxnStepInit | RheaError {
+  const cause = RheaError.from(thrown);
+  if (cause.code === "BATCH_TOO_LARGE") return { failure: TxnFailure.TXN_RESULT_TOO_LARGE };
+  if (cause.code === "DISK_FULL") return cause;
+  return new RheaError("SERVER_BUSY", `the transaction could not lock its keys: ${cause.message}`, { cause });
+}
+
+/** Proposes the client's command with the commit step attached, and passes the response on to the client. */
+function proposeCommit(
+  region: Region,
+  pending: PendingCommand,
+  step: TxnStepInit & Attempt,
+  epoch: Epoch,
+): Promise<Outcome> {
+  const suffix = toBytes(Command, { txn: { ...step, kind: TxnStepKind.TXN_COMMIT } });
+  // Concatenating protobuf messages merges their fields.
+  const bytes = Buffer.concat([pending.bytes, suffix]);
+  const command = { ...pending.command, txn: Command.decode(suffix).txn };
+  return new Promise((resolve) => {
+    const sink: ReplySink = {
+      read: () => undefined,
+      onValuesRead: (count) => pending.sink.onValuesRead?.(count),
+      command: (id, result) => {
+        resolve(outcomeAtApply(region, step));
+        pending.sink.command(id, result);
+      },
+      error: (id, error) => {
+        resolve("unknown");
+        pending.sink.error(id, error);
+      },
+    };
+    region.proposals.submit({ ...pending, sink, command, bytes }, epoch);
+  });
+}
+
+/** Only the record tells: a successful result may be that of an earlier attempt, from the session table. */
+function outcomeAtApply(region: Region, { id, primaryKey }: Attempt): Outcome {
+  try {
+    const record = readRecord(region, toLatin1(primaryKey));
+    return record?.id === id ? record : "no record";
+  } catch {
+    // The query that follows reads the row again, and reports the damage.
+    return "unknown";
+  }
+}

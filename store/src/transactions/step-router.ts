@@ -1,0 +1,183 @@
+/** Delivers the steps of two-phase commit to the leaders of their keys, on this store or another. It does not depend on PD. */
+import { RheaError, errorFromWire, errorToWire, isInRange, sleep, toLatin1, type RpcServer } from "@rhea/common";
+import { Command, CommandKind, CommandResult, TransactionMethods, TxnStepKind, toBytes } from "@rhea/proto";
+import type { KeyValueInit, TxnStepInit } from "@rhea/proto";
+import type { StoreEngineOptions } from "../base/api.js";
+import type { RangeIndex } from "../base/range-index.js";
+import { descriptorToProto, overlaps, type KeyRange } from "../format/descriptor.js";
+import { CALL_TIMEOUT, StoreCalls } from "../merge/store-calls.js";
+import type { Region } from "../region/region.js";
+import { requireCluster } from "../base/protocol.js";
+
+/** A step is retried for this long, which covers an election. */
+const RETRY_FOR_MS = 2_000;
+const BACKOFF_MS = { first: 2, max: 200 } as const;
+const MAX_CACHED_ROUTES = 1_024;
+
+/** An entry of a step. `token`: only for resolving a committed intent. */
+export type StepEntry = KeyValueInit & { readonly key: Uint8Array; readonly token?: number | undefined };
+
+interface Route extends KeyRange {
+  readonly storeId: number;
+}
+
+const covers = ({ start, end }: KeyRange, key: Uint8Array): boolean => isInRange(toLatin1(key), start, end);
+const noLeader = (): RheaError => new RheaError("LEADER_NOT_AVAILABLE", "the region of a key has no reachable leader");
+/** The time for one proposal: a second, and more for a large step. */
+const timeoutFor = (bytes: Uint8Array, entries: number): number =>
+  Math.ceil(1_000 + bytes.length / 1_000 + entries / 2);
+
+export class StepRouter {
+  readonly #options: StoreEngineOptions;
+  readonly #ranges: RangeIndex<Region>;
+  readonly #undecided: ReadonlySet<string>;
+  readonly #calls: StoreCalls;
+  #cache: Route[] = [];
+  #isClosed = false;
+
+  /** `undecided`: the attempts that this store coordinates and may still commit. */
+  constructor(options: StoreEngineOptions, ranges: RangeIndex<Region>, undecided: ReadonlySet<string>) {
+    this.#options = options;
+    this.#ranges = ranges;
+    this.#undecided = undecided;
+    this.#calls = new StoreCalls(options);
+  }
+
+  addService(server: RpcServer): void {
+    server.unary(TransactionMethods.Step, async ({ clusterId, command }) => {
+      requireCluster(clusterId, this.#options);
+      return this.#propose(command).catch((error: unknown) => ({ error: errorToWire(RheaError.from(error)) }));
+    });
+    server.unary(TransactionMethods.Locate, async ({ clusterId, key }) => {
+      requireCluster(clusterId, this.#options);
+      const region = this.#ledRegion(key);
+      return { region: region && descriptorToProto(region.descriptor) };
+    });
+  }
+
+  /** Applies a step to entries in key order, one region after the other, and yields each region's result. */
+  async *inOrder(step: TxnStepInit, entries: readonly StepEntry[]): AsyncGenerator<CommandResult> {
+    for (let rest = entries; rest[0] !== undefined;) {
+      const { result, count } = await this.#sendToRegionOf(rest[0].key, step, rest);
+      yield result;
+      rest = rest.slice(count);
+    }
+  }
+
+  /** Applies a step to entries in key order, in all regions at once as far as their routes are known. */
+  async inParallel(step: TxnStepInit, entries: readonly StepEntry[]): Promise<CommandResult[]> {
+    const groups: StepEntry[][] = [];
+    let route: Route | undefined;
+    for (const entry of entries) {
+      const next = route && covers(route, entry.key) ? route : this.#knownRoute(entry.key);
+      if (groups.length === 0 || next !== route) groups.push([]);
+      route = next;
+      groups.at(-1)?.push(entry);
+    }
+    const results: CommandResult[] = [];
+    const send = async (group: readonly StepEntry[]): Promise<void> => {
+      for await (const result of this.inOrder(step, group)) results.push(result);
+    };
+    await Promise.all(groups.map(send));
+    return results;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#calls.close();
+  }
+
+  /** Sends the entries that share a region with `key`, and says how many those were. */
+  async #sendToRegionOf(key: Uint8Array, step: TxnStepInit, entries: readonly StepEntry[]) {
+    const { clock, scheduler } = this.#options.env;
+    const deadlineMs = clock.monotonicMs() + RETRY_FOR_MS;
+    let known = this.#knownRoute(key);
+    for (let attempt = 0; !this.#isClosed; attempt++) {
+      try {
+        const route = known ?? (await this.#locate(key));
+        const part = entries.filter((entry) => covers(route, entry.key));
+        return { result: await this.#send(route.storeId, step, part), count: part.length };
+      } catch (thrown) {
+        const error = RheaError.from(thrown);
+        if (error.code === "BATCH_TOO_LARGE" || error.code === "DISK_FULL") throw error;
+        known = error.code === "SERVER_BUSY" ? this.#knownRoute(key) : undefined;
+        if (known === undefined) this.#cache = this.#cache.filter((route) => !covers(route, key));
+        if (clock.monotonicMs() >= deadlineMs) throw error;
+      }
+      await sleep(scheduler, Math.min(BACKOFF_MS.first * 2 ** attempt, BACKOFF_MS.max));
+    }
+    throw new RheaError("SHUTTING_DOWN", `store ${this.#options.storeId} is shutting down`);
+  }
+
+  async #send(storeId: number, step: TxnStepInit, entries: readonly StepEntry[]): Promise<CommandResult> {
+    const txn = { ...step, tokens: entries.flatMap(({ token }) => token ?? []) };
+    const command = toBytes(Command, { kind: CommandKind.CMD_TRANSACTION, entries, txn });
+    const request = { clusterId: this.#options.clusterId, command };
+    // Longer than the receiver's timeout, because a failed call closes the shared channel.
+    const timeoutMs = timeoutFor(command, entries.length) + 250;
+    const result = await (storeId === this.#options.storeId
+      ? this.#propose(command)
+      : this.#calls.ask(storeId, (channel) => channel.unary(TransactionMethods.Step, request, { timeoutMs })));
+    if (result === undefined) throw new RheaError("UNAVAILABLE", `store ${storeId} did not respond`);
+    if (result.error !== null) throw errorFromWire(result.error);
+    return result;
+  }
+
+  async #propose(bytes: Uint8Array): Promise<CommandResult> {
+    const command = Command.decode(bytes);
+    const { kind, txn, entries } = command;
+    if (kind !== CommandKind.CMD_TRANSACTION || !txn || txn.kind === TxnStepKind.TXN_COMMIT || !entries[0])
+      throw new RheaError("INVALID_ARGUMENT", "the command is not a transaction step that stores exchange");
+    const region = this.#ledRegion(entries[0].key);
+    if (region === undefined) throw noLeader();
+    // Any other attempt has ended, or is bound to an earlier term or epoch. It cannot commit after the query's entry.
+    if (txn.kind === TxnStepKind.TXN_QUERY && this.#undecided.has(txn.id))
+      throw new RheaError("SERVER_BUSY", `transaction ${txn.id} is still running`);
+    const encoded = await new Promise<Uint8Array>((resolve, reject) => {
+      const timer = this.#options.env.scheduler.setTimer(timeoutFor(bytes, entries.length), () =>
+        reject(new RheaError("DEADLINE_EXCEEDED", `region ${region.regionId} did not apply the step in time`)),
+      );
+      const settle = (_id: number, outcome: Uint8Array | RheaError): void => {
+        timer.cancel();
+        if (outcome instanceof RheaError) reject(outcome);
+        else resolve(outcome);
+      };
+      const sink = { command: settle, error: settle, read: () => undefined };
+      region.proposals.submit({ id: 0, sink, command, bytes }, undefined);
+    });
+    return CommandResult.decode(encoded);
+  }
+
+  #ledRegion(key: Uint8Array): Region | undefined {
+    const region = this.#ranges.find(toLatin1(key));
+    return region?.isLeader === true ? region : undefined;
+  }
+
+  #knownRoute(key: Uint8Array): Route | undefined {
+    const text = toLatin1(key);
+    const region = this.#ranges.find(text);
+    const storeId = region?.leader?.storeId;
+    if (region && storeId !== undefined) return { start: region.descriptor.start, end: region.descriptor.end, storeId };
+    return this.#cache.find(({ start, end }) => isInRange(text, start, end));
+  }
+
+  /** Asks all stores which of them leads the key's region. A wrong route is harmless: the step is refused there. */
+  async #locate(key: Uint8Array): Promise<Route> {
+    const { clusterId, storeId: ownId } = this.#options;
+    const own = this.#ledRegion(key)?.descriptor;
+    if (own !== undefined) return { start: own.start, end: own.end, storeId: ownId };
+    const askStore = async (storeId: number): Promise<Route> => {
+      const response = await this.#calls.ask(storeId, (channel) =>
+        channel.unary(TransactionMethods.Locate, { clusterId, key }, CALL_TIMEOUT),
+      );
+      if (!response?.region) throw noLeader();
+      return { start: toLatin1(response.region.startKey), end: toLatin1(response.region.endKey), storeId };
+    };
+    const others = (this.#options.knownStores?.() ?? [])
+      .map(({ storeId }) => storeId ?? 0)
+      .filter((id) => id !== ownId);
+    const route = await Promise.any(others.map(askStore)).catch(() => Promise.reject(noLeader()));
+    this.#cache = [route, ...this.#cache.filter((other) => !overlaps(other, route))].slice(0, MAX_CACHED_ROUTES);
+    return route;
+  }
+}

@@ -22,10 +22,10 @@ const sha256 = (data) => createHash("sha256").update(data).digest("hex");
  *
  * @param {Image} image
  * @param {{ out: string, name: string, format: "docker" | "oci" }} options `name`: with its tag; `format`: "oci" leaves Docker's manifest out
- * @returns {{ digest: string, size: number, layers: { comment: string, size: number, digest: string }[] }} `digest`: of the manifest, by
+ * @returns {Promise<{ digest: string, size: number, layers: { comment: string, size: number, digest: string }[] }>} `digest`: of the manifest, by
  *   which a registry would know the image
  */
-export function writeArchive({ created, config, layers }, { out, name, format }) {
+export async function writeArchive({ created, config, layers }, { out, name, format }) {
   /** @type {Map<string, import("./tar.mjs").Entry>} */
   const files = new Map();
   const addBlob = (/** @type {Buffer} */ data) => {
@@ -37,10 +37,12 @@ export function writeArchive({ created, config, layers }, { out, name, format })
     const data = Buffer.from(JSON.stringify(value));
     return { digest: addBlob(data), size: data.length };
   };
-  const written = layers.map(({ comment, entries }) => {
-    const { chunks, size } = tar(entries);
-    return { comment, size, digest: addBlob(Buffer.concat(chunks)) };
-  });
+  const written = await Promise.all(
+    layers.map(async ({ comment, entries }) => {
+      const { chunks, size } = await tar(entries);
+      return { comment, size, digest: addBlob(Buffer.concat(chunks)) };
+    }),
+  );
   const configBlob = addJson({
     created,
     architecture: ARCHITECTURES.get(process.arch) ?? process.arch,
@@ -86,7 +88,7 @@ export function writeArchive({ created, config, layers }, { out, name, format })
       },
     ]);
   }
-  const { chunks, size } = tar(files);
+  const { chunks, size } = await tar(files);
   writeWhole(out, chunks);
   return { digest: `sha256:${manifest.digest}`, size, layers: written };
 }

@@ -49,7 +49,7 @@ function options() {
  * @param {string} root a built checkout
  * @param {{ version: string, revision: string, created: string, name: string, out: string, format: "docker" | "oci" }} options
  */
-function buildImage(root, { version, revision, created, name, out, format }) {
+async function buildImage(root, { version, revision, created, name, out, format }) {
   const started = performance.now();
   const { dependencies, programs, native, names } = appLayers(root);
   const { description, license, repository } = JSON.parse(readFileSync(resolve(root, "package.json"), "utf8"));
@@ -77,7 +77,7 @@ function buildImage(root, { version, revision, created, name, out, format }) {
     { comment: "production dependencies of package-lock.json", entries: dependencies },
     { comment: `rhea ${version}: ${names.join(", ")}`, entries: programs },
   ];
-  const { digest, size, layers: written } = writeArchive({ created, config, layers }, { out, name, format });
+  const { digest, size, layers: written } = await writeArchive({ created, config, layers }, { out, name, format });
   writeFileSync(`${out}.cdx.json`, `${JSON.stringify(billOfMaterials({ name, digest, created }, layers), null, 2)}\n`);
   const megabytes = (/** @type {number} */ bytes) => `${(bytes / 1e6).toFixed(1)} MB`;
   for (const layer of written) console.log(`  ${megabytes(layer.size).padStart(9)}  ${layer.comment}`);
@@ -98,22 +98,22 @@ if (rev !== undefined && commit === undefined) refuse(`--rev ${rev}: this reposi
 const isDirty = rev === undefined && git(ROOT, ["status", "--porcelain"]) !== "";
 
 /** @param {string} root */
-const build = (root) => {
+const build = async (root) => {
   const { version } = JSON.parse(readFileSync(resolve(root, "package.json"), "utf8"));
   const reference = `${name}:${tag ?? version}`;
   if (!/^[a-z0-9][a-z0-9._/:-]*:[\w][\w.-]{0,127}$/.test(reference)) refuse(`${reference} is no name of an image`);
   const revision = commit === undefined ? "unknown" : `${commit}${isDirty ? "-dirty" : ""}`;
   const time = commit === undefined ? 0 : Number(git(ROOT, ["show", "--no-patch", "--format=%ct", commit])) * 1000;
   const created = new Date(time).toISOString();
-  buildImage(root, { version, revision, created, name: reference, out: resolve(out), format });
+  await buildImage(root, { version, revision, created, name: reference, out: resolve(out), format });
 };
 try {
   if (rev === undefined || commit === undefined) {
     await setupOrExit({ build: !isBuilt });
-    build(ROOT);
+    await build(ROOT);
   } else {
     await setupOrExit({ build: false });
-    build(builtRevision(ROOT, commit));
+    await build(builtRevision(ROOT, commit));
   }
 } catch (error) {
   process.stderr.write(

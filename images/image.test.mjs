@@ -23,14 +23,14 @@ describe("tar writer", () => {
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
   /** @param {Map<string, Entry>} entries */
-  const unpack = (entries) => {
-    writeFileSync(join(folder, "archive.tar"), Buffer.concat(tar(entries).chunks));
+  const unpack = async (entries) => {
+    writeFileSync(join(folder, "archive.tar"), Buffer.concat((await tar(entries)).chunks));
     const { status, stderr } = spawnSync("tar", ["-xf", "archive.tar"], { cwd: folder, encoding: "utf8" });
     assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
   };
 
-  it("writes what the system's tar reads: content, modes, links, folders that nobody named", () => {
-    unpack(
+  it("writes what the system's tar reads: content, modes, links, folders that nobody named", async () => {
+    await unpack(
       new Map([
         ["a/b/program", file("x".repeat(1000), 0o755)],
         ["a/link", /** @type {Entry} */ ({ type: "link", target: "b/program" })],
@@ -41,29 +41,30 @@ describe("tar writer", () => {
     assert.equal(readlinkSync(join(folder, "a/link")), "b/program");
     assert.equal(statSync(join(folder, "a/b/program")).mode & 0o777, 0o755);
     assert.equal(statSync(join(folder, "empty")).size, 0);
+    for (const name of ["a/b", "empty"]) assert.equal(statSync(join(folder, name)).mtimeMs, 0);
   });
 
-  it("writes names of any length", () => {
+  it("writes names of any length", async () => {
     const names = [99, 100, 101, 155, 156, 250].flatMap((length) => [
       "n".repeat(length),
       `${"d".repeat(40)}/${"e".repeat(40)}/${"n".repeat(length)}`,
     ]);
-    unpack(new Map(names.map((name) => [name, file(name)])));
+    await unpack(new Map(names.map((name) => [name, file(name)])));
     for (const name of names) assert.equal(readFileSync(join(folder, name), "utf8"), name);
   });
 
-  it("gives equal bytes for equal files, in whatever order they come", () => {
+  it("gives equal bytes for equal files, in whatever order they come", async () => {
     const entries = /** @type {[string, Entry][]} */ ([
       ["b", file("2")],
       ["a/c", file("1")],
     ]);
-    assert.deepEqual(tar(new Map(entries)).chunks, tar(new Map([...entries].reverse())).chunks);
-    assert.notDeepEqual(tar(new Map(entries)).chunks, tar(new Map([["b", file("3")]])).chunks);
+    assert.deepEqual((await tar(new Map(entries))).chunks, (await tar(new Map([...entries].reverse()))).chunks);
+    assert.notDeepEqual((await tar(new Map(entries))).chunks, (await tar(new Map([["b", file("3")]]))).chunks);
   });
 });
 
 describe("image archive", () => {
-  it("names its blobs by their content and is the same every time", () => {
+  it("names its blobs by their content and is the same every time", async () => {
     const folder = mkdtempSync(join(tmpdir(), "rhea-archive-"));
     try {
       const image = {
@@ -73,7 +74,7 @@ describe("image archive", () => {
       };
       const write = (/** @type {string} */ out) =>
         writeArchive(image, { out: join(folder, out), name: "rhea:1", format: "docker" });
-      assert.deepEqual(write("one.tar"), write("two.tar"));
+      assert.deepEqual(await write("one.tar"), await write("two.tar"));
       assert.deepEqual(readFileSync(join(folder, "one.tar")), readFileSync(join(folder, "two.tar")));
       assert.equal(spawnSync("tar", ["-xf", "one.tar"], { cwd: folder }).status, 0);
       const [manifest] = JSON.parse(readFileSync(join(folder, "manifest.json"), "utf8"));

@@ -63,15 +63,17 @@ function codeOf(folder) {
  * @param {Manifest} manifest
  */
 function bare({ name, version, license, type, engines, main, exports, imports }) {
-  const withoutSources = (/** @type {Manifest["exports"]} */ doors) =>
-    doors &&
-    Object.fromEntries(Object.entries(doors).map(([door, to]) => [door, { types: to.types, default: to.default }]));
-  const doors = { exports: withoutSources(exports), imports: withoutSources(imports) };
+  const withoutSources = (/** @type {Manifest["exports"]} */ entryPoints) =>
+    entryPoints &&
+    Object.fromEntries(
+      Object.entries(entryPoints).map(([entry, to]) => [entry, { types: to.types, default: to.default }]),
+    );
+  const entryPoints = { exports: withoutSources(exports), imports: withoutSources(imports) };
   // With "module": "commonjs", TypeScript before 6 ignores `exports` and reads these two instead.
   const { ".": top, ...subpaths } = exports ?? {};
   const paths = Object.entries(subpaths).map(([path, to]) => [path.slice("./".length), [to.types]]);
   const types = top && { types: top.types, typesVersions: { "*": Object.fromEntries(paths) } };
-  return { name, version, license, type, engines, main: main ?? top?.default, ...types, ...doors };
+  return { name, version, license, type, engines, main: main ?? top?.default, ...types, ...entryPoints };
 }
 
 /**
@@ -132,14 +134,14 @@ function rheactlFiles() {
 
 /**
  * @param {Files} files
- * @returns {Buffer}
+ * @returns {Promise<Buffer>}
  */
-function tarball(files) {
+async function tarball(files) {
   /** @type {Map<string, import("../images/tar.mjs").Entry>} */
   const entries = new Map();
   for (const [path, data] of files.set("LICENSE", read("LICENSE")))
     entries.set(`package/${path}`, { type: "file", mode: path.startsWith("bin/") ? 0o755 : 0o644, data });
-  return gzipSync(Buffer.concat(tar(entries).chunks));
+  return gzipSync(Buffer.concat((await tar(entries)).chunks));
 }
 
 const [given, ...more] = process.argv.slice(2);
@@ -157,6 +159,6 @@ const pathOf = (/** @type {string} */ name) =>
 emitDeclarations(LIBRARIES.map(({ folder }) => folder));
 const pack = ["pack", "--ignore-scripts=false", "--loglevel=warn", "--pack-destination", target];
 execFileSync("npm", pack, { cwd: ROOT, stdio: ["ignore", "ignore", "inherit"] });
-writeFileSync(pathOf("rheactl"), tarball(rheactlFiles()));
-for (const library of LIBRARIES) writeFileSync(pathOf(library.name), tarball(libraryFiles(library)));
+writeFileSync(pathOf("rheactl"), await tarball(rheactlFiles()));
+for (const library of LIBRARIES) writeFileSync(pathOf(library.name), await tarball(libraryFiles(library)));
 for (const name of [...LIBRARIES.map((library) => library.name), "rheactl", "rhea"]) console.log(pathOf(name));

@@ -85,7 +85,7 @@ async function release({ folder, repository, version }) {
     runScript("images/build.mjs", "--name", repository, "--out", join(staging, `rhea-image-${version}.tar`));
     runScript("scripts/packages.mjs", staging);
     // Helm's usual name, rhea-VERSION.tgz, is taken by the npm package.
-    writeFileSync(join(staging, `rhea-chart-${version}.tgz`), chartArchive(ROOT, repository));
+    writeFileSync(join(staging, `rhea-chart-${version}.tgz`), await chartArchive(ROOT, repository));
     writeFileSync(join(staging, `rhea-operator-${version}.yaml`), plainManifest(ROOT, repository));
     writeFileSync(join(staging, "SHA256SUMS"), checksumsOf(staging));
     for (const name of readdirSync(staging)) {

@@ -25,9 +25,9 @@ function withRepository(values, repository) {
 /**
  * @param {string} root
  * @param {string} repository the image's name without a tag
- * @returns {Buffer} an archive for `helm install`
+ * @returns {Promise<Buffer>} an archive for `helm install`
  */
-export function chartArchive(root, repository) {
+export async function chartArchive(root, repository) {
   const folder = join(root, "charts", "rhea");
   /** @type {Map<string, import("../../images/tar.mjs").Entry>} */
   const entries = new Map();
@@ -37,7 +37,7 @@ export function chartArchive(root, repository) {
     const data = Buffer.from(path === "values.yaml" ? withRepository(text, repository) : text);
     entries.set(`rhea/${path}`, { type: "file", mode: 0o644, data });
   }
-  return gzipSync(Buffer.concat(tar(entries).chunks));
+  return gzipSync(Buffer.concat((await tar(entries)).chunks));
 }
 
 /**

@@ -1,4 +1,4 @@
-// The arrows of the design: which package may import which, by which door, and what the pure cores may not see.
+// The arrows of the design: which package may import which, by which entry, and what the pure cores may not see.
 const { readFileSync } = require("node:fs");
 const { join } = require("node:path");
 
@@ -23,8 +23,8 @@ const ARROWS = {
 };
 const PACKAGES = Object.keys(ARROWS);
 
-/** The doors of a package: the source files its `exports` name. */
-function doors(folder) {
+/** The entry points of a package: the source files its `exports` name. */
+function entryPoints(folder) {
   let manifest;
   try {
     manifest = JSON.parse(readFileSync(join(__dirname, folder, "package.json"), "utf8"));
@@ -39,8 +39,8 @@ function doors(folder) {
 
 const escape = (text) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 const anyOf = (items) => `(?:${items.join("|")})`;
-const offlineDoors = ["raft", "store"]
-  .flatMap(doors)
+const offlineEntryPoints = ["raft", "store"]
+  .flatMap(entryPoints)
   .filter(({ subpath }) => subpath.startsWith("./offline"))
   .map(({ file }) => `^${escape(file)}$`);
 
@@ -51,10 +51,10 @@ const arrows = PACKAGES.map((name) => ({
   from: { path: `^${name}/` },
   to: {
     path: `^${anyOf(PACKAGES)}/`,
-    // The offline commands of rheactl read a stopped store's files: only those doors are open to cli.
+    // The offline commands of rheactl read a stopped store's files: only those entry points are open to cli.
     pathNot: [
       `^${anyOf([name, ...ARROWS[name], ...(name === "common" ? [] : ["testkit"])])}/`,
-      ...(name === "cli" ? offlineDoors : []),
+      ...(name === "cli" ? offlineEntryPoints : []),
     ],
   },
 }));
@@ -88,7 +88,7 @@ module.exports = {
       from: { path: `^(${anyOf([...PACKAGES, "scripts", "e2e", "bench", "examples"])})/` },
       to: {
         path: `^${anyOf(PACKAGES)}/`,
-        pathNot: ["^$1/", ...PACKAGES.flatMap(doors).map(({ file }) => `^${escape(file)}$`)],
+        pathNot: ["^$1/", ...PACKAGES.flatMap(entryPoints).map(({ file }) => `^${escape(file)}$`)],
       },
     },
     {

@@ -8,7 +8,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** One list of char codes for each length at which they make a string faster than a call into Node. */
+/** Reusable arrays for short keys, for which String.fromCharCode is faster than Buffer#toString. */
 const CODES = Array.from({ length: 48 }, (_, length) => Array.from({ length }, () => 0));
 
 /** Turns bytes into a Latin-1 string: one char per byte, `<` on the strings equals unsigned byte order. */
@@ -16,7 +16,7 @@ export function toLatin1(bytes: Uint8Array): string {
   return prefixedLatin1("", bytes);
 }
 
-/** `prefix + toLatin1(bytes)`, in one piece where it is short: a Map would first have to copy a joined string. */
+/** `prefix + toLatin1(bytes)`. Short results are flat strings, which a Map can hash without copying. */
 export function prefixedLatin1(prefix: string, bytes: Uint8Array): string {
   const codes = CODES[prefix.length + bytes.length];
   if (codes === undefined) return prefix + asBuffer(bytes).toString("latin1");

@@ -1,18 +1,18 @@
-/** Who is at the other end of a connection, as its certificate says: a URI among its names, `rhea://<cluster id>/<role>/<name>`. */
+/** Caller identity and role-based authorization. The identity is a URI in the certificate's SANs: `rhea://<cluster id>/<role>/<name>`. */
 import { RheaError } from "./errors.js";
 
-/** One process or person of a cluster. */
+/** An authenticated process or user. */
 export interface Caller {
   readonly clusterId: number;
   readonly role: string;
   readonly name: string;
-  /** Whether its certificate is one for this host; absent without TLS. */
+  /** Whether its certificate is valid for this host. Absent without TLS. */
   readonly servesAt?: (host: string) => boolean;
-  /** Its cluster is a guest of the PD that it calls, and that guest's CA has signed its certificate. */
+  /** It belongs to a guest (another cluster that shares the PD being called), and that cluster's CA signed its certificate. */
   readonly isGuest?: boolean;
 }
 
-/** Stands in a method's row for "of the same role as who serves it": raft among stores, and among members of PD. */
+/** In a method's `callers`: the server's own role. Used for raft between stores, and between PD members. */
 export const SAME_ROLE = "same role";
 
 const FORM = /^rhea:\/\/([1-9]\d{0,15})\/([a-z]+)\/([a-z0-9.-]+)$/;
@@ -26,10 +26,10 @@ export function callerUri({ clusterId, role, name }: Caller): string {
 const describe = (caller: Caller): string =>
   caller.clusterId === 0 ? `${caller.role} (${caller.name})` : callerUri(caller);
 
-/** Whom a certificate names that was meant to have a role and cannot be read: a typing error must not give more rights than the role would. */
+/** The identity of a certificate with a malformed URI. It has no rights, so that a typo cannot grant more than the intended role. */
 const NOBODY: Caller = { clusterId: 0, role: "", name: "" };
 
-/** Reads a certificate's alternative names, as OpenSSL and Node write them; undefined where none is a URI of ours. */
+/** Parses Node's `subjectaltname` string. Undefined if it has no `rhea:` URI. */
 export function callerOf(subjectAltName: string | undefined): Caller | undefined {
   const [only, ...more] = (subjectAltName ?? "").split(", ").filter((name) => /^URI:"?rhea:/i.test(name));
   if (only === undefined) return undefined;
@@ -38,14 +38,14 @@ export function callerOf(subjectAltName: string | undefined): Caller | undefined
   return { clusterId: Number(clusterId), role, name };
 }
 
-/** An `RpcMethod`, as far as it says who may call it. */
+/** The authorization fields of an `RpcMethod`. */
 interface GuardedMethod {
   readonly path: string;
   readonly callers?: readonly string[];
   readonly isForGuests?: boolean;
 }
 
-/** Why `caller` may not call a method that `own` serves; undefined if it may. A server without a role takes stores and members of PD as its equals. */
+/** Returns why `caller` is denied, or undefined. `own` is the server's identity; without one, SAME_ROLE matches stores and PD members. */
 export function whyRefused(
   { path, callers, isForGuests }: GuardedMethod,
   caller: Caller,
@@ -71,7 +71,7 @@ export function refusalOf(...call: Parameters<typeof whyRefused>): RheaError | u
   return why === undefined ? undefined : new RheaError("PERMISSION_DENIED", why);
 }
 
-/** Throws PERMISSION_DENIED where a caller's certificate names somebody else than it says to be, or other hosts. */
+/** Throws PERMISSION_DENIED if the name or addresses that a caller claims do not match its certificate. */
 export function requireOwnName(
   caller: Caller | undefined,
   {

@@ -1,4 +1,4 @@
-/** What a process has opened so far. It is closed in reverse order, and each thing once. */
+/** A stack of cleanup functions, like Go's `defer`. Each runs once, in reverse order. */
 export class Closers {
   readonly #closers: (() => unknown)[] = [];
 
@@ -7,7 +7,7 @@ export class Closers {
     this.#closers.push(close);
   }
 
-  /** Returns `opened`, and closes it in its turn. */
+  /** Registers `opened` for closing, and returns it. */
   keep<T extends { close(): unknown }>(opened: T): T {
     this.add(() => opened.close());
     return opened;
@@ -18,7 +18,7 @@ export class Closers {
   }
 }
 
-/** Runs a start. If it fails, what it has opened is closed again. */
+/** Runs `start`, and closes what it has opened if it throws. */
 export async function withClosers<T>(start: (closers: Closers) => Promise<T>): Promise<T> {
   const closers = new Closers();
   try {

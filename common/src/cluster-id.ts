@@ -1,7 +1,7 @@
-/** Ids of clusters: what keeps the processes of two clusters apart when they meet. */
+/** Cluster ids, which let a process reject peers of another cluster. */
 import type { Rng } from "./env.js";
 
-/** Makes a cluster's id of 7 random bytes: 2 to 2^53 - 1. 0 stands for "not known yet", and 1 is what clusters had before ids were drawn. */
+/** Derives an id in 2..2^53-1 from 7 random bytes. 0 means unknown, and 1 is the fixed id of the oldest clusters. */
 export function clusterIdFrom(bytes: Buffer): number {
   return Math.max(2, bytes.readUIntBE(0, 6) * 32 + (bytes.readUInt8(6) & 31));
 }

@@ -1,4 +1,4 @@
-/** CRC-32 (IEEE), the same as zlib's. Short ranges are done here: a call into zlib, with a view made for it, takes longer than they do. */
+/** CRC-32 (IEEE), as in zlib. Short inputs are computed in JavaScript, which is faster than a native call. */
 import { crc32 as zlibCrc32 } from "node:zlib";
 
 /** Longest range that is faster here. Bytes. */
@@ -22,7 +22,7 @@ const TABLES: Int32Array = (() => {
   return tables;
 })();
 
-/** Of [start, end) of `bytes`, continuing from `seed`; unsigned. */
+/** The unsigned CRC of `bytes[start, end)`, continuing from `seed`. */
 export function crc32(bytes: Uint8Array, seed = 0, start = 0, end = bytes.length): number {
   if (end - start > SHORT_BYTES) return zlibCrc32(bytes.subarray(start, end), seed);
   const t = TABLES;

@@ -1,13 +1,13 @@
 import type { RheaError } from "./errors.js";
 
-/** A promise with its ends in hand. */
+/** A promise with its resolve and reject functions. */
 export interface Deferred {
   readonly promise: Promise<void>;
   resolve(): void;
   reject(error: RheaError): void;
 }
 
-/** Makes a promise whose rejection nobody has to wait for; callers that do get it all the same. */
+/** Like `Promise.withResolvers`, except that a rejection is never reported as unhandled. */
 export function deferred(): Deferred {
   let resolve: () => void = () => undefined;
   let reject: (error: RheaError) => void = () => undefined;

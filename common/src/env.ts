@@ -1,11 +1,11 @@
 /**
- * What a Rhea process takes from outside: clock, timers, randomness and a file-level disk.
- * Real implementations live in `env-node/`, virtual ones in the simulator; nothing else may touch the platform.
+ * The injected environment: clock, timers, randomness and disk. `env-node/` has the real implementations, and testkit the simulated ones. Other code
+ * must not use the platform directly, so that simulations stay deterministic.
  */
 import type { Logger } from "./logger.js";
 import type { Net } from "./net.js";
 
-/** All that a process takes from outside. A part of it that needs less picks what it needs. */
+/** All external dependencies of a process. Components `Pick` what they need. */
 export interface Environment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -20,13 +20,13 @@ export interface Clock {
   monotonicMs(): number;
   /** Returns Unix time in milliseconds; may jump in both directions. Never used for scheduling. */
   wallMs(): number;
-  /** Returns the processor time of all threads so far, and how often the kernel has stopped one that could have run. Only real clocks have it. */
+  /** The CPU time of all threads, and the count of involuntary context switches. Only real clocks have it. */
   usage?(): { readonly cpuMs: number; readonly preemptions: number };
 }
 
-/** A timer that was set and can be taken back. */
+/** A pending timer. */
 export interface TimerHandle {
-  /** Takes the timer back; does nothing once it has fired. */
+  /** Does nothing if the timer has fired. */
   cancel(): void;
 }
 
@@ -34,11 +34,11 @@ export interface TimerHandle {
 export interface Scheduler {
   /** Calls `run` once after `delayMs` (>= 0). A pending timer does not keep the process alive. */
   setTimer(delayMs: number, run: () => void): TimerHandle;
-  /** Calls `run` after the I/O callbacks of the present event-loop turn, before any timer: the turn of the host. */
+  /** Like `setImmediate`: calls `run` after the I/O callbacks of the current event-loop iteration, before any timer. */
   nextTurn(run: () => void): void;
 }
 
-/** Resolves after `delayMs`. Nothing cuts it short. */
+/** Resolves after `delayMs`. It cannot be cancelled. */
 export function sleep(scheduler: Scheduler, delayMs: number): Promise<void> {
   return new Promise((resolve) => scheduler.setTimer(delayMs, resolve));
 }
@@ -62,22 +62,22 @@ export interface DiskFile {
   datasync(): Promise<void>;
   /** Returns the file's present size. */
   size(): Promise<number>;
-  /** Cuts or extends (with zeros) the file to `length`. */
+  /** Truncates or zero-extends the file to `length`. */
   truncate(length: number): Promise<void>;
   /** Closes the file; idempotent. */
   close(): Promise<void>;
 }
 
-/** What {@link Disk.stat} tells of a path. */
+/** The result of {@link Disk.stat}. */
 export interface DiskStat {
   readonly kind: "file" | "directory" | "other";
   /** Bytes. */
   readonly size: number;
   /** Identifies the file on its device: changes when a path is replaced by another file. */
   readonly inode: number;
-  /** When the file was made, in ms: a copy of it has another time. Absent where the file system does not say. */
+  /** Birth time in Unix ms, which differs for a copy. Absent if the file system has none. */
   readonly bornMs?: number;
-  /** When its content or its rights last changed, in ms. Absent where the file system does not say. */
+  /** ctime in Unix ms. Absent if the file system has none. */
   readonly changedMs?: number;
 }
 

@@ -1,4 +1,4 @@
-/** RheaError <-> the `Error` message that answers carry (proto/rhea/meta.proto), known here by its shape alone. */
+/** Converts RheaError to and from the protobuf `Error` message (proto/rhea/meta.proto), which is typed structurally here. */
 import { isErrorCode, RheaError, type ErrorDetails, type RegionDetail } from "./errors.js";
 
 /** The decoded `Error` message. */

@@ -196,7 +196,7 @@ export interface ErrorDetails {
   readonly retryAfterMs?: number;
   /** Whether a write that ended with this error may have been applied. */
   readonly maybeApplied?: boolean;
-  /** For SESSION_EXPIRED: this attempt was refused for its time of issue alone, and this one would do. Unix ms. */
+  /** For SESSION_EXPIRED: the attempt was refused only for its issue time, and can be retried with this one. Unix ms. */
   readonly issueAt?: number;
   /** File and byte offset, for CORRUPTION. */
   readonly file?: string;
@@ -248,7 +248,7 @@ export class RheaError extends Error {
   }
 }
 
-/** How errors of calls that nobody serves at an address end. */
+/** The message suffix for gRPC's UNIMPLEMENTED. */
 export const UNKNOWN_CALL = "the other side does not know this call";
 
 /** Whether an address does not serve the call at all: an older version, or a process of another kind that has taken the address. */
@@ -256,12 +256,12 @@ export function isUnknownCall({ code, message }: RheaError): boolean {
   return code === "VERSION_UNSUPPORTED" && message.endsWith(UNKNOWN_CALL);
 }
 
-/** Whether somebody else listens at an address: a process of another cluster, or one that does not know the call. */
+/** Whether the address belongs to the wrong process: one of another cluster, or one that does not implement the method. */
 export function isWrongEndpoint(error: RheaError): boolean {
   return error.code === "CLUSTER_MISMATCH" || isUnknownCall(error);
 }
 
-/** A broken invariant: a bug. Whoever meets one stops the process. */
+/** A violated invariant, which is a bug. It must stop the process. */
 export class InvariantError extends RheaError {
   constructor(message: string, cause?: unknown) {
     super("INTERNAL", message, { cause });

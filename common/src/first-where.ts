@@ -1,4 +1,4 @@
-/** The first place in `items` from which on `isReached` holds; their length if nowhere. */
+/** Binary search, like Go's sort.Search: the first index at which the monotonic predicate holds, or `items.length`. */
 export function firstWhere<T>(items: ArrayLike<T>, isReached: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {

@@ -1,6 +1,6 @@
-/** What the code logs through. Winston stands behind it in processes; tests and the simulator pass their own. */
+/** The logging interface. Real processes implement it with winston; tests and the simulator pass their own. */
 
-/** Levels from loudest to quietest. */
+/** In order of decreasing severity. */
 export type LogLevel = "error" | "warn" | "info" | "debug";
 
 /** Structured logger. Fields are small values: ids, counts, codes. Nothing is logged per message on the raft path. */

@@ -1,27 +1,30 @@
-/** Long steps, such as copying a large value, take turns: one in each turn of the event loop, whichever part of the process they belong to. */
+/**
+ * Runs long synchronous steps, such as copying a large value, one per event-loop iteration across the whole process, so that heartbeats run between
+ * them.
+ */
 import type { Scheduler } from "./env.js";
 
 /** Copying more than this is a long step. */
 export const LONG_STEP_BYTES = 2 << 20;
 
-const lines = new WeakMap<Scheduler, (() => void)[]>();
+const queues = new WeakMap<Scheduler, (() => void)[]>();
 
-/** Runs `step` in a later turn than this one, after the steps that wait already. */
+/** Queues `step` for a later iteration, in FIFO order. */
 export function scheduleLongStep(scheduler: Scheduler, step: () => void): void {
-  const waiting = lines.get(scheduler);
+  const waiting = queues.get(scheduler);
   if (waiting !== undefined) {
     waiting.push(step);
     return;
   }
-  const line = [step];
+  const queue = [step];
   const runFirst = (): void => {
-    const first = line.shift();
-    if (first === undefined) lines.delete(scheduler);
+    const first = queue.shift();
+    if (first === undefined) queues.delete(scheduler);
     else scheduler.nextTurn(runFirst);
     first?.();
   };
-  lines.set(scheduler, line);
-  // Twice: asked for by an I/O callback, the first still belongs to the present turn.
+  queues.set(scheduler, queue);
+  // Deferred twice, because from an I/O callback the first still runs in the current iteration.
   scheduler.nextTurn(() => scheduler.nextTurn(runFirst));
 }
 

@@ -1,15 +1,15 @@
-/** The two ports of a store or a member of PD: one for everybody, and one for raft and membership, from which a firewall can keep clients. */
+/** Opens the two ports of a store or PD member: the client port, and the peer port for raft and membership, which a firewall can close to clients. */
 import type { ConfigOf } from "./config.js";
 import { RheaError } from "./errors.js";
 import type { Logger } from "./logger.js";
 import type { Net, RpcServer } from "./net.js";
 
-/** Raft's port lies so far above the clients'. Not right beside it: that is where people put the next store. */
+/** The peer port's default offset from the client port. Not 1, because users put the next store there. */
 export const RAFT_PORT_OFFSET = 1_000;
-/** From this feature level on all processes of a cluster prove their role, and know of raft's port. */
-const GUARDED_LEVEL = 3;
+/** From this feature level on, all processes authenticate with a role and use the peer port. */
+const ROLES_LEVEL = 3;
 
-/** The keys of configuration that stores and PD have alike. */
+/** The configuration keys that stores and PD share. */
 export const MEMBER_CONFIG = {
   advertiseAddress: {
     type: "string",
@@ -63,7 +63,7 @@ export const MEMBER_CONFIG = {
   },
 } as const;
 
-/** Their values, with the address for everybody. */
+/** `address` is the client port's listen address. */
 export type PortsConfig = Partial<ConfigOf<typeof MEMBER_CONFIG>> & {
   readonly address: string;
   readonly advertiseAddress: string | undefined;
@@ -73,7 +73,7 @@ export type PortsConfig = Partial<ConfigOf<typeof MEMBER_CONFIG>> & {
 export interface MemberPorts {
   /** Where the clients' port is bound. */
   readonly bound: string;
-  /** What others are told. */
+  /** The addresses to advertise. */
   readonly advertised: { readonly address: string; readonly raftAddress: string };
   /** As {@link RpcServer.trustGuests}, on the clients' port alone. */
   trustGuests(authorities: ReadonlyMap<number, string>): void;
@@ -83,30 +83,30 @@ export interface MemberPorts {
 export interface MemberServices {
   readonly net: Net;
   readonly logger: Logger;
-  /** The one in force. */
+  /** The cluster's active feature level. */
   featureLevel(): number;
   /** False at its first start. */
   readonly hadData: boolean;
-  /** Called for each port. Raft's has all methods too: stores of the level before know one address of each other for everything. */
+  /** Registers the services on each port. The peer port has all methods too, because older stores use one address for everything. */
   addTo(server: RpcServer): void;
-  /** The CAs of a shared PD's guests, to be trusted from the first connection on. */
+  /** The CAs of guests (other clusters that share this PD), by cluster id. */
   readonly guests?: ReadonlyMap<number, string>;
-  /** True where nobody would tell the peers of a second port. */
+  /** Set if peers have no way to discover a second port. */
   readonly hasOnePort?: boolean;
-  /** True where the level waits for peers that may never answer: a cluster key then holds from the start, unless `insecure` is set too. */
+  /** Without PD, the feature level may never rise, so a cluster key is enforced from the start unless `insecure` is set. */
   readonly isWithoutPd?: boolean;
 }
 
 /** Listens. Throws UNAVAILABLE where an address is taken. */
 export async function openMemberPorts(config: PortsConfig, services: MemberServices): Promise<MemberPorts> {
-  const isGuarded = () => services.featureLevel() >= GUARDED_LEVEL;
-  // Certificates get their roles before anything else changes, so a new process need not wait to hear of the level.
-  const isBornGuarded = !services.hadData && config["tls.certFile"] !== undefined;
+  const hasRolesLevel = () => services.featureLevel() >= ROLES_LEVEL;
+  // An upgrade reissues certificates first, so a new process can require roles before it learns the feature level.
+  const startsWithRoles = !services.hadData && config["tls.certFile"] !== undefined;
   const hasKey = config.clusterKeyFile !== undefined && config["tls.certFile"] === undefined;
-  const insistsOnKey = services.isWithoutPd === true && hasKey && config.insecure !== true;
+  const requiresKey = services.isWithoutPd === true && hasKey && config.insecure !== true;
   const rules = {
-    requiresRoles: () => (isBornGuarded || insistsOnKey || isGuarded()) && config["tls.allowWithoutRole"] !== true,
-    isUpgraded: services.hadData && !insistsOnKey && !isGuarded(),
+    requiresRoles: () => (startsWithRoles || requiresKey || hasRolesLevel()) && config["tls.allowWithoutRole"] !== true,
+    isUpgraded: services.hadData && !requiresKey && !hasRolesLevel(),
   };
   const clients = services.net.createServer(rules);
   if (services.guests !== undefined) clients.trustGuests?.(services.guests);
@@ -116,7 +116,7 @@ export async function openMemberPorts(config: PortsConfig, services: MemberServi
   };
   let raftAddress = "";
   const refusal = (path: string) =>
-    peers && isGuarded()
+    peers && hasRolesLevel()
       ? new RheaError("PERMISSION_DENIED", `${path} is not served on the clients' port: call ${raftAddress}`)
       : undefined;
   try {

@@ -1,11 +1,11 @@
 /**
- * A message-stream network: unary calls and bidirectional streams of typed messages. gRPC implements it in `env-node/`,
- * the simulator in memory. One channel is one connection; callers that must not share a window open a second channel.
+ * The network interface: unary calls and bidirectional streams of typed messages. `@rhea/rpc` implements it with gRPC, and testkit in memory. Each
+ * channel is one connection, so traffic that must not share a flow-control window needs its own channel.
  */
 
 import type { Caller } from "./caller.js";
 
-/** One remote method: how to name it and how to turn its messages into bytes and back. */
+/** An RPC method's path, access rules and codecs. */
 export interface RpcMethod<ReqInit, Req, ResInit, Res> {
   /** Full path, for instance `/rhea.Pd/AllocId`. */
   readonly path: string;
@@ -14,7 +14,7 @@ export interface RpcMethod<ReqInit, Req, ResInit, Res> {
   readonly callers?: readonly string[];
   /** Whether it belongs to raft or membership, which stores and PD serve on a port of their own. */
   readonly isForPeers?: boolean;
-  /** Whether the guests of a shared PD may call it too. */
+  /** Whether guests (other clusters that share a PD) may call it too. */
   readonly isForGuests?: boolean;
   /** Longer messages are refused unread; default 16 MiB. */
   readonly maxRequestBytes?: number;
@@ -24,7 +24,7 @@ export interface RpcMethod<ReqInit, Req, ResInit, Res> {
   decodeResponse(bytes: Uint8Array): Res;
 }
 
-/** What the owner of a stream wants to hear. Callbacks run on the event loop, never from within `send`. */
+/** A stream's callbacks. They are never called from within `send`. */
 export interface StreamListener<In> {
   onMessage(message: In): void;
   /** Called exactly once, whichever side ended the stream; `error` is absent after a clean end. */
@@ -45,7 +45,7 @@ export interface RpcStream<In, Out> {
   send(message: Out): boolean;
   /** Bytes queued and not yet handed to the connection. */
   readonly queuedBytes: number;
-  /** At the server's end: takes no more from the network while held. What has arrived is still delivered. */
+  /** Server side only: applies backpressure while `isHeld`. Messages already received are still delivered. */
   hold?(isHeld: boolean): void;
   /** Ends the stream after what is queued; with `error` at once. */
   close(error?: Error): void;
@@ -61,7 +61,7 @@ export interface RpcChannel {
     options: { timeoutMs: number; signal?: AbortSignal },
   ): Promise<Res>;
   stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit>;
-  /** Bytes that its present connection has carried, parts of messages too. Absent where messages travel whole. */
+  /** Byte counters of the current connection, including partial messages. In-memory networks omit it. */
   traffic?(): { readonly received: number; readonly sent: number };
   close(): void;
 }
@@ -69,7 +69,7 @@ export interface RpcChannel {
 /** What a handler may know about its caller. */
 export interface RpcContext {
   readonly remote: string;
-  /** Who it is by its certificate or the cluster's key; absent where no roles are in force. */
+  /** The identity from its certificate or the cluster key. Absent if roles are not enforced. */
   readonly caller?: Caller | undefined;
 }
 
@@ -83,19 +83,19 @@ export interface RpcServer {
     method: RpcMethod<ReqInit, Req, ResInit, Res>,
     handler: (stream: RpcStream<Req, ResInit>) => void,
   ): void;
-  /** Lets in the guests of a shared PD, in the place of those before: by cluster id, the CAs in PEM that vouch for it. Absent where there is no TLS. */
+  /** Replaces the trusted CAs (PEM) of guest clusters, by cluster id. Absent on networks without TLS. */
   trustGuests?(authorities: ReadonlyMap<number, string>): void;
   /** Binds `host:port` (port 0 picks a free one) and returns the bound address. */
   listen(address: string): Promise<string>;
-  /** Refuses new calls, waits up to `graceMs` for open unary calls, then cuts everything. */
+  /** Refuses new calls, waits up to `graceMs` for open unary calls, then closes all connections. */
   close(graceMs: number): Promise<void>;
 }
 
-/** Whom a server lets in. */
+/** How a server treats callers without a role. */
 export interface ServerRules {
   /** Whether callers need a role by now, if the server has one itself. Default: no. */
   readonly requiresRoles?: () => boolean;
-  /** Its data are from a time without roles: callers get ten minutes to come by theirs. Default false. */
+  /** The server's data predates roles, so callers get ten minutes to obtain new certificates. Default: false. */
   readonly isUpgraded?: boolean;
 }
 

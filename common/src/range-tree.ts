@@ -1,4 +1,4 @@
-/** Key ranges that may overlap, to find those that hold a key: a treap by start, in which each node knows the greatest end below it. */
+/** Finds the ranges that contain a key. It is a treap ordered by start, in which each node stores the greatest end in its subtree. */
 import type { Rng } from "./env.js";
 
 /** Above every Latin-1 key. */
@@ -23,7 +23,7 @@ export class RangeTree<T extends { readonly start: string; readonly end: string 
   #serials = 0;
   readonly #rng: Rng;
 
-  /** Whoever could foresee `rng` could choose ranges that make the tree a chain, too deep for the stack. */
+  /** `rng` must be unpredictable, or a client could unbalance the tree and overflow the stack. */
   constructor(rng: Rng) {
     this.#rng = rng;
   }
@@ -50,7 +50,7 @@ export class RangeTree<T extends { readonly start: string; readonly end: string 
       right: undefined,
     };
     this.#nodes.set(item, node);
-    const [before, after] = cut(this.#root, node);
+    const [before, after] = split(this.#root, node);
     this.#root = join(join(before, node), after);
   }
 
@@ -89,13 +89,13 @@ function link<T>(node: Node<T>, left: Node<T> | undefined, right: Node<T> | unde
 }
 
 /** The nodes before `at`, and the others. */
-function cut<T>(node: Node<T> | undefined, at: Node<T>): [Node<T> | undefined, Node<T> | undefined] {
+function split<T>(node: Node<T> | undefined, at: Node<T>): [Node<T> | undefined, Node<T> | undefined] {
   if (node === undefined) return [undefined, undefined];
   if (isBefore(node, at)) {
-    const [before, after] = cut(node.right, at);
+    const [before, after] = split(node.right, at);
     return [link(node, node.left, before), after];
   }
-  const [before, after] = cut(node.left, at);
+  const [before, after] = split(node.left, at);
   return [before, link(node, after, node.right)];
 }
 

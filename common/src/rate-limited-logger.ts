@@ -1,16 +1,15 @@
-/** A logger for what others can cause as often as they like: one bad sender must not fill a log. */
+/** Rate-limits log lines that a remote peer can trigger, so that it cannot flood the log. */
 import type { Clock } from "./env.js";
 import type { LogLevel, Logger } from "./logger.js";
 
 const PAUSE_MS = 60_000;
-/** Lines remembered; with more of them the one that was written longest ago may come again too early. */
+/** Beyond this many distinct lines, the oldest is evicted and may repeat early. */
 const MAX_REMEMBERED = 1_000;
-/** Fields that say whom or what a line is about. Two lines of one message that are equal in these are the same to a reader. */
+/** Lines with the same level and message are duplicates if these fields match too. */
 const SUBJECT = ["storeId", "fromStore", "toStore", "regionId", "handler", "code"] as const;
 
 /**
- * Makes a logger that writes a line at once and then keeps those of the same level, message and subject (store, region, handler, error code) back for
- * a minute. The next one that is written has their number in the field `heldBack`.
+ * Logs a line immediately, then suppresses its duplicates for a minute. The next one logged has the suppressed count in `heldBack`.
  */
 export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicMs">): Logger {
   const written = new Map<string, { readonly atMs: number; heldBack: number }>();
@@ -23,7 +22,7 @@ export function rateLimitedLogger(logger: Logger, clock: Pick<Clock, "monotonicM
       last.heldBack++;
       return;
     }
-    written.delete(key); // so that the newest stand last
+    written.delete(key); // reinsert, to keep the map ordered by time
     written.set(key, { atMs: nowMs, heldBack: 0 });
     const [oldest] = written.keys();
     if (written.size > MAX_REMEMBERED && oldest !== undefined) written.delete(oldest);

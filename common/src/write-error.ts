@@ -1,6 +1,6 @@
 import { RheaError } from "./errors.js";
 
-/** Names what writing threw: DISK_FULL where it is out of space, else what {@link RheaError.from} makes of it. */
+/** Converts a failed write's error: ENOSPC and EDQUOT become DISK_FULL, and the rest go through {@link RheaError.from}. */
 export function writeError(what: string, thrown: unknown): RheaError {
   const code = thrown instanceof Error && "code" in thrown ? thrown.code : undefined;
   if (code !== "ENOSPC" && code !== "EDQUOT") return RheaError.from(thrown);

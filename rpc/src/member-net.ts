@@ -1,4 +1,4 @@
-/** The network of a store or a member of PD, secured as its configuration says: by TLS, by a key on loopback, or on purpose not at all. */
+/** Builds the network of a store or PD member from its configuration: mutual TLS, a shared key on loopback, or explicitly insecure. */
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import { RheaError, tlsFiles, type Logger, type Net, type PortsConfig } from "@rhea/common";
 import { ClusterKey } from "./auth/cluster-key.js";

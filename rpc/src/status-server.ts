@@ -1,6 +1,6 @@
 /**
- * Health, metrics and debug pages over plain HTTP, one request for each connection. Not Node's HTTP server: that one parses all the thousands of
- * requests that fit into a packet before anybody can stop it, and anybody may connect here.
+ * Serves health, metrics and debug pages over plain HTTP, one request per connection. It avoids node:http, which parses thousands of pipelined requests
+ * without yielding, because this port is unauthenticated.
  */
 import { STATUS_CODES } from "node:http";
 import { createServer, type Socket } from "node:net";
@@ -16,45 +16,45 @@ export interface StatusPage {
   readonly body: string;
 }
 
-/** What is under here tells the cluster's inner state. */
-const FOR_THIS_MACHINE = "/debug/";
+/** These pages expose internal state, and are served only to localhost. */
+const DEBUG_PREFIX = "/debug/";
 
 const HEAD_BYTES = 16 << 10;
 const LINE_BYTES = 256;
 const CONNECTIONS = 128;
-const SILENCE_MS = 10_000;
-/** After a page that takes work, so many times as long passes before it is made again. */
-const REST_PER_WORK = 9;
+const IDLE_TIMEOUT_MS = 10_000;
+/** After rendering an expensive page, wait this multiple of the time it took before rendering it again. */
+const COOLDOWN_RATIO = 9;
 
 /** `query` is what follows the `?`, as it came: anybody may send one, and `URLSearchParams` takes 90 ms for 32 KiB of bad escapes. */
 type Route = (query: string) => Promise<StatusPage> | StatusPage;
 
-/** All who ask while a page rests get the next one that is made. */
-function shared(route: Route): Route {
-  let rest: Promise<unknown> = Promise.resolve();
+/** Rate-limits a route. Requests that arrive during the cooldown share the next result. */
+function rateLimited(route: Route): Route {
+  let cooldown: Promise<unknown> = Promise.resolve();
   let next: Promise<StatusPage> | undefined;
   const make = (): Promise<StatusPage> => {
     next = undefined;
     const beganMs = performance.now();
     const page = Promise.resolve().then(() => route(""));
-    rest = Promise.allSettled([page]).then(() =>
-      sleep(Math.min(1_000, REST_PER_WORK * (performance.now() - beganMs)), undefined, { ref: false }),
+    cooldown = Promise.allSettled([page]).then(() =>
+      sleep(Math.min(1_000, COOLDOWN_RATIO * (performance.now() - beganMs)), undefined, { ref: false }),
     );
     return page;
   };
-  return () => (next ??= rest.then(make));
+  return () => (next ??= cooldown.then(make));
 }
 
-/** Whether a connection comes from the machine, or the pod, that the process runs on: `kubectl port-forward` does. */
-function isFromHere(address = ""): boolean {
+/** Also true for `kubectl port-forward`. */
+function isLoopback(address = ""): boolean {
   return /^(?:::ffff:)?127\.|^::1$/.test(address);
 }
 
-/** Reads up to the end of a request's head, and answers its first line. */
-function converse(socket: Socket, pageFor: (line: string) => Promise<StatusPage>): void {
+/** Reads the request's headers, and responds based on the request line alone. */
+function serveConnection(socket: Socket, pageFor: (line: string) => Promise<StatusPage>): void {
   let head = "";
   const end = () => socket.destroy();
-  socket.setTimeout(SILENCE_MS, end).on("error", end).on("end", end);
+  socket.setTimeout(IDLE_TIMEOUT_MS, end).on("error", end).on("end", end);
   socket.on("data", (chunk: Buffer) => {
     head += chunk.toString("latin1", 0, HEAD_BYTES - head.length);
     if (!/\n\r?\n/.test(head) && head.length < HEAD_BYTES) return;
@@ -78,18 +78,18 @@ export async function startStatusServer(options: {
   readonly hasDebugPages?: boolean;
   readonly routes: Readonly<Record<string, Route>>;
 }): Promise<{ readonly address: string; close(): Promise<void> }> {
-  const takesWork = (path: string) => path === "/metrics" || path.startsWith(FOR_THIS_MACHINE);
+  const isExpensive = (path: string) => path === "/metrics" || path.startsWith(DEBUG_PREFIX);
   const routes = new Map(
-    Object.entries(options.routes).map(([path, route]) => [path, takesWork(path) ? shared(route) : route]),
+    Object.entries(options.routes).map(([path, route]) => [path, isExpensive(path) ? rateLimited(route) : route]),
   );
   const pageFor = async (line: string, from: string | undefined): Promise<StatusPage> => {
     if (line.length > LINE_BYTES)
       return { status: 414, body: `a request's first line has ${LINE_BYTES} bytes at most\n` };
     const [, method, path, query = ""] = /^([A-Z]+) (\/(?!\/)[^ ?]*)(?:\?([^ ]*))? HTTP\/1\.[01]$/.exec(line) ?? [];
     if (path === undefined) return { status: 400, body: "a request begins like: GET /livez HTTP/1.1\n" };
-    if (path.startsWith(FOR_THIS_MACHINE)) {
+    if (path.startsWith(DEBUG_PREFIX)) {
       if (options.hasDebugPages === false) return { status: 403, body: "off: start with --debug-pages\n" };
-      if (!isFromHere(from))
+      if (!isLoopback(from))
         return { status: 403, body: "only from this machine: kubectl port-forward, or curl there\n" };
     }
     if (method !== "GET" && method !== "HEAD") return { status: 405, body: "only GET\n" };
@@ -101,7 +101,7 @@ export async function startStatusServer(options: {
     );
   };
   const server = createServer({ allowHalfOpen: true }, (socket) =>
-    converse(socket, (line) => pageFor(line, socket.remoteAddress)),
+    serveConnection(socket, (line) => pageFor(line, socket.remoteAddress)),
   );
   const connections = new ConnectionLimit(CONNECTIONS);
   connections.watch(server);

@@ -24,14 +24,14 @@ describe("the admission controller", () => {
   }
 
   /** Starts a job that never ends. */
-  function busy(name: string, lane: QueueName = "long", chargeMs = 0) {
+  function busy(name: string, queue: QueueName = "long", chargeMs = 0) {
     const job = { ms: 0 };
     tenant(name).run(() => {
       nowMs += STEP_MS;
       job.ms += STEP_MS;
       tenant(name).charge(chargeMs);
       return true;
-    }, lane);
+    }, queue);
     return job;
   }
 
@@ -67,7 +67,7 @@ describe("the admission controller", () => {
     assert.deepEqual(shares([busy("a"), busy("b", "long", 3 * STEP_MS)]), [8, 2]);
   });
 
-  it("shares a tenant's time among its lanes", () => {
+  it("shares a tenant's time among its queues", () => {
     for (let count = 0; count < 100; count++) busy("a", "bulk");
     assert.deepEqual(shares([busy("a")]), [2]);
   });
@@ -80,9 +80,9 @@ describe("the admission controller", () => {
     assert.deepEqual([hasRun, tenant("quiet").queueDelayMs(), admission.queueDelayMs() > 100], [true, 0, true]);
   });
 
-  for (const lane of ["apply", "leases"] as const)
-    it(`puts ${lane} first without starving calls`, () => {
-      assert.deepEqual(shares([busy("a", lane), busy("a")]), [9, 1]);
+  for (const queue of ["apply", "leases"] as const)
+    it(`puts ${queue} first without starving calls`, () => {
+      assert.deepEqual(shares([busy("a", queue), busy("a")]), [9, 1]);
     });
 
   it("serves the neighbours of a tenant with a long apply", () => {

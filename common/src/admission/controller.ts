@@ -1,4 +1,4 @@
-/** The tenants of one store. */
+/** A store's registry of tenants (native users and etcd keyspaces), which share its CPU scheduler and memory budget. */
 import type { Environment } from "../env.js";
 import { Dispatcher } from "./dispatcher.js";
 import { LoadShedder } from "./load-shedder.js";

@@ -1,13 +1,16 @@
-/** Runs tenants' jobs at two priority levels. It never idles while a job waits, but it bounds each turn of the event loop, so that raft and the network keep running. */
+/**
+ * Runs tenants' jobs at two priority levels. It never idles while a job waits, but limits their time per event-loop iteration, so that raft and the
+ * network keep running.
+ */
 import type { Environment } from "../env.js";
-import { FairQueue, type Lane, type Step } from "./fair-queue.js";
+import { FairQueue, type JobQueue, type Step } from "./fair-queue.js";
 
-/** Time per turn for all tenants and for one. Both grow by `stretch` times what the rest of the last turn took, so that long turns cannot starve a level. */
+/** Time per iteration for all tenants and for one. Both grow by `stretch` times what the rest of the last iteration took, so that long iterations cannot starve a level. */
 const LEVELS = {
-  high: { turnMs: 48, tenantMs: 8, stretch: 0.5 },
-  normal: { turnMs: 8, tenantMs: 6, stretch: 0.1 },
+  high: { iterationMs: 48, tenantMs: 8, stretch: 0.5 },
+  normal: { iterationMs: 8, tenantMs: 6, stretch: 0.1 },
 } as const;
-const MAX_STRETCHED_TURN_MS = 50;
+const MAX_STRETCHED_ITERATION_MS = 50;
 const SHARED_FOR_MS = 1_000;
 
 export class Dispatcher {
@@ -19,23 +22,23 @@ export class Dispatcher {
   #lastTenant: object | undefined;
   #sharedUntilMs = -Infinity;
   #isRunning = false;
-  /** When the next turn was scheduled. Undefined if none is. */
+  /** When the next iteration was scheduled. Undefined if none is. */
   #scheduledAtMs: number | undefined;
 
   constructor(env: Pick<Environment, "clock" | "scheduler">) {
     this.#env = env;
     this.high = new FairQueue(env.clock);
     this.normal = new FairQueue(env.clock, this.high);
-    this.#beginTurn(0);
+    this.#beginIteration(0);
   }
 
-  /** Queues a job. It starts within this call if its tenant has time left in this turn and no other job is running. */
-  submit(tenant: object, lane: Lane, step: Step): void {
+  /** Queues a job. It starts within this call if its tenant has time left in this iteration and no other job is running. */
+  submit(tenant: object, queue: JobQueue, step: Step): void {
     const nowMs = this.#env.clock.monotonicMs();
     if (tenant !== (this.#lastTenant ?? tenant)) this.#sharedUntilMs = nowMs + SHARED_FOR_MS;
     this.#lastTenant = tenant;
     this.isShared = nowMs < this.#sharedUntilMs;
-    lane.push(step, nowMs);
+    queue.push(step, nowMs);
     if (!this.#isRunning) this.#dispatch(nowMs);
   }
 
@@ -45,24 +48,24 @@ export class Dispatcher {
     this.#isRunning = true;
     for (let endMs; (endMs = high.runNext(nowMs) ?? normal.runNext(nowMs)) !== undefined;) nowMs = endMs;
     this.#isRunning = false;
-    // A lightly loaded store spreads one turn's time over many, which saves it a callback in each.
-    if (this.#scheduledAtMs !== undefined || !(high.needsNewTurn || normal.needsNewTurn)) return;
+    // A lightly loaded store spreads one iteration's time over many, which saves it a callback in each.
+    if (this.#scheduledAtMs !== undefined || !(high.needsNewIteration || normal.needsNewIteration)) return;
     this.#scheduledAtMs = nowMs;
-    this.#env.scheduler.nextTurn(this.#onTurn);
+    this.#env.scheduler.nextTurn(this.#onIteration);
   }
 
-  readonly #onTurn = (): void => {
+  readonly #onIteration = (): void => {
     const nowMs = this.#env.clock.monotonicMs();
-    this.#beginTurn(nowMs);
+    this.#beginIteration(nowMs);
     this.#dispatch(nowMs);
   };
 
-  #beginTurn(nowMs: number): void {
-    const elapsedMs = Math.min(MAX_STRETCHED_TURN_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
+  #beginIteration(nowMs: number): void {
+    const elapsedMs = Math.min(MAX_STRETCHED_ITERATION_MS, nowMs - (this.#scheduledAtMs ?? nowMs));
     this.#scheduledAtMs = undefined;
     for (const level of ["high", "normal"] as const) {
-      const { turnMs, tenantMs, stretch } = LEVELS[level];
-      this[level].beginTurn(turnMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
+      const { iterationMs, tenantMs, stretch } = LEVELS[level];
+      this[level].beginIteration(iterationMs + stretch * elapsedMs, tenantMs + stretch * elapsedMs);
     }
   }
 }

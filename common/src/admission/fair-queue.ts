@@ -1,6 +1,7 @@
 /**
  * Start-time fair queueing (Goyal, Vin and Cheng, 1996) for one priority level: the flow with the least virtual time runs next, and its virtual time grows
- * by the job's cost divided by its weight. The lanes within a flow share its time in the same way.
+ * by the job's cost divided by its weight. The queues within a flow share its time in the same way.
+ * A flow is one tenant's work. Time is budgeted per iteration of the event loop.
  */
 import type { Clock } from "../env.js";
 import { Queue } from "./queue.js";
@@ -8,41 +9,41 @@ import { Queue } from "./queue.js";
 /** A job's steps run back to back for this long before another job is chosen. */
 const QUANTUM_MS = 0.25;
 /**
- * How far a flow's virtual time may be behind or ahead of the queue's. The credit lets a quiet flow overtake all busy ones.
+ * How far a flow's virtual time may be behind or ahead of its level's. The credit lets an idle flow overtake all busy ones.
  * The limit on debt keeps one large request from blocking its tenant for minutes on a store with hundreds of busy tenants.
  */
 const MAX_LAG_MS = { credit: 1, debt: 10 } as const;
 
 /** A flow keeps running for this long, so that its queued calls share raft rounds. Calls therefore get cheaper as queues grow. */
 const BATCH_MS = 3;
-/** Each flow that works in a turn causes a raft round or a socket write, however few its calls are. */
+/** Each flow that works in an iteration causes a raft round or a socket write, however few its calls are. */
 const BATCH_COST_MS = 0.2;
-/** All that a queue or flow gets in a turn while the one above it is saturated. So an overload queues up before calls start, where it can be shed. */
-const MIN_TURN_MS = 0.5;
+/** All that a level or flow gets in an iteration while the one above it is saturated. So an overload queues up before calls start, where it can be shed. */
+const MIN_ITERATION_MS = 0.5;
 
 /** Does a small part of a job, and returns whether more remains. It must not throw. */
 export type Step = () => boolean;
 
 /** One kind of a flow's jobs, in order of arrival. */
-export class Lane {
+export class JobQueue {
   readonly jobs = new Queue<{ readonly step: Step; readonly queuedAtMs: number }>();
   readonly flow: Flow;
   readonly weight: number;
   /** Where a job continues if it needs more than one quantum. */
-  readonly overflow: Lane;
+  readonly overflow: JobQueue;
   lastRunMs = 0;
   virtualMs = 0;
 
-  constructor(flow: Flow, { weight = 1, overflow }: { readonly weight?: number; readonly overflow?: Lane } = {}) {
+  constructor(flow: Flow, { weight = 1, overflow }: { readonly weight?: number; readonly overflow?: JobQueue } = {}) {
     this.flow = flow;
     this.weight = weight;
     this.overflow = overflow ?? this;
-    flow.lanes.push(this);
+    flow.queues.push(this);
   }
 
   push(step: Step, nowMs: number): void {
     this.jobs.push({ step, queuedAtMs: nowMs });
-    if (this.flow.jobCount++ === 0) this.flow.queue.backlogged.push(this.flow);
+    if (this.flow.jobCount++ === 0) this.flow.level.backlogged.push(this.flow);
   }
 
   /** How long the oldest job has waited. */
@@ -53,28 +54,28 @@ export class Lane {
 
 /** One tenant's jobs at one priority level. */
 export class Flow {
-  readonly queue: FairQueue;
+  readonly level: FairQueue;
   /** The same tenant's flow at the higher priority. */
   readonly above: Flow | undefined;
-  readonly lanes: Lane[] = [];
+  readonly queues: JobQueue[] = [];
   weight = 1;
   /** Includes the job that is running. */
   jobCount = 0;
   virtualMs = 0;
-  /** Time used in this turn, divided by the weight. */
-  turnMs = 0;
+  /** Time used in this iteration, divided by the weight. */
+  iterationMs = 0;
   /** All time that was ever counted. */
   totalMs = 0;
 
-  constructor(queue: FairQueue, above?: Flow) {
+  constructor(level: FairQueue, above?: Flow) {
     this.above = above;
-    this.queue = queue;
+    this.level = level;
   }
 
-  nextLane(): Lane | undefined {
-    let next: Lane | undefined;
-    for (const lane of this.lanes)
-      if (lane.jobs.length > 0 && lane.virtualMs < (next?.virtualMs ?? Infinity)) next = lane;
+  nextQueue(): JobQueue | undefined {
+    let next: JobQueue | undefined;
+    for (const queue of this.queues)
+      if (queue.jobs.length > 0 && queue.virtualMs < (next?.virtualMs ?? Infinity)) next = queue;
     return next;
   }
 }
@@ -84,65 +85,65 @@ export class FairQueue {
   readonly backlogged: Flow[] = [];
   readonly #above: FairQueue | undefined;
   readonly #clock: Clock;
-  /** The flows whose `turnMs` is above 0. */
+  /** The flows whose `iterationMs` is above 0. */
   readonly #charged: Flow[] = [];
   #virtualMs = 0;
   /** The flow that keeps running until its virtual time reaches `#batchEndMs`. Invariant: it has jobs. */
   #current: Flow | undefined;
   #batchEndMs = 0;
-  #turnMs = 0;
-  #limits = { turnMs: 0, flowMs: 0 };
+  #iterationMs = 0;
+  #limits = { iterationMs: 0, flowMs: 0 };
 
   constructor(clock: Clock, above?: FairQueue) {
     this.#above = above;
     this.#clock = clock;
   }
 
-  /** Whether jobs wait, or so much of this turn is used that the rest might split the next batch. */
-  get needsNewTurn(): boolean {
-    return this.backlogged.length > 0 || this.#turnMs >= this.#limits.flowMs / 4;
+  /** Whether jobs wait, or so much of this iteration is used that the rest might split the next batch. */
+  get needsNewIteration(): boolean {
+    return this.backlogged.length > 0 || this.#iterationMs >= this.#limits.flowMs / 4;
   }
 
-  /** Until the next call, all flows together may use `turnMs`, and each `flowMs` times its weight. */
-  beginTurn(turnMs: number, flowMs: number): void {
-    this.#limits = { turnMs, flowMs };
-    this.#turnMs = 0;
-    for (const flow of this.#charged.splice(0)) flow.turnMs = 0;
+  /** Until the next call, all flows together may use `iterationMs`, and each `flowMs` times its weight. */
+  beginIteration(iterationMs: number, flowMs: number): void {
+    this.#limits = { iterationMs, flowMs };
+    this.#iterationMs = 0;
+    for (const flow of this.#charged.splice(0)) flow.iterationMs = 0;
   }
 
-  /** Counts `ms` against this turn, and `costMs` against the flow's fair share. */
+  /** Counts `ms` against this iteration, and `costMs` against the flow's fair share. */
   charge(flow: Flow, ms: number, costMs = ms): void {
-    if (flow.turnMs === 0 && ms > 0) {
+    if (flow.iterationMs === 0 && ms > 0) {
       this.#charged.push(flow);
-      this.#turnMs += BATCH_COST_MS;
+      this.#iterationMs += BATCH_COST_MS;
     }
-    // An estimate beyond the flow's own limit must not use up its neighbours' turn.
-    this.#turnMs += Math.min(ms, Math.max(0, this.#limits.flowMs - flow.turnMs) * flow.weight);
+    // An estimate beyond the flow's own limit must not use up its neighbours' iteration.
+    this.#iterationMs += Math.min(ms, Math.max(0, this.#limits.flowMs - flow.iterationMs) * flow.weight);
     flow.totalMs += ms;
-    flow.turnMs += ms / flow.weight;
+    flow.iterationMs += ms / flow.weight;
     const startMs = Math.max(flow.virtualMs, this.#virtualMs - MAX_LAG_MS.credit);
     flow.virtualMs = Math.min(startMs + costMs / flow.weight, this.#virtualMs + MAX_LAG_MS.debt);
   }
 
-  /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this turn. */
+  /** Runs the next job for one quantum. Returns the time afterwards, or undefined if no job may run in this iteration. */
   runNext(beganMs: number): number | undefined {
     if (this.#isSpent) return undefined;
-    const lane = this.#nextFlow()?.nextLane();
-    const step = lane?.jobs.shift()?.step;
-    if (lane === undefined || step === undefined) return undefined;
-    const { flow } = lane;
+    const queue = this.#nextFlow()?.nextQueue();
+    const step = queue?.jobs.shift()?.step;
+    if (queue === undefined || step === undefined) return undefined;
+    const { flow } = queue;
     let hasMore: boolean, nowMs: number;
     do {
       hasMore = step();
       nowMs = this.#clock.monotonicMs();
     } while (hasMore && nowMs - beganMs < QUANTUM_MS);
     // An isolated overrun is usually a garbage collection or a preemption, which the tenant did not cause.
-    const costMs = Math.min(nowMs - beganMs, Math.max(QUANTUM_MS, lane.lastRunMs));
-    lane.lastRunMs = nowMs - beganMs;
+    const costMs = Math.min(nowMs - beganMs, Math.max(QUANTUM_MS, queue.lastRunMs));
+    queue.lastRunMs = nowMs - beganMs;
     this.charge(flow, nowMs - beganMs, costMs);
-    for (const other of flow.lanes) other.virtualMs = Math.max(other.virtualMs, lane.virtualMs);
-    lane.virtualMs += costMs / lane.weight;
-    if (hasMore) lane.overflow.push(step, nowMs);
+    for (const other of flow.queues) other.virtualMs = Math.max(other.virtualMs, queue.virtualMs);
+    queue.virtualMs += costMs / queue.weight;
+    if (hasMore) queue.overflow.push(step, nowMs);
     if (--flow.jobCount === 0) {
       this.backlogged.splice(this.backlogged.indexOf(flow), 1);
       this.#current = undefined;
@@ -151,11 +152,14 @@ export class FairQueue {
   }
 
   get #isSpent(): boolean {
-    return this.#turnMs >= (this.#above !== undefined && this.#above.#isSpent ? MIN_TURN_MS : this.#limits.turnMs);
+    return (
+      this.#iterationMs >=
+      (this.#above !== undefined && this.#above.#isSpent ? MIN_ITERATION_MS : this.#limits.iterationMs)
+    );
   }
 
-  #leftMs({ above, turnMs }: Flow): number {
-    return (above !== undefined && above.jobCount > 0 ? MIN_TURN_MS : this.#limits.flowMs) - turnMs;
+  #leftMs({ above, iterationMs }: Flow): number {
+    return (above !== undefined && above.jobCount > 0 ? MIN_ITERATION_MS : this.#limits.flowMs) - iterationMs;
   }
 
   #nextFlow(): Flow | undefined {

@@ -1,4 +1,4 @@
-/** First in, first out, at the same cost however long it is. */
+/** A FIFO queue with amortized O(1) operations. */
 export class Queue<T> {
   #front: T[] = [];
   #back: T[] = [];
@@ -29,7 +29,7 @@ export class Queue<T> {
     return all;
   }
 
-  /** They will be the next, in their order. */
+  /** Returns items to the front, keeping their order. */
   putBack(items: readonly T[]): void {
     for (const item of items.toReversed()) this.#front.push(item);
   }

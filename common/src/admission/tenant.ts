@@ -1,33 +1,33 @@
 /** A native user or a keyspace, with its share of a store's thread and memory. */
 import type { Clock } from "../env.js";
 import type { Dispatcher } from "./dispatcher.js";
-import { Flow, Lane, type Step } from "./fair-queue.js";
+import { Flow, JobQueue, type Step } from "./fair-queue.js";
 import type { LoadShedder } from "./load-shedder.js";
 import type { MemoryBudget, TenantBudgets } from "./memory-budget.js";
 
-function createLanes(high: Flow, normal: Flow) {
-  const long = new Lane(normal);
+function createQueues(high: Flow, normal: Flow) {
+  const long = new JobQueue(normal);
   return {
     /** Proposing, applying, and loading an index. */
-    apply: new Lane(high),
-    leases: new Lane(high),
+    apply: new JobQueue(high),
+    leases: new JobQueue(high),
     /** Reading and writing connections, and forwarding calls. */
-    network: new Lane(high),
+    network: new JobQueue(high),
     /** The next short step of a call that has started. */
-    started: new Lane(high, { overflow: long }),
+    started: new JobQueue(high, { overflow: long }),
     /** New calls. */
-    calls: new Lane(normal, { overflow: long }),
+    calls: new JobQueue(normal, { overflow: long }),
     /** New calls with large requests. */
-    large: new Lane(normal, { overflow: long }),
+    large: new JobQueue(normal, { overflow: long }),
     /** Calls that take many steps. */
     long,
     /** Watch events and large responses. The high weight lets watchers keep up with writers. */
-    bulk: new Lane(normal, { weight: 4 }),
+    bulk: new JobQueue(normal, { weight: 4 }),
   };
 }
 
-/** A kind of work. A tenant's lanes share its time, so that a flood of one kind cannot starve the others. */
-export type QueueName = keyof ReturnType<typeof createLanes>;
+/** A kind of work. A tenant's queues share its time, so that a flood of one kind cannot starve the others. */
+export type QueueName = keyof ReturnType<typeof createQueues>;
 
 export class Tenant {
   readonly kind: "user" | "keyspace";
@@ -40,7 +40,7 @@ export class Tenant {
   readonly #dispatcher: Dispatcher;
   readonly #high: Flow;
   readonly #normal: Flow;
-  readonly #lanes: Readonly<Record<QueueName, Lane>>;
+  readonly #queues: Readonly<Record<QueueName, JobQueue>>;
 
   constructor(
     id: Pick<Tenant, "kind" | "name" | "memory" | "budgets" | "shedder">,
@@ -52,7 +52,7 @@ export class Tenant {
     this.#dispatcher = dispatcher;
     this.#high = new Flow(dispatcher.high);
     this.#normal = new Flow(dispatcher.normal, this.#high);
-    this.#lanes = createLanes(this.#high, this.#normal);
+    this.#queues = createQueues(this.#high, this.#normal);
   }
 
   /** Busy tenants get time in proportion to their weights. The default is 1. */
@@ -81,18 +81,18 @@ export class Tenant {
   /** How long its oldest call has waited for its next step. */
   queueDelayMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    const { calls, large, started, long } = this.#lanes;
+    const { calls, large, started, long } = this.#queues;
     return Math.max(calls.delayMs(nowMs), large.delayMs(nowMs), started.delayMs(nowMs), long.delayMs(nowMs));
   }
 
-  /** Calls `step` until it returns false, starting now or in a later turn. A step should take under 0.2 ms, and must not throw. */
-  run(step: Step, lane: QueueName): void {
-    this.#dispatcher.submit(this, this.#lanes[lane], step);
+  /** Calls `step` until it returns false, starting now or in a later iteration. A step should take under 0.2 ms, and must not throw. */
+  run(step: Step, queue: QueueName): void {
+    this.#dispatcher.submit(this, this.#queues[queue], step);
   }
 
-  /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that lane's priority level. */
-  charge(ms: number, lane: QueueName = "calls"): void {
-    const { flow } = this.#lanes[lane];
-    flow.queue.charge(flow, ms);
+  /** Counts the estimated time of work that the tenant causes outside its steps: in raft, the engine or the network. It slows that queue's priority level. */
+  charge(ms: number, queue: QueueName = "calls"): void {
+    const { flow } = this.#queues[queue];
+    flow.level.charge(flow, ms);
   }
 }

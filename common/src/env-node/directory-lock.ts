@@ -1,6 +1,6 @@
 /**
- * One process per data directory. Node has no file locks, so the lock is a listening Unix socket in the directory: the kernel closes it with
- * the process, however that ends, and whoever can connect to it knows that the holder lives (over containers that share a volume too).
+ * Ensures one process per data directory. Node has no file locks, so the lock is a listening Unix socket in the directory. The kernel closes it when
+ * the process dies, and a successful connect proves that the holder is alive, even across containers that share a volume.
  */
 import { randomBytes } from "node:crypto";
 import { open, readdir, rm, stat } from "node:fs/promises";
@@ -11,13 +11,13 @@ const PREFIX = "lock.";
 const SUFFIX = ".sock";
 /** Longest path of a Unix socket, in bytes: 107 on Linux, 103 on macOS. */
 const MAX_PATH_BYTES = 103;
-/** Two processes that start at once see each other and both step back; they try again this often, after a random while. */
+/** Two processes that start together both back off, and retry after a random delay. */
 const ATTEMPTS = 4;
 const RETRY_MS = 50;
 
 /** A directory that this process alone uses. */
 export interface DirectoryLock {
-  /** Gives the directory free; idempotent. */
+  /** Idempotent. */
   release(): Promise<void>;
 }
 
@@ -40,11 +40,11 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
 }
 
 /**
- * Listens first and looks for others then, so that of two who try at once at least one sees the other. Undefined if there is a living other.
+ * Listens before checking for other holders, so that at least one of two racing processes sees the other. Undefined if there is a live holder.
  */
 async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
   const name = `${PREFIX}${randomBytes(8).toString("hex")}${SUFFIX}`;
-  // A socket's path is short; a directory's need not be. Through the open directory every path is.
+  // Socket paths are limited in length, so address the directory through its file descriptor.
   const handle = process.platform === "linux" ? await open(directory, "r") : undefined;
   const at = (file: string): string => `${handle === undefined ? directory : `/proc/self/fd/${handle.fd}`}/${file}`;
   const server = createServer((socket) => socket.destroy());
@@ -55,8 +55,8 @@ async function tryLock(directory: string): Promise<DirectoryLock | undefined> {
   };
   try {
     await listen(server, at(name), directory);
-    const isAlone = !(await hasLivingOther(directory, name, at));
-    // Whoever met this socket in the moment before it listened has removed it: nobody would see the lock.
+    const isAlone = !(await hasOtherHolder(directory, name, at));
+    // Another process may have removed this socket as stale between bind and listen, which would hide the lock.
     if (isAlone && (await stat(`${directory}/${name}`).catch(() => undefined)) !== undefined) {
       server.unref();
       let released: Promise<void> | undefined;
@@ -80,12 +80,12 @@ async function listen(server: Server, path: string, directory: string): Promise<
       const why = `${directory} cannot be locked (${cause.message}): it must be on a file system that has Unix sockets`;
       reject(new RheaError("DISK_FAILED", why, { cause, details: { file: directory } }));
     });
-    // In a worker of node:cluster the primary would else listen, and keep the lock.
+    // Without `exclusive`, the primary of node:cluster would own the socket and keep the lock.
     server.listen({ path, exclusive: true }, resolve);
   });
 }
 
-async function hasLivingOther(directory: string, own: string, at: (file: string) => string): Promise<boolean> {
+async function hasOtherHolder(directory: string, own: string, at: (file: string) => string): Promise<boolean> {
   for (const name of await readdir(directory)) {
     if (name === own || !name.startsWith(PREFIX) || !name.endsWith(SUFFIX)) continue;
     if (await isAlive(at(name))) return true;
@@ -94,7 +94,7 @@ async function hasLivingOther(directory: string, own: string, at: (file: string)
   return false;
 }
 
-/** Whether somebody listens; anything but a clear no counts as yes. */
+/** Whether a process listens on the socket. Ambiguous errors count as yes. */
 function isAlive(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);

@@ -1,4 +1,4 @@
-/** The file system of Node. */
+/** Implements `Disk` with node:fs. */
 import { constants, readSync, statSync, writeSync } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs, type FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -9,9 +9,9 @@ function isAbsent(error: unknown): boolean {
 }
 
 /**
- * A short write goes to the page cache in a tenth of the time that it takes to hand it to a thread, so the caller's thread makes it. After one that
- * took long all writes of the process go to threads for a while: a slow disk must not hold up the event loop again and again.
- * The pause is proportional, because on a busy machine most slow writes were only preempted.
+ * Small writes are synchronous, because reaching the page cache is ten times faster than dispatching to the thread pool. After a slow one, all writes
+ * use the pool for a while, so that a slow disk cannot keep blocking the event loop. That period is proportional, because most slow writes were only
+ * preempted.
  */
 const DIRECT = { bytes: 256 << 10, slowMs: 2, pauseRatio: 20, maxPauseMs: 1_000 } as const;
 let directFromMs = 0;
@@ -58,7 +58,7 @@ class NodeFile implements DiskFile {
     }
   }
 
-  /** Undefined where that is left to a thread. */
+  /** Returns the bytes written, or undefined if the write must use the thread pool. */
   #writeDirectly(chunks: readonly Uint8Array[], offset: number): number | undefined {
     const [only] = chunks;
     const beganMs = performance.now();
@@ -104,14 +104,14 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): Uint8Array[] {
   return rest;
 }
 
-/** Makes a directory and those above it. Node's own recursive form never ends where the system lets nobody make one, as in /proc. */
+/** Like `mkdir -p`. Node's recursive option loops forever where directories cannot be created, as in /proc. */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
     const parent = dirname(path);
     if (isAbsent(error) && parent !== path) {
-      if (!(await exists(parent))) await makeDirectory(parent); // else somebody has made it since, or the system lets nobody
+      if (!(await exists(parent))) await makeDirectory(parent); // otherwise it was created concurrently, or allows no children
       await mkdir(path).catch(ignoreDirectory(path));
     } else await ignoreDirectory(path)(error);
   }
@@ -127,7 +127,7 @@ async function exists(path: string): Promise<boolean> {
   }
 }
 
-/** Passes on an error unless there is a directory: made before, or by somebody else meanwhile. */
+/** Rethrows unless the directory already exists. */
 function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
   return async (error) => {
     const isThere = error instanceof Error && "code" in error && error.code === "EEXIST";
@@ -137,8 +137,8 @@ function ignoreDirectory(path: string): (error: unknown) => Promise<void> {
 
 let hasStatx: boolean | undefined;
 
-/** Without the system call `statx`, Node gives a file's last change as its birth. It shows at /proc, which has no births. */
-function tellsBirths(): boolean {
+/** Without `statx`, Node reports ctime as the birth time. /proc has no birth times, which reveals that fallback. */
+function hasBirthTimes(): boolean {
   return (hasStatx ??= statSync("/proc/self", { throwIfNoEntry: false })?.birthtimeMs === 0);
 }
 
@@ -157,7 +157,7 @@ export const nodeDisk: Disk = {
         size: found.size,
         inode: found.ino,
         changedMs: found.ctimeMs,
-        ...(found.birthtimeMs > 0 && tellsBirths() && { bornMs: found.birthtimeMs }),
+        ...(found.birthtimeMs > 0 && hasBirthTimes() && { bornMs: found.birthtimeMs }),
       };
     } catch (error) {
       if (isAbsent(error)) return undefined;

@@ -31,7 +31,7 @@ export function createLogger(options: {
       : new winston.transports.File({ filename: options.file });
   /* eslint-enable @typescript-eslint/no-unsafe-class-instance-assignment */
   const root = winston.createLogger({
-    // The level is judged below: winston's own takes microseconds for a line that is not written.
+    // `wrap` filters by level, because winston spends microseconds even on a suppressed line.
     level: "debug",
     format: winston.format.combine(winston.format.timestamp(), line),
     transports: [sink],

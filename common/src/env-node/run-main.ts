@@ -1,4 +1,4 @@
-/** The frame of every process of Rhea: signals, exit codes, last words. */
+/** The entry-point wrapper of every Rhea process: signals, exit codes and fatal errors. */
 import { createRequire } from "node:module";
 import { errorToJson } from "../error-json.js";
 import { ERROR_CODES, type RheaError } from "../errors.js";
@@ -16,7 +16,7 @@ export interface MainContext {
   fail(error: RheaError): never;
 }
 
-function lastWords(name: string, error: RheaError): void {
+function printFatalError(name: string, error: RheaError): void {
   process.stderr.write(`${name}: ${error.code}: ${error.message}\n`);
   if (process.env["RHEA_DEBUG"] !== undefined) process.stderr.write(`${errorToJson(error)}\n${error.stack ?? ""}\n`);
   else if (error.code === "INTERNAL") process.stderr.write(`${error.stack ?? ""}\n`);
@@ -32,10 +32,10 @@ export function runMain(name: string, main: (context: MainContext) => Promise<vo
     process.stdout.write(`${version}\n`);
     return;
   }
-  // Data, logs and settings are for who runs the process, whatever writes them.
+  // All files are private to the process's user, including those that libraries create.
   process.umask(0o077);
   const fail = (error: RheaError): never => {
-    lastWords(name, error);
+    printFatalError(name, error);
     process.exit(ERROR_CODES[error.code].exit);
   };
   const shutdown = new Promise<string>((resolve) => {

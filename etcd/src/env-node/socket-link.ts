@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { Link } from "../http2/connection.js";
 
-/** TLS keeps buffers as large as a connection's largest writes. From 64 KiB on, connections are ended to free them (common's kept-buffers.ts). */
+/** TLS keeps buffers as large as a connection's largest writes. From 64 KiB on, connections are ended to free them (rpc's retained-buffers.ts). */
 const WRITE_BYTES = { plain: 256 << 10, secured: 60 << 10 } as const;
 
 /** Writes once in a turn of the event loop. What is answered after that write leaves together, when the turn ends. */

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { createSecureContext, createServer } from "node:tls";
 import type { SecureContext, SecureContextOptions, Server, TLSSocket, TlsOptions } from "node:tls";
 import { RheaError, asBuffer, type Logger, type TlsFiles } from "@rhea/common";
-import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, throttleTlsReads } from "@rhea/rpc";
+import { FILTERED_TLS_1_2, TlsSource, checkChainLimits, setReadableHighWaterMark, throttleTlsReads } from "@rhea/rpc";
 import type { KeyspaceRoute } from "@rhea/proto";
 import type { Verification } from "./client-certificate.js";
 
@@ -120,9 +120,7 @@ export class TlsListener {
       onEnded: (keyspace, why) => logger.log("warn", "ended a connection of an etcd client", { keyspace, why }),
     });
     server.on("secureConnection", (socket) => {
-      // A server's highWaterMark option reaches only its TCP sockets.
-      (socket as unknown as { _readableState: { highWaterMark: number } })._readableState.highWaterMark =
-        HIGH_WATER_MARK;
+      setReadableHighWaterMark(socket, HIGH_WATER_MARK);
       const tcp = tcpOf(socket);
       if (tcp === undefined || socket.destroyed) return;
       onSecured({ socket, tcp, chargeTo: (name) => charge(socket, name), ...this.#select(socket, tcp, dedicatedTo) });

@@ -1,4 +1,7 @@
-/** Without TLS: a file that only the processes of one cluster can read, by which stores and members of PD tell each other from other users of the machine. */
+/**
+ * Shared-secret authentication for clusters without TLS. Stores and PD members send an HMAC of their identity, keyed by a file that other local users
+ * cannot read.
+ */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { RheaError, type Caller, type Clock } from "@rhea/common";
@@ -7,13 +10,13 @@ import { nodeClock } from "@rhea/common/env-node";
 /** Carries the proof with each call: `<role>/<name>/<signature>`. */
 export const PROOF_HEADER = "rhea-proof";
 const MIN_BYTES = 16;
-/** The file is read at most once in so long, however many call. Less than a process takes to start: a new one finds its new key known. */
+/** How long the key is cached. Shorter than a process takes to start, so that peers already accept a new process's new key. */
 const FRESH_MS = 100;
 
 export class ClusterKey {
-  /** This process. */
+  /** This process's identity. */
   readonly owner: Caller;
-  /** Whoever else reaches a port. */
+  /** The identity given to an unauthenticated peer. */
   readonly stranger: Caller = { clusterId: 0, role: "admin", name: "a caller without the cluster's key" };
   readonly #file: string;
   readonly #clock: Clock;
@@ -35,7 +38,7 @@ export class ClusterKey {
     return this.#sign(this.owner);
   }
 
-  /** Who a proof names; undefined without one. */
+  /** Verifies a proof and returns its identity. Undefined if the call has no proof. */
   callerOf(proof: string | undefined): Caller | RheaError | undefined {
     if (proof === undefined) return undefined;
     const [role = "", name = ""] = proof.split("/");
@@ -48,7 +51,7 @@ export class ClusterKey {
     );
   }
 
-  /** Follows the file, so that a key which was lost can be made anew while processes run. */
+  /** Rereads the file, so that a lost key can be replaced without a restart. */
   #currentKey(): Buffer {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#readAtMs < FRESH_MS) return this.#key;

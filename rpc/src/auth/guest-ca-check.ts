@@ -1,12 +1,18 @@
-/** Whether a guest's CAs may stand beside those of other clusters. All of them go into one TLS context, where one can break the handshakes of all. */
+/**
+ * Validates the CAs of a guest (another cluster that shares this PD) before PD accepts them. All CAs share one TLS context, so a bad one could break
+ * every handshake.
+ */
 import { X509Certificate } from "node:crypto";
 import { RheaError } from "@rhea/common";
 import { lookupKeysOf } from "../tls/handshake-filter.js";
 import { readAuthorities } from "./guest-trust.js";
 
-/** A server names all its CAs in each handshake, and OpenSSL fails if that takes 64 KiB. The rest is room for the host's next CAs. */
+/**
+ * A server lists all its CAs in each handshake, and OpenSSL fails at 64 KiB. The remainder is reserved for rotating the CAs of PD's own cluster, the
+ * host.
+ */
 const MAX_NAME_BYTES = { guest: 4 << 10, all: 32 << 10 } as const;
-/** Around each name in that list. */
+/** Encoding overhead per name. */
 const NAME_FRAME_BYTES = 6;
 
 /** `others`: the CAs of the host and of the other guests, in PEM. Throws INVALID_ARGUMENT. */
@@ -17,7 +23,7 @@ export function checkGuestAuthorities(pem: string, others: readonly string[]): v
     .map((block) => new X509Certificate(block));
   let why: string | undefined;
   try {
-    why = whyTooLong(own, theirs) ?? whyMistaken(own, theirs) ?? whyEndless(own, theirs);
+    why = whyTooLong(own, theirs) ?? whyAmbiguous(own, theirs) ?? whyCyclic(own, theirs);
   } catch (cause) {
     why = RheaError.from(cause).message;
   }
@@ -45,8 +51,8 @@ function nameOf({ subject }: X509Certificate): string {
     .join();
 }
 
-/** OpenSSL takes the first CA whose name and key identifier fit, and tries no other if the signature is not its. */
-function whyMistaken(own: Authorities, theirs: Authorities): string | undefined {
+/** OpenSSL uses the first CA whose name and key identifier match, and tries no other if the signature check fails. */
+function whyAmbiguous(own: Authorities, theirs: Authorities): string | undefined {
   const signs = (issuer: X509Certificate, signed: X509Certificate) =>
     signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
   for (const one of own) {
@@ -63,8 +69,8 @@ function whyMistaken(own: Authorities, theirs: Authorities): string | undefined 
   return undefined;
 }
 
-/** Node follows a peer's chain through the trusted CAs until one has issued itself: in a circle, for ever. */
-function whyEndless(own: Authorities, theirs: Authorities): string | undefined {
+/** Node follows a peer's chain through the trusted CAs until it finds a self-issued one, so a cycle would hang it. */
+function whyCyclic(own: Authorities, theirs: Authorities): string | undefined {
   const all = [...own, ...theirs].filter((one) => !one.checkIssued(one));
   const [path, ending] = [new Set<X509Certificate>(), new Set<X509Certificate>()];
   const ends = (one: X509Certificate): boolean => {

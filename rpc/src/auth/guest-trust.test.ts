@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
-import { isVouchedFor, readAuthorities } from "./guest-trust.js";
+import { chainsTo, readAuthorities } from "./guest-trust.js";
 import { certificate, holder } from "../testing/certificates.js";
 
 describe("the CAs of a guest", () => {
@@ -13,7 +13,7 @@ describe("the CAs of a guest", () => {
       raw: new X509Certificate(first).raw,
       issuerCertificate: rest.length === 0 ? undefined : chainOf(rest),
     }) as DetailedPeerCertificate;
-  const vouches = (...chain: string[]) => isVouchedFor(chainOf(chain), readAuthorities(rootPem));
+  const vouches = (...chain: string[]) => chainsTo(chainOf(chain), readAuthorities(rootPem));
 
   it("vouch for what they have signed, also through a CA between", () => {
     assert.ok(vouches(certificate(client, root, NO_CA)));

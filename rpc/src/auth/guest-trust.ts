@@ -1,11 +1,11 @@
-/** The CAs of a shared PD's guests. TLS only knows that some trusted CA has signed a certificate; here each CA speaks for one cluster alone. */
+/** The CAs of guests, which are other clusters that share this PD. TLS accepts any trusted CA; this lets the server restrict each CA to its own cluster. */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate } from "node:tls";
 import { RheaError, type Logger } from "@rhea/common";
 
-/** Of one guest: enough for a rotation between CAs that have intermediate ones. */
+/** Per guest. Enough to rotate CAs that have intermediates. */
 const MAX_AUTHORITIES = 12;
-/** As many as a handshake may show, and their root. */
+/** The longest chain that a handshake may present, plus its root. */
 const MAX_CHAIN = 7;
 
 /** Reads a guest's CAs from PEM. Throws INVALID_ARGUMENT. */
@@ -30,11 +30,11 @@ export function readAuthorities(pem: string): readonly X509Certificate[] {
   });
 }
 
-/** One server's. */
+/** The guest CAs that one server trusts. */
 export class GuestTrust {
   readonly #logger: Logger;
   #guests = new Map<number, { readonly pem: string; readonly authorities: readonly X509Certificate[] }>();
-  /** It never turns false: a connection that a guest's CA let in outlives that guest. */
+  /** Never reset, because a guest's connections can outlive its removal. */
   hadGuests = false;
 
   constructor(logger: Logger) {
@@ -55,7 +55,7 @@ export class GuestTrust {
     return [...this.#guests.values()].flatMap(({ authorities }) => authorities);
   }
 
-  /** Undefined: this cluster is no guest. */
+  /** Undefined if the cluster is not a guest. */
   of(clusterId: number | undefined): readonly X509Certificate[] | undefined {
     return clusterId === undefined ? undefined : this.#guests.get(clusterId)?.authorities;
   }
@@ -71,7 +71,7 @@ export class GuestTrust {
 }
 
 /** Whether signatures lead from a peer's certificate to one of these CAs. Node links a chain by names alone, which anybody can copy. */
-export function isVouchedFor(peer: DetailedPeerCertificate, authorities: readonly X509Certificate[]): boolean {
+export function chainsTo(peer: DetailedPeerCertificate, authorities: readonly X509Certificate[]): boolean {
   const signs = (issuer: X509Certificate, signed: X509Certificate) =>
     issuer.ca && signed.checkIssued(issuer) && signed.verify(issuer.publicKey);
   let link = peer;
@@ -87,7 +87,7 @@ export function isVouchedFor(peer: DetailedPeerCertificate, authorities: readonl
   return false;
 }
 
-/** As PEM: in other bytes Node would look for a PEM text first, and an extension may hold one. */
+/** Converts to PEM first, because Node would prefer a PEM block embedded in an extension. */
 function parse({ raw }: DetailedPeerCertificate): X509Certificate {
   return new X509Certificate(`-----BEGIN CERTIFICATE-----\n${raw.toString("base64")}\n-----END CERTIFICATE-----\n`);
 }

@@ -1,11 +1,11 @@
-/** What becomes of callers that prove no role, also while a cluster goes over from a version without roles to one with them. */
+/** Authorizes callers whose credentials name no role. They have full access until the cluster requires roles, plus a grace period after an upgrade. */
 import { RheaError, whyRefused, type Caller, type Clock, type ServerRules } from "@rhea/common";
 
 /** Time for a new certificate to reach every pod that mounts it. */
 const GRACE_MS = 600_000;
 
-/** One server's. */
-export class Doorkeeper {
+/** Each gRPC server has its own. */
+export class RolelessPolicy {
   readonly #clock: Clock;
   readonly #requiresRoles: () => boolean;
   readonly #isUpgraded: boolean;
@@ -19,23 +19,23 @@ export class Doorkeeper {
   }
 
   /**
-   * As whom such a caller is served, or why not; undefined: as one from before roles, who may do everything.
+   * Returns the identity to serve the call under, an error to refuse it, or undefined for full access.
    *
-   * @param own who serves
-   * @param stranger who a caller is that proves nothing; default: nobody
+   * @param own the server's identity
+   * @param anonymous the identity given to unauthenticated peers, if any
    */
-  judge(
+  authorize(
     method: Parameters<typeof whyRefused>[0],
     own: Caller | undefined,
-    stranger?: Caller,
+    anonymous?: Caller,
   ): Caller | RheaError | undefined {
-    // No error yet: every open call that is let in is judged twice a second, and a stack trace takes time.
-    const why = stranger === undefined ? lacksRole(method.path, own) : whyRefused(method, stranger, own);
-    if (why === undefined) return stranger;
+    // The error is created late, because open calls are rechecked twice a second and stack traces are expensive.
+    const why = anonymous === undefined ? lacksRole(method.path, own) : whyRefused(method, anonymous, own);
+    if (why === undefined) return anonymous;
     const nowMs = this.#clock.monotonicMs();
     if (own !== undefined && this.#requiresRoles())
       return nowMs < this.#graceUntilMs ? undefined : new RheaError("PERMISSION_DENIED", why);
-    // A new process may not have heard yet that roles are required: to be let in then earns nothing for later.
+    // A new process may not know yet that roles are required. Calls accepted meanwhile must not start a grace period.
     if (own === undefined || this.#isUpgraded) this.#graceUntilMs = nowMs + GRACE_MS;
     return undefined;
   }

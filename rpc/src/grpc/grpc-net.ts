@@ -1,4 +1,4 @@
-/** The network over gRPC: its channels, and how it is made. */
+/** Implements `Net` over grpc-js: the client channel, and the factory that every real process calls. */
 import * as grpc from "@grpc/grpc-js";
 import {
   RheaError,
@@ -14,24 +14,25 @@ import {
 } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
-import { ChannelSecurity } from "./grpc-security.js";
+import { ChannelSecurity } from "../internals/grpc-credentials.js";
 import { GrpcServer } from "./grpc-server.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, detailsOf, fromStatus, identity } from "./grpc-stream.js";
-import { PING_MS, SilenceWatch, writesOf } from "./keepalive-monitor.js";
+import { PING_MS, KeepaliveMonitor } from "./keepalive-monitor.js";
+import { writesOf } from "../internals/node-streams.js";
 import { TlsSource } from "../tls/tls-source.js";
 
 /**
- * A connection attempt without an answer for so long is given up and begun anew from the name. gRPC itself would wait for the kernel, 127 s,
- * when a pod is gone and packets to its address fall on the floor.
+ * After this long without a response, a connection attempt restarts from name resolution. When packets to a deleted pod are dropped, grpc-js would wait
+ * for the kernel's timeout of 127 s.
  */
 const CONNECT_TIMEOUT_MS = 2_000;
-/** The same once TCP stands: the other side is there, and may be busy. */
+/** The timeout once TCP has connected. It is longer, because the peer exists and may be busy. */
 const HANDSHAKE_TIMEOUT_MS = 6_000;
 
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
   "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
-  // Pings keep a live connection from being silent, also without calls. Both ends judge by silence, not by gRPC's timeout.
+  // Pings keep traffic flowing on idle connections. KeepaliveMonitor detects dead ones well before gRPC's timeout.
   "grpc.keepalive_time_ms": PING_MS,
   "grpc.keepalive_timeout_ms": 20_000,
   "grpc.keepalive_permit_without_calls": 1,
@@ -55,7 +56,7 @@ class GrpcChannel implements RpcChannel {
   #dialled: string;
   #client: grpc.Client;
   /** Runs while calls wait for a connection. */
-  #patience: NodeJS.Timeout | undefined;
+  #connectTimer: NodeJS.Timeout | undefined;
   #isWatched = false;
   #isClosed = false;
 
@@ -84,7 +85,7 @@ class GrpcChannel implements RpcChannel {
     return headers;
   }
 
-  /** The client to call on; sees to it that its connection does not hang for ever. */
+  /** Returns the client, and starts the connect timeout if it is not connected. */
   #ready(): grpc.Client {
     if (this.#isClosed) return this.#client;
     const state = this.#client.getChannel().getConnectivityState(false);
@@ -116,28 +117,28 @@ class GrpcChannel implements RpcChannel {
   }
 
   #wait(delayMs: number): void {
-    if (this.#patience !== undefined) return;
+    if (this.#connectTimer !== undefined) return;
     const beganMs = performance.now();
     const client = this.#client;
-    this.#patience = setTimeout(() => {
-      this.#patience = undefined;
+    this.#connectTimer = setTimeout(() => {
+      this.#connectTimer = undefined;
       const { progress } = this.#security;
-      const isAnswering = progress === "handshake" || progress === "greeting";
+      const isAnswering = progress === "handshake" || progress === "preface";
       if (isAnswering && delayMs === CONNECT_TIMEOUT_MS) this.#wait(HANDSHAKE_TIMEOUT_MS - CONNECT_TIMEOUT_MS);
       else if (client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY) return;
-      // A process that slept, or was too busy to look, has given nobody the time to answer.
+      // The timer fired late, so this process was paused or busy and may not have read the response yet.
       else if (performance.now() - beganMs > 2 * delayMs) this.#wait(delayMs);
       else this.#renew();
     }, delayMs);
-    this.#patience.unref();
+    this.#connectTimer.unref();
   }
 
   #stopWaiting(): void {
-    clearTimeout(this.#patience);
-    this.#patience = undefined;
+    clearTimeout(this.#connectTimer);
+    this.#connectTimer = undefined;
   }
 
-  /** Begins anew, from the name. What waited for the connection fails with UNAVAILABLE. */
+  /** Replaces the client, which resolves the name again. Waiting calls fail with UNAVAILABLE. */
   #renew(): void {
     this.#stopWaiting();
     this.#isWatched = false;
@@ -151,11 +152,11 @@ class GrpcChannel implements RpcChannel {
     if (error.code !== grpc.status.UNAVAILABLE) return fromStatus(error, what);
     const where = this.#dialled === this.address ? "" : ` (dialled as ${this.#dialled})`;
     let details = detailsOf(error);
-    const { cutOff } = this.#security;
+    const { closeReason } = this.#security;
     if (details === "Channel closed before call started" && !this.#isClosed) {
       details = `no connection within ${String(CONNECT_TIMEOUT_MS)} ms: nothing answers there`;
-    } else if (cutOff !== undefined && !/ECONNREFUSED|UNREACH|resolution/.test(details)) {
-      details = cutOff;
+    } else if (closeReason !== undefined && !/ECONNREFUSED|UNREACH|resolution/.test(details)) {
+      details = closeReason;
     }
     return fromStatus(error, `${what}${where}`, details);
   }
@@ -227,22 +228,21 @@ class GrpcChannel implements RpcChannel {
   }
 }
 
-/** How real processes talk. */
+/** Options of {@link grpcNet}. */
 export interface GrpcNetOptions {
   /** Mutual TLS 1.3 for every channel and server; absent: plain text. The files are read again when they change. */
   readonly tls?: TlsFiles | undefined;
-  /** In plain text: by this stores and members of PD know each other. Absent: whoever reaches a port may call everything. */
+  /** Authenticates stores and PD members when TLS is off. Without either, anyone who reaches a port has full access. */
   readonly key?: ClusterKey | undefined;
-  /** Told the path of each call that a server refuses for who calls. */
+  /** Called with the method's path when a server refuses a call because of the caller's identity. */
   readonly onRefused?: ((path: string) => void) | undefined;
   /**
-   * The address to really connect to for a logical one, for tunnels; asked before each connection. Names in certificates and messages stay those
-   * of the logical address. Default: the same.
+   * Maps a logical address to the one to connect to, for tunnels. Called before each connection. Certificates are checked against the logical address.
    */
   readonly dial?: ((address: string) => string) | undefined;
-  /** Hears of new certificates and of files that are no good. */
+  /** Receives certificate reloads, invalid files and refused calls. */
   readonly logger?: Logger | undefined;
-  /** How often the TLS files are looked at, in ms; default 1,000. */
+  /** How often the TLS files are polled. Default: 1,000. */
   readonly reloadMs?: number | undefined;
 }
 
@@ -256,14 +256,14 @@ export function grpcNet(options: GrpcNetOptions = {}): Net {
   const logger = rateLimitedLogger(options.logger ?? silentLogger, nodeClock);
   const dial = options.dial ?? ((address: string) => address);
   const { key, onRefused } = options;
-  const silence = new SilenceWatch();
+  const keepalive = new KeepaliveMonitor();
   return {
-    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, silence), key, dial),
-    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, silence, ...rules }),
+    connect: (address) => new GrpcChannel(address, new ChannelSecurity(address, source, keepalive), key, dial),
+    createServer: (rules = {}) => new GrpcServer({ source, key, logger, onRefused, keepalive, ...rules }),
   };
 }
 
-/** grpc-js keeps an Error for as long as a call lasts, and its stack keeps every caller alive: a keyspace's replica that is long gone, with its index. */
+/** grpc-js retains an Error for each open call. Its stack trace would retain every object on the calling stack, such as a closed replica and its index. */
 function withoutStacks<T>(run: () => T): T {
   const { stackTraceLimit } = Error;
   // It does not throw where an application has frozen `Error`.

@@ -99,10 +99,10 @@ describe("a gRPC server", () => {
   });
 
   it("spreads a burst of a client's calls over many turns, and answers all", async () => {
-    const seen = { inThisTurn: 0, most: 0 };
+    const seen = { inThisIteration: 0, most: 0 };
     answer = () => {
-      seen.most = Math.max(seen.most, ++seen.inThisTurn);
-      setImmediate(() => (seen.inThisTurn = 0));
+      seen.most = Math.max(seen.most, ++seen.inThisIteration);
+      setImmediate(() => (seen.inThisIteration = 0));
       return Promise.resolve("routes");
     };
     const calls = Array.from({ length: 200 }, () => channel.unary(Routes, "", { timeoutMs: FOR_EVER_MS }));

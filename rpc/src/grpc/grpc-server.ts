@@ -1,6 +1,9 @@
-/** A gRPC server. Every call comes in by one door, where its caller is judged before a byte of its messages is read. */
-import type { Http2Session, ServerHttp2Stream } from "node:http2";
-import type { Server, Socket } from "node:net";
+/**
+ * The gRPC server of stores and PD members. It authenticates and authorizes each call before reading any message, and applies per-caller limits. A guest
+ * is another cluster that shares this PD and has its own CAs.
+ */
+import type { Http2Session } from "node:http2";
+import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
@@ -19,29 +22,37 @@ import {
   type ServerRules,
 } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
-import { Doorkeeper } from "../auth/roleless-policy.js";
+import { RolelessPolicy } from "../auth/roleless-policy.js";
 import { CallFlows, type CallFlow } from "../limits/call-flow.js";
-import { gateCalls } from "../limits/call-limit.js";
+import { limitCalls } from "../limits/call-limit.js";
 import { PROOF_HEADER, type ClusterKey } from "../auth/cluster-key.js";
 import { ConnectionLimit } from "../limits/connection-limit.js";
-import { ServerSecurity } from "./grpc-security.js";
+import { ServerSecurity } from "../internals/grpc-credentials.js";
+import { listenersOf, streamOf } from "../internals/grpc-js.js";
+import { beforeDestroy } from "../internals/node-streams.js";
 import { GrpcStream, MAX_MESSAGE_BYTES, identity, toStatus } from "./grpc-stream.js";
-import { GuestTrust, isVouchedFor } from "../auth/guest-trust.js";
+import { GuestTrust, chainsTo } from "../auth/guest-trust.js";
 import { throttleTlsReads } from "../tls/read-throttle.js";
 import { checkServerIdentity } from "../tls/server-identity.js";
-import type { SilenceWatch } from "./keepalive-monitor.js";
+import type { KeepaliveMonitor } from "./keepalive-monitor.js";
 import type { TlsSource } from "../tls/tls-source.js";
 
 type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
-type Row = Pick<RpcMethod<never, never, never, never>, "path" | "kind" | "callers" | "isForGuests" | "maxRequestBytes">;
+type MethodRules = Pick<
+  RpcMethod<never, never, never, never>,
+  "path" | "kind" | "callers" | "isForGuests" | "maxRequestBytes"
+>;
 
 /** Calls of one connection at a time; further ones wait at the caller. */
 const CALLS_PER_CONNECTION = 256;
 const CONNECTIONS = 4_096;
-const UNPROVEN_CONNECTIONS = 384;
-/** Unsent bytes with which a call may end and leave its connection to the others. */
+const UNAUTHENTICATED_CONNECTIONS = 384;
+/** If a call ends with more unsent bytes than this, its connection is closed. */
 const LEFT_OVER_BYTES = 4_096;
-/** With HTTP/2's 64 KiB for each round trip, heartbeats would wait seconds behind one large entry. Clients keep that: it bounds what they make us hold. */
+/**
+ * The flow-control window for peers. With the default 64 KiB, heartbeats would wait seconds behind a large entry. Clients keep the default, which bounds
+ * their memory.
+ */
 const MEMBER_WINDOW_BYTES = 8 << 20;
 const LINGER_MS = 500;
 
@@ -49,18 +60,8 @@ interface Options extends ServerRules {
   readonly source: TlsSource | undefined;
   readonly key: ClusterKey | undefined;
   readonly logger: Logger;
-  readonly silence: SilenceWatch;
+  readonly keepalive: KeepaliveMonitor;
   readonly onRefused: ((path: string) => void) | undefined;
-}
-
-/** gRPC (1.14) tells nothing of a message before it has all of it, so this reaches below its API. Every test of a server fails if that moves. */
-function streamOf(call: Call): ServerHttp2Stream {
-  return (call as unknown as { call: { stream: ServerHttp2Stream } }).call.stream;
-}
-
-/** Nor does it tell of connections. */
-function listenersOf(server: grpc.Server): Iterable<Server> {
-  return (server as unknown as { http2Servers: Map<Server, unknown> }).http2Servers.keys();
 }
 
 function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
@@ -69,15 +70,15 @@ function ownerOf(certificate: PeerCertificate | undefined): Caller | undefined {
   return { ...named, servesAt: (host) => checkServerIdentity(host, certificate) === undefined };
 }
 
-/** The stores and PD of this cluster are read without a limit: raft must not wait. */
-function readerOf(caller: Caller | RheaError | undefined, self: Caller | undefined): string | undefined {
+/** The account for TLS read throttling. Undefined for this cluster's stores and PD members, because raft is never throttled. */
+function readAccountOf(caller: Caller | RheaError | undefined, self: Caller | undefined): string | undefined {
   if (caller === undefined || caller instanceof RheaError) return "";
   const isMember = caller.clusterId === self?.clusterId && (caller.role === "store" || caller.role === "pd");
   return isMember ? undefined : callerUri(caller);
 }
 
-/** Whose share of memory a call takes. Names are unique in one cluster only. */
-function shareOf(caller: Caller): string {
+/** The account for a call's memory. Names are unique only within a cluster. */
+function memoryAccountOf(caller: Caller): string {
   return caller.isGuest === true ? callerUri(caller) : `${caller.role} ${caller.name}`;
 }
 
@@ -93,21 +94,21 @@ export class GrpcServer implements RpcServer {
   });
   readonly #options: Options;
   readonly #security: ServerSecurity | undefined;
-  readonly #doorkeeper: Doorkeeper;
+  readonly #rolelessPolicy: RolelessPolicy;
   readonly #guests: GuestTrust;
   readonly #flows = new CallFlows();
-  readonly #connections = new ConnectionLimit(CONNECTIONS, UNPROVEN_CONNECTIONS);
-  /** Reading a certificate takes longer than most calls. */
-  readonly #certified = new WeakMap<Http2Session, Caller | RheaError | undefined>();
-  readonly #widened = new WeakSet<Http2Session>();
+  readonly #connections = new ConnectionLimit(CONNECTIONS, UNAUTHENTICATED_CONNECTIONS);
+  /** Each session's identity, cached because parsing a certificate takes longer than most calls. */
+  readonly #identities = new WeakMap<Http2Session, Caller | RheaError | undefined>();
+  readonly #enlarged = new WeakSet<Http2Session>();
   #openCalls = 0;
-  /** Set while it closes. */
+  /** Set during shutdown. */
   #onIdle: (() => void) | undefined;
 
   constructor(options: Options) {
     this.#options = options;
     this.#security = options.source === undefined ? undefined : new ServerSecurity(options.source);
-    this.#doorkeeper = new Doorkeeper(nodeClock, options);
+    this.#rolelessPolicy = new RolelessPolicy(nodeClock, options);
     this.#guests = new GuestTrust(options.logger);
   }
 
@@ -128,30 +129,30 @@ export class GrpcServer implements RpcServer {
         throw new RheaError("INVALID_ARGUMENT", `${method.path}: malformed request`, { cause });
       }
     };
-    const answer = async (call: Call, bytes: Buffer, context: RpcContext, flow: CallFlow): Promise<void> => {
+    const respond = async (call: Call, bytes: Buffer, context: RpcContext, flow: CallFlow): Promise<void> => {
       this.#openCalls++;
       const stream = streamOf(call);
       try {
-        flow.requireRoomToAnswer();
+        flow.requireResponseCapacity();
         const result = await handler(decode(bytes), context);
-        // Others may have been answered meanwhile. A call that changes something must never be refused after the fact.
-        if (isLookup) flow.requireRoomToAnswer();
+        // Other responses may have filled the budget meanwhile. Only lookups are rechecked: a mutation must not be refused after it took effect.
+        if (isLookup) flow.requireResponseCapacity();
         const response = asBuffer(method.encodeResponse(result));
-        flow.countAnswer(response.length);
+        flow.countResponse(response.length);
         if (call.writable) call.write(response, () => call.end());
       } catch (error) {
         fail(call, error);
       }
-      // Answer and status leave in later turns, and `close` must not cut them.
+      // The response and status are sent asynchronously, and `close` must wait for them.
       if (!stream.destroyed) await new Promise((resolve) => stream.once("close", resolve));
       if (--this.#openCalls === 0) this.#onIdle?.();
     };
     this.#register(method, (call, context, flow) => {
       flow.listen((bytes) => {
         const work = (): void => {
-          if (call.writable) void answer(call, bytes, context, flow);
+          if (call.writable) void respond(call, bytes, context, flow);
         };
-        // A few bytes can ask for megabytes of routes. Side by side, all answers would be built before the first is counted.
+        // A tiny request can ping for megabytes of routes. Run concurrently, all responses would be built before the first is counted.
         if (isLookup) flow.runThrottled(work);
         else work();
       });
@@ -177,36 +178,36 @@ export class GrpcServer implements RpcServer {
     });
   }
 
-  /** All as streams, which is the same on the wire: of a unary call gRPC would tell only when it has read the request. */
-  #register(method: Row, serve: (call: Call, context: RpcContext, flow: CallFlow) => void): void {
+  /** Registers every method as a stream, which is identical on the wire. grpc-js would report a unary call only after reading its request. */
+  #register(method: MethodRules, serve: (call: Call, context: RpcContext, flow: CallFlow) => void): void {
     const { path, kind, maxRequestBytes = MAX_MESSAGE_BYTES } = method;
     const enter = (call: Call): void => {
       if (streamOf(call).destroyed) return;
       const remote = call.getPeer();
-      const verdict = this.#judge(call, method);
-      const caller = verdict instanceof RheaError ? undefined : verdict;
-      const owner = caller === undefined ? remote.replace(/:\d+$/, "") : shareOf(caller);
+      const decision = this.#authorize(call, method);
+      const caller = decision instanceof RheaError ? undefined : decision;
+      const owner = caller === undefined ? remote.replace(/:\d+$/, "") : memoryAccountOf(caller);
       const flow = this.#flows.open(streamOf(call), {
         path,
         maxRequestBytes,
         isUnary: kind === "unary",
         owner,
-        judgeAgain: verdict === undefined ? () => this.#judgeUnproven(call, method) : undefined,
-        onCut: (error) => {
+        reauthorize: decision === undefined ? () => this.#authorizeRoleless(call, method) : undefined,
+        onAbort: (error) => {
           if (this.#onIdle === undefined)
             this.#options.logger.log("warn", "refused a call", { remote, why: error.message });
           fail(call, error);
         },
       });
-      if (verdict instanceof RheaError) {
+      if (decision instanceof RheaError) {
         this.#options.onRefused?.(path);
-        flow.cut(verdict);
+        flow.abort(decision);
       } else if (call.writable) {
         const { session } = streamOf(call);
         if (session?.destroyed === false) {
           this.#connections.prove(session.socket, owner);
           this.#watchConnection(call, session.socket);
-          if (kind !== "unary" && method.callers?.includes("client") === false) this.#widen(session);
+          if (kind !== "unary" && method.callers?.includes("client") === false) this.#enlargeWindow(session);
         }
         serve(call, { remote, caller }, flow);
         // After the service listens: messages and the end of the call may be here already.
@@ -216,22 +217,22 @@ export class GrpcServer implements RpcServer {
     this.#server.register(path, enter, identity, identity, "bidi");
   }
 
-  #watchSilence(session: Http2Session): void {
+  #monitorKeepalive(session: Http2Session): void {
     const socket = this.#connections.socketOf(session.socket);
-    const ask = (): void => {
+    const ping = (): void => {
       if (!session.destroyed) session.ping(() => undefined);
     };
-    if (socket !== undefined) this.#options.silence.add({ socket, ask });
+    if (socket !== undefined) this.#options.keepalive.add({ socket, ping });
   }
 
-  #widen(session: Http2Session): void {
-    if (this.#widened.has(session)) return;
-    this.#widened.add(session);
+  #enlargeWindow(session: Http2Session): void {
+    if (this.#enlarged.has(session)) return;
+    this.#enlarged.add(session);
     session.settings({ initialWindowSize: MEMBER_WINDOW_BYTES });
     session.setLocalWindowSize(MEMBER_WINDOW_BYTES);
   }
 
-  /** A call that ends counts against no limit any more, but its socket would keep what nobody has read of it for good. */
+  /** Closes the connection if a call ends with much unsent data, which the socket would otherwise retain outside any budget. */
   #watchConnection(call: Call, { remoteAddress, remotePort }: Socket): void {
     const from = { remoteAddress, remotePort };
     const stream = streamOf(call);
@@ -239,36 +240,31 @@ export class GrpcServer implements RpcServer {
       if (stream.writableLength > LEFT_OVER_BYTES) setImmediate(() => this.#connections.socketOf(from)?.destroy());
     };
     call.once("close", endIfUnread);
-    // By then Node 24 has forgotten what was unsent.
-    const destroy = stream.destroy.bind(stream);
-    stream.destroy = (error) => {
-      endIfUnread();
-      return destroy(error);
-    };
+    beforeDestroy(stream, endIfUnread);
   }
 
-  #judge(call: Call, method: Row): Caller | RheaError | undefined {
+  #authorize(call: Call, method: MethodRules): Caller | RheaError | undefined {
     const { source, key } = this.#options;
     const proven =
       source === undefined
         ? key?.callerOf(call.metadata.get(PROOF_HEADER)[0]?.toString())
-        : this.#certifiedOn(streamOf(call).session);
-    if (proven === undefined) return this.#judgeUnproven(call, method);
+        : this.#sessionIdentity(streamOf(call).session);
+    if (proven === undefined) return this.#authorizeRoleless(call, method);
     const own = source?.material.owner ?? key?.owner;
-    // Its cluster or its CA may be admitted later, which only a new connection shows.
+    // Its cluster or CA may be trusted later, and identities are cached per connection, so make it reconnect.
     const isUnknown =
       proven instanceof RheaError || (proven.isGuest !== true && this.#guests.of(proven.clusterId) !== undefined);
     if (source !== undefined && isUnknown) streamOf(call).session?.close();
     return proven instanceof RheaError ? proven : (refusalOf(method, proven, own) ?? proven);
   }
 
-  /** Who a certificate names, if a CA that may speak for that cluster has signed it. */
-  #vouchedOn(socket: TLSSocket): Caller | RheaError | undefined {
+  /** Returns the certificate's identity, provided that it is signed by a CA of the cluster that it names. */
+  #verifiedIdentity(socket: TLSSocket): Caller | RheaError | undefined {
     if (!this.#guests.hadGuests) return ownerOf(socket.getPeerCertificate());
     const certificate = socket.getPeerCertificate(true);
     const named = ownerOf(certificate);
     const ofGuest = this.#guests.of(named?.clusterId);
-    if (isVouchedFor(certificate, ofGuest ?? this.#options.source?.material.trusted ?? []))
+    if (chainsTo(certificate, ofGuest ?? this.#options.source?.material.trusted ?? []))
       return named === undefined || ofGuest === undefined ? named : { ...named, isGuest: true };
     const who = named === undefined ? "no cluster" : callerUri(named);
     return new RheaError(
@@ -277,22 +273,22 @@ export class GrpcServer implements RpcServer {
     );
   }
 
-  #certifiedOn(session: Http2Session | undefined): Caller | RheaError | undefined {
+  #sessionIdentity(session: Http2Session | undefined): Caller | RheaError | undefined {
     if (session === undefined || this.#security === undefined) return undefined;
-    if (!this.#certified.has(session)) {
+    if (!this.#identities.has(session)) {
       const socket = session.socket as TLSSocket;
-      this.#certified.set(session, socket.authorized ? this.#vouchedOn(socket) : undefined);
+      this.#identities.set(session, socket.authorized ? this.#verifiedIdentity(socket) : undefined);
     }
-    return this.#certified.get(session);
+    return this.#identities.get(session);
   }
 
-  #judgeUnproven(call: Call, method: Row): Caller | RheaError | undefined {
+  #authorizeRoleless(call: Call, method: MethodRules): Caller | RheaError | undefined {
     const { source, key } = this.#options;
-    if (source === undefined) return key && this.#doorkeeper.judge(method, key.owner, key.stranger);
-    const verdict = this.#doorkeeper.judge(method, source.material.owner);
-    // It may have a certificate with a role by now, which only a new connection shows.
-    if (verdict instanceof RheaError) streamOf(call).session?.close();
-    return verdict;
+    if (source === undefined) return key && this.#rolelessPolicy.authorize(method, key.owner, key.stranger);
+    const decision = this.#rolelessPolicy.authorize(method, source.material.owner);
+    // Make the client reconnect, since it may have a certificate with a role by now.
+    if (decision instanceof RheaError) streamOf(call).session?.close();
+    return decision;
   }
 
   listen(address: string): Promise<string> {
@@ -305,17 +301,17 @@ export class GrpcServer implements RpcServer {
           if (source !== undefined) {
             throttleTlsReads(listener, {
               trusted: () => [...source.material.trusted, ...this.#guests.all()],
-              ownerOf: (socket) => readerOf(this.#vouchedOn(socket), source.material.owner),
+              ownerOf: (socket) => readAccountOf(this.#verifiedIdentity(socket), source.material.owner),
               onRefused: (remote, why) => this.#options.logger.log("warn", "refused a handshake", { remote, why }),
               onEnded,
             });
           }
           this.#connections.watch(listener);
-          listener.on("session", (session: Http2Session) => this.#watchSilence(session));
-          gateCalls(
+          listener.on("session", (session: Http2Session) => this.#monitorKeepalive(session));
+          limitCalls(
             listener,
             (session) => {
-              const caller = this.#certifiedOn(session);
+              const caller = this.#sessionIdentity(session);
               return caller === undefined || caller instanceof RheaError
                 ? (session.socket.remoteAddress ?? "")
                 : callerUri(caller);
@@ -340,8 +336,8 @@ export class GrpcServer implements RpcServer {
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, graceMs);
         this.#onIdle = () => {
-          // A caller drops what it has just received if its connection is reset right after. One without calls ends in good order.
-          this.#flows.cut(new RheaError("UNAVAILABLE", "the server is shutting down"));
+          // A client discards a response if a reset follows it immediately. Ending the streams first lets the connection close gracefully.
+          this.#flows.abort(new RheaError("UNAVAILABLE", "the server is shutting down"));
           void Promise.race([closed, sleep(LINGER_MS, undefined, { ref: false })]).then(() => {
             clearTimeout(timer);
             resolve();

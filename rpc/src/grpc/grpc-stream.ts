@@ -1,4 +1,7 @@
-/** What both ends of a gRPC call share: a stream of messages, and errors as statuses. Messages are encoded in `send`, so that queues are known in bytes. */
+/**
+ * Adapts a grpc-js call to `RpcStream` for clients and servers, and maps errors to and from gRPC statuses. `send` encodes eagerly, so backpressure
+ * counts bytes.
+ */
 import * as grpc from "@grpc/grpc-js";
 import {
   ERROR_CODES,
@@ -19,16 +22,16 @@ import type { CallFlow } from "../limits/call-flow.js";
 
 /** Largest message, each way. */
 export const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
-/** Above this many queued bytes `send` says to stop. */
+/** Above this many queued bytes, `send` returns false. */
 const HIGH_WATER_BYTES = 4 * 1024 * 1024;
-/** Trailers are limited to a few KiB: larger details stay behind. */
+/** Trailers are limited to a few KiB, so larger error details are dropped. */
 const MAX_TRAILER_BYTES = 4096;
 const ERROR_KEY = "rhea-error-bin";
 
-/** The codec that gRPC gets: ours run outside of it. */
+/** The pass-through codec given to grpc-js. Messages are encoded and decoded outside it. */
 export const identity = (bytes: Buffer): Buffer => bytes;
 
-/** What of a Duplex both ends of a gRPC stream have. */
+/** The part of Duplex that client and server calls have in common. */
 interface GrpcDuplex {
   on(event: "data", listener: (bytes: Buffer) => void): unknown;
   on(event: "end" | "close" | "drain", listener: () => void): unknown;
@@ -39,7 +42,7 @@ interface GrpcDuplex {
   end(): void;
 }
 
-/** gRPC's words without what only its authors need. */
+/** The error's details, without grpc-js's debugging text. */
 export function detailsOf(error: grpc.ServiceError): string {
   return error.details
     .replace(/^No connection established\. Last error: (?:Error: )?/, "no connection: ")
@@ -98,7 +101,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
   #isFull = false;
   #isCorked = false;
   #isOpen = true;
-  /** What was queued has been thrown away. */
+  /** The call has closed, and queued messages were discarded. */
   #isGone = false;
   #end: { error: Error | undefined } | undefined;
 
@@ -133,7 +136,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     if (flow === undefined) duplex.on("data", onBytes);
     else flow.listen(onBytes);
     duplex.on("end", () => {
-      // A service gets the rest of the turn to answer what came with the end.
+      // Deferred, so that a service can respond to messages that arrived together with the end of the stream.
       if (flow !== undefined) setImmediate(() => this.#finish(undefined));
       else this.#finish(undefined);
     });
@@ -189,7 +192,7 @@ export class GrpcStream<In, Out> implements RpcStream<In, Out> {
     }
   }
 
-  /** Holds writes back, in order, until a turn of their own: gRPC copies each of them. */
+  /** Defers writes to a separate event-loop iteration, because grpc-js copies each message. */
   #cork(): void {
     this.#isCorked = true;
     this.#duplex.cork();

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { textMethod } from "../testing/text-method.js";
 import { grpcNet } from "./grpc-net.js";
-import { SilenceWatch } from "./keepalive-monitor.js";
+import { KeepaliveMonitor } from "./keepalive-monitor.js";
 
 const Ask = textMethod("Ask", "unary");
 
@@ -16,9 +16,9 @@ const endOf = (socket: Socket): Promise<string | undefined> =>
   );
 
 describe("a watched connection", () => {
-  const watch = new SilenceWatch();
-  const look = (times: number): void => {
-    for (let i = 0; i < times; i++) watch.look();
+  const watch = new KeepaliveMonitor();
+  const tick = (times: number): void => {
+    for (let i = 0; i < times; i++) watch.tick();
   };
   let socket: Socket;
   let peer: Socket;
@@ -35,36 +35,36 @@ describe("a watched connection", () => {
     [[peer]] = (await Promise.all([once(server, "connection"), once(socket, "connect")])) as [[Socket], unknown];
     server.close();
     asked = 0;
-    watch.add({ socket, ask: () => asked++ });
+    watch.add({ socket, ping: () => asked++ });
   });
   afterEach(() => {
     socket.destroy();
     peer.destroy();
   });
 
-  it("is asked when it falls silent, and reset after seven silent looks", async () => {
+  it("is asked when it falls silent, and reset after seven silent ticks", async () => {
     await hear();
-    look(1 + 6);
+    tick(1 + 6);
     assert.deepEqual([asked > 0, socket.destroyed], [true, false]);
-    look(1);
+    tick(1);
     assert.equal(await endOf(peer), "ECONNRESET");
   });
 
   it("stays while any byte comes, or waits here to be read", async () => {
     for (let i = 0; i < 3; i++) {
       await hear();
-      look(5);
+      tick(5);
     }
     peer.write("unread");
     await once(socket, "readable");
-    look(30);
+    tick(30);
     assert.equal(socket.destroyed, false);
   });
 
   it("is given a word when this side has only listened for a while", async () => {
     for (let i = 0; i < 3; i++) {
       await hear();
-      look(1);
+      tick(1);
     }
     assert.equal(asked, 1);
   });
@@ -73,13 +73,13 @@ describe("a watched connection", () => {
     await hear();
     socket.write(Buffer.alloc(64 << 20));
     for (let i = 0; i < 3; i++) {
-      look(5);
+      tick(5);
       const untilBytes = peer.bytesRead + (16 << 20);
       for (peer.resume(); peer.bytesRead < untilBytes;) await once(peer, "data");
       peer.pause();
     }
     assert.equal(socket.destroyed, false);
-    look(8);
+    tick(8);
     assert.equal(socket.destroyed, true);
   });
 
@@ -87,20 +87,20 @@ describe("a watched connection", () => {
     socket.write(Buffer.alloc(64 << 20));
     peer.write("unread");
     await once(socket, "readable");
-    look(9);
+    tick(9);
     assert.equal(socket.destroyed, true);
   });
 
   it("has longer for its first byte", () => {
-    look(19);
+    tick(19);
     assert.equal(socket.destroyed, false);
-    look(1);
+    tick(1);
     assert.equal(socket.destroyed, true);
   });
 
   it("is closed in the middle of its shutdown too", async () => {
     socket.end();
-    look(20);
+    tick(20);
     await once(socket, "close");
   });
 });

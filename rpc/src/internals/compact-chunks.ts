@@ -1,22 +1,22 @@
 /**
- * Keeps the memory behind an HTTP/2 stream's chunks in proportion to their bytes. Each chunk is a view of all that was read from the socket with it,
- * and an object while it waits: a sender could make one byte cost 16 KiB.
+ * Keeps the memory retained by an HTTP/2 stream's chunks proportional to their length. Each chunk is a view of an entire socket read, so one buffered
+ * byte could retain 16 KiB. Node has no option for this. Relies on Node delivering DATA frames through the stream's `push`.
  */
 import type { Readable } from "node:stream";
 
 const LARGE_BYTES = 8 << 10;
-/** Frame headers and the like that a small chunk may keep alive beside as much as its own size. */
+/** A chunk is copied if its backing buffer exceeds twice its length by more than this. */
 const SPARE_BYTES = 128;
 
-/** Takes over `push`. Call the result after each chunk that was read: it hands on, in one piece, what came while that was waiting. */
+/** Replaces `push`. Call the returned function after consuming each chunk, to flush the small chunks that were coalesced meanwhile. */
 export function compactChunks(stream: Readable): () => void {
-  // What came in one read with the headers is here already.
+  // Data that arrived together with the headers is already buffered.
   const early = stream.readableLength > 0 ? (stream.read(stream.readableLength) as Buffer) : undefined;
   if (early !== undefined) stream.unshift(copyOf(early, early.length));
   const push = stream.push.bind(stream);
   let tail: Buffer | undefined;
   let length = 0;
-  const handOn = (): void => {
+  const forward = (): void => {
     if (tail === undefined) return;
     const chunk = tail.subarray(0, length);
     tail = undefined;
@@ -25,7 +25,7 @@ export function compactChunks(stream: Readable): () => void {
   };
   stream.push = (chunk: Buffer | null): boolean => {
     if (chunk === null || chunk.length >= LARGE_BYTES) {
-      handOn();
+      forward();
       return push(chunk);
     }
     if (tail === undefined && stream.readableLength === 0)
@@ -34,10 +34,10 @@ export function compactChunks(stream: Readable): () => void {
     length += chunk.copy(tail, length);
     return false;
   };
-  return handOn;
+  return forward;
 }
 
-/** Not from Node's pool, of which it would keep 8 KiB alive. */
+/** Avoids Node's buffer pool, where a small buffer retains 8 KiB. */
 function copyOf(bytes: Buffer | undefined, size: number): Buffer {
   const copy = Buffer.allocUnsafeSlow(size);
   bytes?.copy(copy);

@@ -1,16 +1,16 @@
 /**
- * Ends a server's HTTP/2 session outside of its reads. Node calls us while nghttp2 is in the middle of a frame; resetting a call or destroying the
- * session there frees memory that is still in use (nodejs/node#64113, #64850). Node does both by itself after a GOAWAY, which any
- * client can send. So the session's `close` and `destroy` are replaced.
+ * Defers closing a server's HTTP/2 session until Node is outside a read. Resetting a stream or destroying the session while nghttp2 is inside a frame
+ * is a use-after-free (nodejs/node#64113, #64850), and Node does both after a GOAWAY, which any client can send. Relies on Node calling the session's
+ * own `close` and `destroy`, which are replaced here.
  */
 import { constants, type Http2Session, type Http2Stream } from "node:http2";
 import type { Socket } from "node:net";
 
-/** Node 24 would wait for ever for a client that takes no more bytes. */
+/** Node 24 would wait forever for a client that has stopped reading. */
 const LAST_BYTES_MS = 1_000;
 
 export class SessionEnd {
-  #state: "open" | "closing" | "cut" = "open";
+  #state: "open" | "closing" | "destroying" = "open";
   #calls = 0;
 
   constructor(session: Http2Session, socket?: Socket) {
@@ -22,7 +22,7 @@ export class SessionEnd {
     });
     const [close, destroy] = [session.close.bind(session), session.destroy.bind(session)];
     session.destroy = (error, code) => {
-      if (this.#state === "cut") return;
+      if (this.#state === "destroying") return;
       const isOrderly = this.#state === "closing" && this.#calls === 0;
       setImmediate(() => {
         // Then Node leaves the socket open until the client has read the last answer.
@@ -30,7 +30,7 @@ export class SessionEnd {
         destroy(error, code);
       });
       if (socket !== undefined) setTimeout(() => socket.destroy(), LAST_BYTES_MS).unref();
-      this.#state = "cut";
+      this.#state = "destroying";
     };
     session.close = (onClosed) => {
       if (session.destroyed) return;
@@ -42,12 +42,12 @@ export class SessionEnd {
     };
   }
 
-  /** Whether it ends without answering its calls. */
-  get isCut(): boolean {
-    return this.#state === "cut";
+  /** Whether the session is being destroyed, without responding to open calls. */
+  get isDestroying(): boolean {
+    return this.#state === "destroying";
   }
 
-  /** Whether a new call is served; else it is refused, or ends with the session. */
+  /** Whether to serve a new stream. If not, it is refused or ends with the session. */
   admits(stream: Http2Stream): boolean {
     if (this.#state === "closing") setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));
     return this.#state === "open";

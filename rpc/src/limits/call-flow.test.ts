@@ -22,8 +22,8 @@ describe("the calls of a server", () => {
     flows = new CallFlows();
     flows.close(); // the tests do the looking
   });
-  const look = (times: number) => {
-    for (let i = 0; i < times; i++) flows.look();
+  const tick = (times: number) => {
+    for (let i = 0; i < times; i++) flows.tick();
     return settle();
   };
 
@@ -36,7 +36,7 @@ describe("the calls of a server", () => {
       owner,
       isUnary: false,
       maxRequestBytes: 16 * MIB,
-      onCut: ({ code }) => (seen.cut = code),
+      onAbort: ({ code }) => (seen.cut = code),
     });
     flow.listen((bytes) => {
       seen.bytes += bytes.length;
@@ -88,7 +88,7 @@ describe("the calls of a server", () => {
   it("keep in one piece what came in one read with the headers", () => {
     const stream = new Duplex({ read: () => undefined });
     for (let i = 0; i < 100; i++) stream.push(Buffer.alloc(16 << 10).subarray(0, 1));
-    flows.open(stream, { path: "/A", owner: "a", isUnary: false, maxRequestBytes: MIB, onCut: assert.ifError });
+    flows.open(stream, { path: "/A", owner: "a", isUnary: false, maxRequestBytes: MIB, onAbort: assert.ifError });
     assert.equal((stream.read() as Buffer).buffer.byteLength, 100);
   });
 
@@ -105,7 +105,7 @@ describe("the calls of a server", () => {
     await settle();
     assert.equal(unfinished.filter(({ stream }) => stream.readableLength === 0).length, 1);
     assert.deepEqual([small.seen.bytes, other.seen.bytes], [100, MIB]);
-    await look(50);
+    await tick(50);
     assert.ok(unfinished.every(({ stream }) => stream.destroyed));
     assert.deepEqual([small.seen.cut, other.seen.cut], ["", ""]);
   });
@@ -120,10 +120,10 @@ describe("the calls of a server", () => {
     const [slow, next] = [call("a", 16 * MIB, 0), call("a", MIB)];
     for (let i = 0; i < 10; i++) {
       slow.stream.push(Buffer.alloc(64 << 10));
-      await look(1);
+      await tick(1);
     }
     assert.deepEqual([slow.seen.cut, next.seen.bytes], ["", 0]);
-    await look(4);
+    await tick(4);
     assert.deepEqual([slow.seen.cut, next.seen.bytes], ["UNAVAILABLE", MIB]);
   });
 
@@ -164,9 +164,9 @@ describe("the calls of a server", () => {
   it("end one whose answers are not taken, and one that is compressed", async () => {
     const [deaf, packed] = [call("a", 1), call("a", 2 ** 32 + 1, 1)];
     deaf.stream.write("answer");
-    await look(19);
+    await tick(19);
     assert.deepEqual([deaf.stream.destroyed, packed.seen.cut], [false, "INVALID_ARGUMENT"]);
-    await look(2);
+    await tick(2);
     assert.ok(deaf.stream.destroyed);
   });
 });

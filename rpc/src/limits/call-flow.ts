@@ -1,78 +1,77 @@
 /**
- * Bounds what open calls hold of a server's memory. A message says its length first: a large one is read only when there is room for all of it, and
- * until then HTTP/2's flow control keeps it at its sender. Calls that stand still half-way, in either direction, are cut.
- * Messages are put together here, piece by piece as they come: gRPC would copy a large one in one long step.
+ * Per-call flow control for the gRPC server, which bounds the memory that open calls hold. A large message is read only once its declared length fits
+ * the budget; until then HTTP/2 backpressure keeps it at the sender. Calls that stall in either direction are aborted. Messages are assembled here
+ * incrementally, because grpc-js would block the event loop copying a large one. An "owner" is the caller's identity, or its IP address if it has none.
  */
 import type { Duplex } from "node:stream";
 import { RheaError } from "@rhea/common";
 import { compactChunks } from "../internals/compact-chunks.js";
-import { TurnLine } from "./throttled-queue.js";
+import { ThrottledQueue } from "./throttled-queue.js";
 
 const HEADER_BYTES = 5;
-/** Messages up to this size never wait, and so many bytes of a larger one count as progress. */
+/** Messages up to this size never wait. A larger one must advance by this much to count as making progress. */
 const SMALL_BYTES = 64 << 10;
-/** Bytes of large messages on their way in, by method: of one owner, and of all. */
+/** Budget for partly received large messages, per method: for one owner, and for all. */
 const OWNER_BYTES = 16 << 20;
 const ALL_BYTES = 64 << 20;
-/** Bytes of answers to unary calls that one owner has not taken yet, by method. Services bound those of their streams. */
-const OWNER_ANSWER_BYTES = 8 << 20;
+/** Budget for unary responses that an owner has not read yet, per method. Services bound their own streams. */
+const OWNER_RESPONSE_BYTES = 8 << 20;
 /** Open calls of one owner, by method. */
 const OWNER_CALLS = 2_048;
-/** Messages that are read of one owner in so many ms: each costs time, however short it is. Those beyond count for the times after. */
-const PACE = { messages: 1_000, ms: 40 } as const;
-/** Time is counted in looks, so that a process which stood still blames nobody. */
-const LOOK_MS = 500;
-const LOOKS = { stalled: 20, stalledWhileOthersWait: 3, waiting: 40, ended: 4 } as const;
-/** An answer gets one look more for so many bytes. */
-const BYTES_PER_LOOK = 256 << 10;
+/** Rate limit per owner, since even an empty message costs CPU time. Any excess is carried into the next window. */
+const RATE_LIMIT = { messages: 1_000, ms: 40 } as const;
+/** Timeouts count ticks instead of elapsed time, so that a pause of this process does not expire them. */
+const TICK_MS = 500;
+const TIMEOUT_TICKS = { stalled: 20, stalledWhileOthersWait: 3, waiting: 40, ended: 4 } as const;
+/** A response's timeout grows by one tick for this many bytes. */
+const BYTES_PER_TICK = 256 << 10;
 
-/** Whose call it is, and of what. */
-interface CallFacts {
+interface CallOptions {
   readonly path: string;
   readonly owner: string;
   readonly isUnary: boolean;
   readonly maxRequestBytes: number;
-  /** Asked at every look: why the caller is not welcome any more. */
-  readonly judgeAgain?: (() => unknown) | undefined;
+  /** Called on every tick. Returning a RheaError aborts the call. */
+  readonly reauthorize?: (() => unknown) | undefined;
   /** Tells the caller why its call ends. */
-  onCut(error: RheaError): void;
+  onAbort(error: RheaError): void;
 }
 
-/** What the calls of one owner share. */
+/** One owner's usage of one method. */
 class Account {
   bytes = 0;
-  answerBytes = 0;
+  responseBytes = 0;
   calls = 0;
   messages = 0;
-  /** Streams that wait because too many messages came, in order. */
-  readonly slowed = new Set<Duplex>();
-  /** For answers that may be costly to build. */
-  readonly line = new TurnLine(1);
+  /** Streams paused by the message rate limit, in arrival order. */
+  readonly throttled = new Set<Duplex>();
+  /** Serializes the calls whose responses may be expensive to build. */
+  readonly queue = new ThrottledQueue(1);
   #sinceMs = performance.now();
 
-  /** Whether more of a stream may be read now; else it is resumed when. */
+  /** Whether the rate limit allows reading more. If not, the stream is resumed in the next window. */
   admits(stream: Duplex): boolean {
-    if (this.messages < PACE.messages) return true;
+    if (this.messages < RATE_LIMIT.messages) return true;
     const nowMs = performance.now();
-    if (nowMs - this.#sinceMs >= PACE.ms) {
-      this.messages -= PACE.messages;
+    if (nowMs - this.#sinceMs >= RATE_LIMIT.ms) {
+      this.messages -= RATE_LIMIT.messages;
       this.#sinceMs = nowMs;
       return this.admits(stream);
     }
-    this.slowed.add(stream);
-    if (this.slowed.size > 1) return false;
+    this.throttled.add(stream);
+    if (this.throttled.size > 1) return false;
     setTimeout(() => {
-      // The first goes last, so that each is first in its turn.
-      const [first, ...others] = this.slowed;
-      this.slowed.clear();
+      // Rotate, so that no stream is always first.
+      const [first, ...others] = this.throttled;
+      this.throttled.clear();
       for (const one of [...others, first]) one?.resume();
-    }, PACE.ms);
+    }, RATE_LIMIT.ms);
     return false;
   }
 }
 
-/** What the calls of one method share. */
-interface Room {
+/** All owners' usage of one method. */
+interface MethodUsage {
   bytes: number;
   readonly accounts: Map<string, Account>;
   /** In order of arrival. */
@@ -81,35 +80,41 @@ interface Room {
 
 /** The open calls of one server. */
 export class CallFlows {
-  readonly #rooms = new Map<string, Room>();
+  readonly #usageByMethod = new Map<string, MethodUsage>();
   readonly #flows = new Set<CallFlow>();
-  readonly #timer = setInterval(() => this.look(), LOOK_MS).unref();
+  readonly #timer = setInterval(() => this.tick(), TICK_MS).unref();
 
-  /** Watches a call's HTTP/2 stream until it closes. One call too many is cut at once. */
-  open(stream: Duplex, facts: CallFacts): CallFlow {
-    const room: Room = this.#rooms.get(facts.path) ?? { bytes: 0, accounts: new Map(), waiting: new Set() };
-    const account = room.accounts.get(facts.owner) ?? new Account();
-    this.#rooms.set(facts.path, room);
-    room.accounts.set(facts.owner, account);
-    const flow = new CallFlow(stream, facts, room, account);
+  /** Tracks a call's HTTP/2 stream until it closes. A call over the owner's limit is aborted immediately. */
+  open(stream: Duplex, options: CallOptions): CallFlow {
+    const usage: MethodUsage = this.#usageByMethod.get(options.path) ?? {
+      bytes: 0,
+      accounts: new Map(),
+      waiting: new Set(),
+    };
+    const account = usage.accounts.get(options.owner) ?? new Account();
+    this.#usageByMethod.set(options.path, usage);
+    usage.accounts.set(options.owner, account);
+    const flow = new CallFlow(stream, options, usage, account);
     this.#flows.add(flow);
     stream.once("close", () => {
       this.#flows.delete(flow);
-      if (--account.calls === 0) room.accounts.delete(facts.owner);
+      if (--account.calls === 0) usage.accounts.delete(options.owner);
     });
     if (++account.calls > OWNER_CALLS)
-      flow.cut(new RheaError("SERVER_BUSY", `${facts.path}: ${facts.owner} has ${OWNER_CALLS} calls open: close some`));
+      flow.abort(
+        new RheaError("SERVER_BUSY", `${options.path}: ${options.owner} has ${OWNER_CALLS} calls open: close some`),
+      );
     return flow;
   }
 
-  /** Cuts what has stood still for too long. Called twice a second. */
-  look(): void {
-    for (const flow of this.#flows) flow.look();
+  /** Aborts stalled calls. Runs twice a second. */
+  tick(): void {
+    for (const flow of this.#flows) flow.tick();
   }
 
   /** Ends all calls. */
-  cut(error: RheaError): void {
-    for (const flow of this.#flows) flow.cut(error);
+  abort(error: RheaError): void {
+    for (const flow of this.#flows) flow.abort(error);
   }
 
   close(): void {
@@ -119,11 +124,11 @@ export class CallFlows {
 
 export class CallFlow {
   readonly #stream: Duplex;
-  readonly #facts: CallFacts;
-  readonly #room: Room;
+  readonly #options: CallOptions;
+  readonly #usage: MethodUsage;
   readonly #account: Account;
   readonly #afterChunk: () => void;
-  /** Of the message on its way in: its header as far as it is here, its size, what is missing of it, and in how many pieces the rest came. */
+  /** The incoming message: header bytes received, declared size, bytes still missing, and chunks received. */
   #headerBytes = 0;
   #size = 0;
   #missing = 0;
@@ -132,18 +137,18 @@ export class CallFlow {
   #onMessage: ((bytes: Buffer) => void) | undefined;
   /** Size of the last whole message; undefined before the first. */
   #lastSize: number | undefined;
-  /** Counted in the room: for the message on its way in, and for one that the service holds. */
+  /** Bytes reserved in the method's budget: for the incoming message, and for the one that the service is processing. */
   #incomingBytes = 0;
   #heldBytes: number | undefined;
   #missingAtProgress = 0;
-  #looksIn = 0;
-  #looksOut = 0;
+  #receiveTicks = 0;
+  #sendTicks = 0;
   #isOver = false;
 
-  constructor(stream: Duplex, facts: CallFacts, room: Room, account: Account) {
+  constructor(stream: Duplex, options: CallOptions, usage: MethodUsage, account: Account) {
     this.#stream = stream;
-    this.#facts = facts;
-    this.#room = room;
+    this.#options = options;
+    this.#usage = usage;
     this.#account = account;
     this.#afterChunk = compactChunks(stream.removeAllListeners("data"));
     stream.on("data", (chunk: Buffer) => {
@@ -154,19 +159,19 @@ export class CallFlow {
       this.#take(chunk);
       this.#afterChunk();
     });
-    // Whoever resumes it knows only its own reason for the pause.
+    // There are several reasons to pause, and the code that resumed the stream has checked only its own.
     stream.on("resume", () => {
-      if (this.#heldBytes !== undefined || room.waiting.has(this) || account.slowed.has(stream)) stream.pause();
+      if (this.#heldBytes !== undefined || usage.waiting.has(this) || account.throttled.has(stream)) stream.pause();
     });
     stream.once("close", () => this.#leave());
   }
 
-  /** Call it in the turn in which the call was opened. */
+  /** Must be called in the event-loop iteration in which the call was opened. */
   listen(onMessage: (bytes: Buffer) => void): void {
     this.#onMessage = onMessage;
   }
 
-  /** Reads no more while the service is busy with the last message, which counts as being on its way for so long. */
+  /** Applies backpressure while the service processes the last message, whose bytes stay reserved meanwhile. */
   hold(isHeld: boolean): void {
     if (this.#isOver || isHeld === (this.#heldBytes !== undefined)) return;
     const before = this.#heldBytes ?? 0;
@@ -176,75 +181,79 @@ export class CallFlow {
     else this.#stream.resume();
   }
 
-  /** Runs `work` in a turn in which no other call of this owner and method does; never, if the call ends before. */
+  /** Runs `work`, at most one per event-loop iteration for this owner and method. It is dropped if the call ends first. */
   runThrottled(work: () => void): void {
-    const { line } = this.#account;
-    this.#stream.once("close", () => line.leave(work));
-    line.run(work);
+    const { queue } = this.#account;
+    this.#stream.once("close", () => queue.leave(work));
+    queue.run(work);
   }
 
-  /** Throws SERVER_BUSY while its owner leaves too many answers unread. */
-  requireRoomToAnswer(): void {
-    const { answerBytes } = this.#account;
-    if (answerBytes < OWNER_ANSWER_BYTES) return;
-    const { path, owner } = this.#facts;
-    throw new RheaError("SERVER_BUSY", `${path}: ${owner} has not taken ${answerBytes} bytes of answers: retry later`);
+  /** Throws SERVER_BUSY while the owner has too many unread responses. */
+  requireResponseCapacity(): void {
+    const { responseBytes } = this.#account;
+    if (responseBytes < OWNER_RESPONSE_BYTES) return;
+    const { path, owner } = this.#options;
+    throw new RheaError(
+      "SERVER_BUSY",
+      `${path}: ${owner} has not taken ${responseBytes} bytes of answers: retry later`,
+    );
   }
 
-  /** Counts a unary call's answer until the call closes. */
-  countAnswer(bytes: number): void {
+  /** Counts a unary response against the budget until the call closes. */
+  countResponse(bytes: number): void {
     if (this.#stream.destroyed) return;
-    this.#account.answerBytes += bytes;
-    this.#stream.once("close", () => (this.#account.answerBytes -= bytes));
+    this.#account.responseBytes += bytes;
+    this.#stream.once("close", () => (this.#account.responseBytes -= bytes));
   }
 
-  /** An answer has left. */
+  /** Reports a completed write, which resets the send timeout. */
   wrote(): void {
-    this.#looksOut = 0;
+    this.#sendTicks = 0;
   }
 
-  /** Ends the call; whatever else comes on it is thrown away. */
-  cut(error: RheaError): void {
+  /** Fails the call, and discards any further input. */
+  abort(error: RheaError): void {
     if (this.#isOver) return;
     this.#leave();
-    this.#looksOut = 0;
-    this.#facts.onCut(error);
+    this.#sendTicks = 0;
+    this.#options.onAbort(error);
     this.#stream.removeAllListeners("data").on("data", this.#afterChunk).resume();
   }
 
-  /** See {@link CallFlows.look}. */
-  look(): void {
-    const verdict = this.#isOver ? undefined : this.#facts.judgeAgain?.();
-    if (verdict instanceof RheaError) this.cut(verdict);
+  /** See {@link CallFlows.tick}. */
+  tick(): void {
+    const decision = this.#isOver ? undefined : this.#options.reauthorize?.();
+    if (decision instanceof RheaError) this.abort(decision);
     const { writableLength, writableEnded } = this.#stream;
-    const patience = this.#isOver ? LOOKS.ended : LOOKS.stalled + writableLength / BYTES_PER_LOOK;
-    if ((this.#isOver || writableEnded || writableLength > 0) && ++this.#looksOut > patience) this.#stream.destroy();
-    const isOwed = this.#headerBytes > 0 || (this.#facts.isUnary && this.#lastSize === undefined);
-    if (this.#isOver || !isOwed || this.#heldBytes !== undefined) return;
+    const timeoutTicks = this.#isOver ? TIMEOUT_TICKS.ended : TIMEOUT_TICKS.stalled + writableLength / BYTES_PER_TICK;
+    if ((this.#isOver || writableEnded || writableLength > 0) && ++this.#sendTicks > timeoutTicks)
+      this.#stream.destroy();
+    const expectsInput = this.#headerBytes > 0 || (this.#options.isUnary && this.#lastSize === undefined);
+    if (this.#isOver || !expectsInput || this.#heldBytes !== undefined) return;
     if (this.#missingAtProgress - this.#missing >= SMALL_BYTES) this.#progress();
-    const { waiting } = this.#room;
-    const isInTheWay = this.#incomingBytes > 0 && waiting.size > 0;
-    this.#looksIn++;
+    const { waiting } = this.#usage;
+    const blocksOthers = this.#incomingBytes > 0 && waiting.size > 0;
+    this.#receiveTicks++;
     if (waiting.has(this)) {
-      if (this.#looksIn > LOOKS.waiting)
+      if (this.#receiveTicks > TIMEOUT_TICKS.waiting)
         this.#refuse("SERVER_BUSY", "was refused: too many large messages are in flight");
-    } else if (this.#looksIn > (isInTheWay ? LOOKS.stalledWhileOthersWait : LOOKS.stalled))
+    } else if (this.#receiveTicks > (blocksOthers ? TIMEOUT_TICKS.stalledWhileOthersWait : TIMEOUT_TICKS.stalled))
       this.#refuse("UNAVAILABLE", `stalled with ${this.#missing} to come`);
   }
 
   #take(chunk: Buffer): void {
     for (let at = 0; at < chunk.length && !this.#isOver;) {
       if (this.#headerBytes < HEADER_BYTES) this.#takeHeader(chunk.readUInt8(at++));
-      else if (this.#room.waiting.has(this)) {
+      else if (this.#usage.waiting.has(this)) {
         this.#stream.pause().unshift(chunk.subarray(at));
         return;
       } else {
         const filled = this.#size - this.#missing;
-        this.#body = withRoom(this.#body, Math.min(filled + chunk.length - at, this.#size), this.#size);
+        this.#body = withCapacity(this.#body, Math.min(filled + chunk.length - at, this.#size), this.#size);
         const taken = chunk.copy(this.#body, filled, at);
         at += taken;
         this.#missing -= taken;
-        // Each piece costs time, however short it is.
+        // Every chunk costs CPU time, however short it is.
         if (++this.#pieces > 64 + this.#size / 256) this.#refuse("UNAVAILABLE", `comes in over ${this.#pieces} pieces`);
       }
       if (this.#headerBytes === HEADER_BYTES && this.#missing === 0) this.#complete();
@@ -252,18 +261,18 @@ export class CallFlow {
   }
 
   #takeHeader(byte: number): void {
-    const { maxRequestBytes, isUnary } = this.#facts;
-    // The first byte says whether the message is compressed. No client of ours does that, and nobody could tell its size.
+    const { maxRequestBytes, isUnary } = this.#options;
+    // The first byte is the compression flag, which makes the size at least 2^32. Compression is refused because it hides the real size.
     this.#size = this.#size * 256 + byte;
     if (++this.#headerBytes < HEADER_BYTES) return;
     this.#missing = this.#size;
     this.#progress();
     if (this.#size >= 2 ** 32)
-      this.cut(new RheaError("INVALID_ARGUMENT", `${this.#facts.path}: send messages without compression`));
+      this.abort(new RheaError("INVALID_ARGUMENT", `${this.#options.path}: send messages without compression`));
     else if (this.#size > maxRequestBytes) this.#refuse("BATCH_TOO_LARGE", `is over the limit of ${maxRequestBytes}`);
     else if (isUnary && this.#lastSize !== undefined) this.#refuse("INVALID_ARGUMENT", "follows the call's only one");
     else if (this.#size > SMALL_BYTES) {
-      this.#room.waiting.add(this);
+      this.#usage.waiting.add(this);
       this.#stream.pause();
       this.#admitWaiting();
     }
@@ -273,7 +282,7 @@ export class CallFlow {
     this.#account.messages++;
     this.#lastSize = this.#size;
     if (this.#size > SMALL_BYTES) this.#release();
-    this.#headerBytes = this.#size = this.#pieces = this.#looksIn = 0;
+    this.#headerBytes = this.#size = this.#pieces = this.#receiveTicks = 0;
     const body = this.#body ?? Buffer.alloc(0);
     this.#body = undefined;
     if (!this.#isOver) this.#onMessage?.(body);
@@ -289,25 +298,25 @@ export class CallFlow {
   #release(): void {
     const bytes = this.#incomingBytes;
     this.#incomingBytes = 0;
-    this.#room.waiting.delete(this);
+    this.#usage.waiting.delete(this);
     this.#count(-bytes);
   }
 
   #count(bytes: number): void {
-    // Small messages are never kept waiting, so an owner may have more than its part: that must not keep others out.
+    // Small messages never wait, so an owner can exceed its share. The excess must not block other owners.
     const before = Math.min(this.#account.bytes, OWNER_BYTES);
     this.#account.bytes += bytes;
-    this.#room.bytes += Math.min(this.#account.bytes, OWNER_BYTES) - before;
-    // Not at once: the service may be about to hold the message that has just come.
-    if (bytes <= 0 && this.#room.waiting.size > 0) setImmediate(() => this.#admitWaiting());
+    this.#usage.bytes += Math.min(this.#account.bytes, OWNER_BYTES) - before;
+    // Deferred, because the service may be about to call `hold` for the message that has just arrived.
+    if (bytes <= 0 && this.#usage.waiting.size > 0) setImmediate(() => this.#admitWaiting());
   }
 
-  /** Whoever finds room left gets all that it needs, so that the largest message is not passed over for ever. */
+  /** A message is admitted while any budget remains, even if it overshoots, so that large messages cannot starve. */
   #admitWaiting(): void {
-    for (const flow of this.#room.waiting) {
-      if (this.#room.bytes >= ALL_BYTES) return;
+    for (const flow of this.#usage.waiting) {
+      if (this.#usage.bytes >= ALL_BYTES) return;
       if (flow.#account.bytes >= OWNER_BYTES) continue;
-      this.#room.waiting.delete(flow);
+      this.#usage.waiting.delete(flow);
       flow.#incomingBytes = flow.#size;
       flow.#count(flow.#size);
       flow.#progress();
@@ -317,18 +326,21 @@ export class CallFlow {
 
   #progress(): void {
     this.#missingAtProgress = this.#missing;
-    this.#looksIn = 0;
+    this.#receiveTicks = 0;
   }
 
   #refuse(code: RheaError["code"], what: string): void {
-    this.cut(
-      new RheaError(code, `${this.#facts.path}: a message of ${this.#size} bytes from ${this.#facts.owner} ${what}`),
+    this.abort(
+      new RheaError(
+        code,
+        `${this.#options.path}: a message of ${this.#size} bytes from ${this.#options.owner} ${what}`,
+      ),
     );
   }
 }
 
-/** Grows a message's buffer to at most eight times what has come of it: announcing a size takes no memory, and the last copy is short. */
-function withRoom(body: Buffer | undefined, needed: number, size: number): Buffer {
+/** Grows a buffer to at most eight times the bytes received, so that declaring a size costs no memory and the final copy is short. */
+function withCapacity(body: Buffer | undefined, needed: number, size: number): Buffer {
   if (body !== undefined && body.length >= needed) return body;
   let length = size;
   while (length >> 3 >= needed) length >>= 3;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { gateCalls } from "./call-limit.js";
+import { limitCalls } from "./call-limit.js";
 
 describe("the gate before gRPC", () => {
   it("hands on no call that has ended already: answering it would end the process", async () => {
@@ -11,7 +11,7 @@ describe("the gate before gRPC", () => {
       passed.push(headers[":path"]);
       stream.close();
     });
-    gateCalls(
+    limitCalls(
       server,
       () => "mallory",
       () => undefined,
@@ -35,7 +35,7 @@ describe("the gate before gRPC", () => {
       stream.respond({}, { endStream: true });
     });
     let calls = 0;
-    gateCalls(
+    limitCalls(
       server,
       () => (++calls <= 200 ? "mallory" : "alice"),
       (_, why) => assert.fail(why),
@@ -58,7 +58,7 @@ describe("the gate before gRPC", () => {
     it(`ends the connection, not the process, when ${what}`, async () => {
       const ended: string[] = [];
       const server = createServer().on("stream", () => assert.fail("unheard of"));
-      gateCalls(
+      limitCalls(
         server,
         () => "mallory",
         (owner, fault) => ended.push(`${owner}: ${fault}`),

@@ -1,16 +1,19 @@
-/** Stands before gRPC, for which even a refused call costs time and memory. Who opens too many calls loses the connection that they come on. */
+/**
+ * Limits new HTTP/2 streams per caller ("owner") before grpc-js sees them, since even a refused call is costly there. Exceeding a limit closes the
+ * connection.
+ */
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Server, Socket } from "node:net";
 import { InvariantError } from "@rhea/common";
 import { PROOF_HEADER } from "../auth/cluster-key.js";
 import { SessionEnd } from "../internals/session-end.js";
-import { TurnLine } from "./throttled-queue.js";
+import { ThrottledQueue } from "./throttled-queue.js";
 
-/** Calls of one owner, of all methods, the refused and unknown ones too: open ones; those that begin in one turn of the event loop; those that gRPC gets in one. */
-const OWNER = { open: 3_072, perTurn: 512, servedPerTurn: 16 } as const;
-/** So many calls of a connection begin in any turn: a crowd of clients that come at once is no flood. */
-const FEW = 2;
-/** All that anybody here reads. */
+/** Per owner, including refused and unknown calls: open calls, and per event-loop iteration, new calls and calls passed to grpc-js. */
+const OWNER = { open: 3_072, perIteration: 512, servedPerIteration: 16 } as const;
+/** Each connection may always start this many calls per iteration, so that many clients reconnecting together are not taken for a flood. */
+const CONNECTION_BURST = 2;
+/** The only headers that the server reads. */
 const HEADERS: ReadonlySet<string> = new Set([
   ":path",
   ":method",
@@ -23,51 +26,53 @@ const HEADER_BYTES = 1_024;
 
 type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
-/** Puts the gate before the listeners that a server has now. `onEnded` hears whose connection was ended. */
-export function gateCalls(
+/** Wraps the server's current "stream" listeners. `onEnded` reports each connection that is closed. */
+export function limitCalls(
   server: Server,
   ownerOf: (session: Http2Session) => string,
   onEnded: (owner: string, why: string) => void,
   socketOf?: (session: Http2Session) => Socket | undefined,
 ): void {
   const listeners = server.listeners("stream") as StreamListener[];
-  const owners = new Map<string, { open: number; readonly line: TurnLine }>();
-  const inThisTurn = new Map<string | Http2Session, number>();
+  const owners = new Map<string, { open: number; readonly queue: ThrottledQueue }>();
+  const inThisIteration = new Map<string | Http2Session, number>();
   const ends = new WeakMap<Http2Session, SessionEnd>();
   server.on("session", (session: Http2Session) => ends.set(session, new SessionEnd(session, socketOf?.(session))));
   server.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const { session } = stream.on("error", () => undefined);
     if (session === undefined || ends.get(session)?.admits(stream) !== true) return;
     const owner = ownerOf(session);
-    if (inThisTurn.size === 0) setImmediate(() => inThisTurn.clear());
-    const [ofOwner, ofConnection] = [count(inThisTurn, owner), count(inThisTurn, session)];
-    const own = owners.get(owner) ?? { open: 0, line: new TurnLine(OWNER.servedPerTurn) };
+    if (inThisIteration.size === 0) setImmediate(() => inThisIteration.clear());
+    const [ofOwner, ofConnection] = [count(inThisIteration, owner), count(inThisIteration, session)];
+    const own = owners.get(owner) ?? { open: 0, queue: new ThrottledQueue(OWNER.servedPerIteration) };
     owners.set(owner, own);
     const end = (why: string | undefined): void => {
       if (why === undefined) return;
       session.destroy();
       onEnded(owner, why);
     };
-    const serve = (): void => end(ends.get(session)?.isCut === true ? undefined : handOn(stream, headers, listeners));
+    const serve = (): void =>
+      end(ends.get(session)?.isDestroying === true ? undefined : forward(stream, headers, listeners));
     stream.once("close", () => {
-      own.line.leave(serve);
+      own.queue.leave(serve);
       if (--own.open === 0) owners.delete(owner);
     });
     dropOtherHeaders(headers);
-    if (++own.open > OWNER.open || (ofOwner > OWNER.perTurn && ofConnection > FEW)) end("too many calls at once");
+    if (++own.open > OWNER.open || (ofOwner > OWNER.perIteration && ofConnection > CONNECTION_BURST))
+      end("too many calls at once");
     // Answering a HEAD would reset it in the middle of a read.
     else if (headers[":method"] === "HEAD") end("a HEAD request: this port speaks gRPC");
-    else own.line.run(serve);
+    else own.queue.run(serve);
   });
 }
 
-/** Returns what is wrong with the call, if it costs its connection. */
-function handOn(
+/** Passes a stream to grpc-js. Returns a reason if the connection must be closed. */
+function forward(
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
   listeners: readonly StreamListener[],
 ): string | undefined {
-  // It was reset meanwhile: gRPC would answer it, and throw.
+  // The stream was reset while queued, and grpc-js would throw when responding.
   if (stream.destroyed || stream.closed) return undefined;
   try {
     for (const listener of listeners) listener(stream, headers);
@@ -84,7 +89,7 @@ function count<Key>(counts: Map<Key, number>, key: Key): number {
   return sum;
 }
 
-/** gRPC would make a Buffer for every comma in a binary header. A long value is emptied: a part of it would keep the whole alive. */
+/** grpc-js allocates a Buffer per comma in a binary header. A long value is emptied, because a slice would retain the whole string. */
 function dropOtherHeaders(headers: IncomingHttpHeaders): void {
   for (const [name, value = ""] of Object.entries(headers)) {
     if (!HEADERS.has(name)) Reflect.deleteProperty(headers, name);

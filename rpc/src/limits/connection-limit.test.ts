@@ -5,8 +5,8 @@ import { PassThrough } from "node:stream";
 import { ConnectionLimit } from "./connection-limit.js";
 
 /** Returns what accepts a connection from an address. With an owner, it carries a call. */
-function portWith(most: number, mostUnproven: number) {
-  const [limit, server] = [new ConnectionLimit(most, mostUnproven), createServer()];
+function portWith(most: number, maxUnauthenticated: number) {
+  const [limit, server] = [new ConnectionLimit(most, maxUnauthenticated), createServer()];
   limit.watch(server);
   let remotePort = 0;
   return (remoteAddress: string, owner?: string): Socket => {

@@ -1,11 +1,11 @@
-/** Bounds the connections of a port: a process without file descriptors cannot reach its own disk. Who floods the port loses its own connections first. */
+/** Limits a port's connections, so that a flood cannot exhaust the file descriptors needed for disk I/O. The heaviest user is evicted first. */
 import type { Server, Socket } from "node:net";
 
 type Remote = Pick<Socket, "remoteAddress" | "remotePort">;
 
 const keyOf = ({ remoteAddress = "", remotePort = 0 }: Remote): string => `${remoteAddress} ${remotePort}`;
 
-/** Up to so many sockets, by whose they are. Beyond that, who has most loses its oldest. */
+/** A bounded set of sockets. When it is full, the holder with the most sockets loses its oldest. */
 class Pool {
   readonly #most: number;
   readonly #byHolder = new Map<string, Set<Socket>>();
@@ -17,7 +17,7 @@ class Pool {
 
   add(socket: Socket, holder: string): void {
     const own = this.#byHolder.get(holder) ?? new Set();
-    // Among holders with as many, the one whose last connection is oldest loses: never the one that has just come.
+    // Reinserted, so that a tie evicts the holder that connected least recently.
     this.#byHolder.delete(holder);
     this.#byHolder.set(holder, own.add(socket));
     this.#holders.set(socket, holder);
@@ -27,7 +27,7 @@ class Pool {
     oldest.destroy();
   }
 
-  /** Says whether it was there. */
+  /** Returns whether the socket was in the pool. */
   delete(socket: Socket): boolean {
     const holder = this.#holders.get(socket);
     if (holder === undefined) return false;
@@ -38,34 +38,34 @@ class Pool {
   }
 }
 
-/** Connections count for their address until they have carried a call, and from then on for their caller. Neither kind takes the other's room. */
+/** Connections count against their IP address until their first authorized call, and then against their caller. The two pools are separate. */
 export class ConnectionLimit {
   readonly #sockets = new Map<string, Socket>();
-  readonly #unproven: Pool;
-  readonly #proven: Pool;
+  readonly #unauthenticated: Pool;
+  readonly #authenticated: Pool;
 
-  /** `mostUnproven` is part of `most`: an unfinished TLS handshake may hold 180 KiB. */
-  constructor(most: number, mostUnproven = most) {
-    this.#unproven = new Pool(mostUnproven);
-    this.#proven = new Pool(most - mostUnproven);
+  /** `maxUnauthenticated` is part of `most`: an unfinished TLS handshake may hold 180 KiB. */
+  constructor(most: number, maxUnauthenticated = most) {
+    this.#unauthenticated = new Pool(maxUnauthenticated);
+    this.#authenticated = new Pool(most - maxUnauthenticated);
   }
 
   watch(server: Server): void {
     server.prependListener("connection", (socket) => this.#add(socket));
   }
 
-  /** Says that a connection has carried a call of `owner` that was let in. */
+  /** Records that a connection has carried an authorized call from `owner`. */
   prove(remote: Remote, owner: string): void {
     const socket = this.socketOf(remote);
-    if (socket !== undefined && this.#unproven.delete(socket)) this.#proven.add(socket, owner);
+    if (socket !== undefined && this.#unauthenticated.delete(socket)) this.#authenticated.add(socket, owner);
   }
 
-  /** The socket below TLS and HTTP/2. Destroying it does not wait for what it has still to send. */
+  /** The underlying TCP socket. Destroying it discards unsent data. */
   socketOf(remote: Remote): Socket | undefined {
     return this.#sockets.get(keyOf(remote));
   }
 
-  /** Ends all of them. */
+  /** Destroys all connections. */
   close(): void {
     for (const socket of this.#sockets.values()) socket.destroy();
   }
@@ -76,9 +76,9 @@ export class ConnectionLimit {
     this.#sockets.set(key, socket);
     socket.once("close", () => {
       if (this.#sockets.get(key) === socket) this.#sockets.delete(key);
-      this.#unproven.delete(socket);
-      this.#proven.delete(socket);
+      this.#unauthenticated.delete(socket);
+      this.#authenticated.delete(socket);
     });
-    this.#unproven.add(socket, socket.remoteAddress ?? "");
+    this.#unauthenticated.add(socket, socket.remoteAddress ?? "");
   }
 }

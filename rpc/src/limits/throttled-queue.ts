@@ -1,28 +1,28 @@
-/** Lets only so much of somebody's work run in one turn of the event loop. The rest waits, in order. */
+/** A FIFO queue that runs a limited number of tasks per event-loop iteration. The gRPC server keeps one per caller. */
 
-export class TurnLine {
-  readonly #perTurn: number;
+export class ThrottledQueue {
+  readonly #perIteration: number;
   readonly #waiting = new Set<() => void>();
   #ran = 0;
 
-  constructor(perTurn: number) {
-    this.#perTurn = perTurn;
+  constructor(perIteration: number) {
+    this.#perIteration = perIteration;
   }
 
-  /** Runs `work` now, or when its turn comes. */
+  /** Runs `work` now if the limit allows, and otherwise queues it. */
   run(work: () => void): void {
     this.#waiting.add(work);
     this.#serve();
   }
 
-  /** Takes work out that has not run yet. */
+  /** Cancels work that has not run yet. */
   leave(work: () => void): void {
     this.#waiting.delete(work);
   }
 
   #serve(): void {
     for (const work of this.#waiting) {
-      if (this.#ran === this.#perTurn) return;
+      if (this.#ran === this.#perIteration) return;
       this.#waiting.delete(work);
       if (this.#ran++ === 0)
         setImmediate(() => {

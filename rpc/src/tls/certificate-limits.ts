@@ -1,13 +1,13 @@
 /**
- * For a port that cannot know a client's CA during the handshake. Certificates that anybody may have made reach OpenSSL only if their shape keeps its
- * work on them short: usual keys, short names, short extensions. This says nothing of who has signed them.
+ * Size and key-type limits for untrusted certificates, which bound the time that OpenSSL spends on them. The etcd port uses them, since it may not know
+ * a client's CA during the handshake. No signature is checked here.
  */
 import type { X509Certificate } from "node:crypto";
 import { DER, Reader, certificateOf, partsOf } from "./handshake-filter.js";
 
 const CHAIN_CERTIFICATES = 3;
 /** OpenSSL copies the issuer's name for each distribution point, and compares each alternative name with each constraint. */
-const MOST_BYTES = {
+const MAX_BYTES = {
   certificate: 4_096,
   name: 512,
   extension: 1_024,
@@ -23,9 +23,9 @@ const CURVES = [
   ...["06082a8648ce3d030107", "06052b81040022", "06052b81040023"].map((curve) => `06072a8648ce3d0201${curve}`),
 ];
 
-function requireShort(what: keyof typeof MOST_BYTES, { length }: Buffer): void {
-  if (length > MOST_BYTES[what])
-    throw new Error(`a client's ${what} has ${length} bytes; at most ${MOST_BYTES[what]} are allowed`);
+function requireShort(what: keyof typeof MAX_BYTES, { length }: Buffer): void {
+  if (length > MAX_BYTES[what])
+    throw new Error(`a client's ${what} has ${length} bytes; at most ${MAX_BYTES[what]} are allowed`);
 }
 
 function checkKey(key: Reader): void {
@@ -59,13 +59,13 @@ function checkShape(der: Buffer): void {
     checkExtension(extensions.der(DER.sequence));
 }
 
-/** Throws unless each of these certificates, in DER, is plain, and they are few. */
+/** Throws if the chain (DER) is too long, or a certificate exceeds the limits. */
 export function checkChainLimits(chain: readonly Buffer[]): void {
   if (chain.length > CHAIN_CERTIFICATES) throw new Error(`a chain of over ${CHAIN_CERTIFICATES} certificates`);
   for (const der of chain) checkShape(der);
 }
 
-/** Throws for bytes that are no plain certificate in DER. */
+/** Parses DER. Throws if it is malformed or exceeds the limits. */
 export function parseUntrustedCertificate(der: Buffer): X509Certificate {
   checkShape(der);
   return certificateOf(der);

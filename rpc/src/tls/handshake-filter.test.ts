@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect as connectTcp, type AddressInfo, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createServer, type ConnectionOptions, type Server } from "node:tls";
-import { CertificateScreen, SCREENED_TLS, expandLabel } from "./handshake-filter.js";
+import { HandshakeFilter, FILTERED_TLS, expandLabel } from "./handshake-filter.js";
 import { throttleTlsReads } from "./read-throttle.js";
 import { certificate, holder, type Holder } from "../testing/certificates.js";
 
@@ -20,7 +20,7 @@ describe("the screening of a client's certificates", () => {
 
   beforeEach(async () => {
     refusal = "";
-    const asked = { ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
+    const asked = { ...FILTERED_TLS, requestCert: true, rejectUnauthorized: false, ecdhCurve: "X25519" };
     server = createServer({ key, cert: leaf(root), ...asked }, (socket) => socket.end("served"));
     throttleTlsReads(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => (refusal = why) });
     await once(server.listen(0, "127.0.0.1"), "listening");
@@ -77,7 +77,7 @@ describe("the screening of a client's certificates", () => {
     const screened = (extensions: string) => () => {
       const hello = `01${vector(3, `0303${"00".repeat(32)}00000213010100${vector(2, extensions)}`)}`;
       const records = [hello.slice(0, 6), hello.slice(6)].map((part) => `160301${vector(2, part)}`);
-      return new CertificateScreen(trusted).isPassedWith(Buffer.from(records.join(""), "hex"));
+      return new HandshakeFilter(trusted).inspect(Buffer.from(records.join(""), "hex"));
     };
     assert.equal(screened("002b0003020304")(), false);
     assert.throws(screened("002b0003020304002a0000"), /early data/);
@@ -88,14 +88,14 @@ describe("the screening of a client's certificates", () => {
   });
 
   it("refuses a hello of SSL 2, whose length it would misread", () => {
-    assert.throws(() => new CertificateScreen(trusted).isPassedWith(Buffer.from("8003010000", "hex")), /SSL 2/);
+    assert.throws(() => new HandshakeFilter(trusted).inspect(Buffer.from("8003010000", "hex")), /SSL 2/);
   });
 
   it("refuses a handshake that comes in tiny records, of whatever kind", () => {
     const hello = "1603010004" + "01001000";
     for (const record of ["160301000100", "140301000101", "15030100020100"]) {
       const bytes = Buffer.from(hello + record.repeat(80), "hex");
-      assert.throws(() => new CertificateScreen(trusted).isPassedWith(bytes), /over 80 records/);
+      assert.throws(() => new HandshakeFilter(trusted).inspect(bytes), /over 80 records/);
     }
   });
 
@@ -114,7 +114,7 @@ describe("the screening of a client's certificates", () => {
   }
 });
 
-describe("a client behind the screen", () => {
+describe("a client behind the filter", () => {
   const [root, client] = [holder("root"), holder("client")];
   const own = { key: client.keys.privateKey.export({ type: "pkcs8", format: "pem" }), cert: certificate(client, root) };
 
@@ -139,7 +139,7 @@ describe("a client behind the screen", () => {
 
   let server: Server;
   beforeEach(async () => {
-    const asked = { ...SCREENED_TLS, requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
+    const asked = { ...FILTERED_TLS, requestCert: true, rejectUnauthorized: false, allowHalfOpen: true };
     server = createServer({ ...own, ...asked });
     const trusted = [new X509Certificate(certificate(root, root))];
     throttleTlsReads(server, { trusted: () => trusted, ownerOf: () => "", onRefused: (_, why) => assert.fail(why) });

@@ -1,8 +1,8 @@
 /**
- * Keeps certificates that no trusted CA has signed from OpenSSL. It works on them in one step that cannot be interrupted, and before it asks whether it
- * trusts them: a home-made curve takes it a quarter of a second, a thousand distribution points two. Node has no hook. So the client's first encrypted
- * message is decrypted here too, with the secret that Node tells for debugging (RFC 8446, sections 5.2 and 7.3). This only ever refuses: OpenSSL still
- * verifies what passes.
+ * Filters a client's TLS handshake before OpenSSL parses it, against denial of service. OpenSSL processes certificates synchronously and before
+ * checking trust: a custom curve blocks it for 250 ms, and a thousand CRL distribution points for 2 s. Node has no hook there, so this decrypts the
+ * client's Certificate message itself, with the secret from the "keylog" event (RFC 8446, sections 5.2 and 7.3). It can only reject: OpenSSL still
+ * verifies whatever passes.
  */
 import { X509Certificate, constants, createDecipheriv, createHmac, verify } from "node:crypto";
 
@@ -10,7 +10,7 @@ import { X509Certificate, constants, createDecipheriv, createHmac, verify } from
 const HELLO = { name: "a hello", type: 1, maxBytes: 8 << 10 } as const;
 const CERTIFICATE = { name: "certificates", type: 11, maxBytes: 16 << 10 } as const;
 const CHAIN_CERTIFICATES = 6;
-/** Up to the certificates. Two hellos and a chain fit into so many of 512 bytes; in records of one byte, a hello alone costs 30 ms. */
+/** Records allowed up to the Certificate message: enough for two hellos and a chain at 512 bytes each. A hello in one-byte records costs 30 ms. */
 const RECORDS = 80;
 const DIGESTS = ["sha256", "sha384", "sha512"];
 const PEM = { begin: "-----BEGIN CERTIFICATE-----", end: "-----END CERTIFICATE-----" } as const;
@@ -33,40 +33,40 @@ export const DER = {
   extensions: 0xa3,
 } as const;
 const SUBJECT_KEY_ID = Buffer.from("551d0e", "hex");
-/** By the length of the secret: Node does not tell the suite before the handshake is over. */
+/** Keyed by the secret's length, because Node reports the cipher suite only after the handshake. */
 const SUITES = {
   32: { cipher: "aes-128-gcm", keyBytes: 16, hash: "sha256" },
   48: { cipher: "aes-256-gcm", keyBytes: 32, hash: "sha384" },
 } as const;
 
-/** What a server must be set to, so that the screen reads what OpenSSL reads. */
-export const SCREENED_TLS = {
+/** Server options that the filter requires in order to read the same bytes as OpenSSL. */
+export const FILTERED_TLS = {
   minVersion: "TLSv1.3",
   // One suite for each hash.
   ciphers: "TLS_AES_256_GCM_SHA384:TLS_AES_128_GCM_SHA256",
-  // Every connection shows a certificate: a ticket would outlive it. The second is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, for which Node has no name.
+  // No session tickets, which would outlive the certificate. 2^34 is SSL_OP_NO_RX_CERTIFICATE_COMPRESSION, which Node does not export.
   secureOptions: constants.SSL_OP_NO_TICKET + 2 ** 34,
-  // Else Node cuts these options to 32 bits.
+  // Otherwise Node truncates secureOptions to 32 bits.
   honorCipherOrder: false,
 } as const;
 
-/** The same with TLS 1.2 allowed, where certificates come unencrypted. Those of a second handshake would not be screened. */
+/** Also allows TLS 1.2, where certificates are sent unencrypted. Renegotiation is off, since it would bypass the filter. */
 export const FILTERED_TLS_1_2 = {
-  ...SCREENED_TLS,
+  ...FILTERED_TLS,
   minVersion: "TLSv1.2",
   // In TLS 1.2, this list also limits the curves of certificates.
   ecdhCurve: "X25519:P-256:P-384",
-  ciphers: `${SCREENED_TLS.ciphers}:ECDHE+AESGCM`,
-  secureOptions: SCREENED_TLS.secureOptions + constants.SSL_OP_NO_RENEGOTIATION,
+  ciphers: `${FILTERED_TLS.ciphers}:ECDHE+AESGCM`,
+  secureOptions: FILTERED_TLS.secureOptions + constants.SSL_OP_NO_RENEGOTIATION,
 } as const;
 
 /** The CAs that must have signed a client's certificates, or a check of these (in DER) that throws. */
 export type Trust = readonly X509Certificate[] | ((chain: readonly Buffer[]) => void);
 
-/** Follows one connection up to the message with the certificates. */
-export class CertificateScreen {
+/** Parses one connection up to and including the Certificate message. */
+export class HandshakeFilter {
   #secret: Buffer | undefined;
-  /** What has come of the next record, and of the next message. */
+  /** The incomplete record and handshake message received so far. */
   #record = Buffer.alloc(0);
   #message = Buffer.alloc(0);
   #records = 0;
@@ -83,8 +83,8 @@ export class CertificateScreen {
     if (label === "CLIENT_HANDSHAKE_TRAFFIC_SECRET") this.#secret = Buffer.from(secret, "hex");
   }
 
-  /** Takes the next bytes, before TLS gets them. True: the screening is over. Throws if they must not be handed on. */
-  isPassedWith(bytes: Buffer): boolean {
+  /** Inspects bytes before TLS receives them. Returns true once the certificates have passed, and throws to reject the connection. */
+  inspect(bytes: Buffer): boolean {
     this.#record = Buffer.concat([this.#record, bytes]);
     while (this.#record.length >= RECORD.headerBytes) {
       const end = RECORD.headerBytes + this.#record.readUInt16BE(3);
@@ -93,7 +93,7 @@ export class CertificateScreen {
       const record = this.#record.subarray(0, end);
       this.#record = this.#record.subarray(end);
       const type = record.readUInt8(0);
-      // OpenSSL would read a hello in that format, and find the next record elsewhere than the screen.
+      // OpenSSL would read a hello in that format, and find the next record elsewhere than the filter.
       if (type >= RECORD.ssl2) throw new Error("a record of SSL 2");
       if (type === RECORD.handshake && this.#takePlain(record.subarray(RECORD.headerBytes))) return true;
       if (type === RECORD.encrypted && this.#takeEncrypted(this.#decrypt(record))) return true;
@@ -158,7 +158,7 @@ export class CertificateScreen {
   }
 }
 
-/** RFC 8446, section 7.1, for as many bytes as the hash has at most. */
+/** HKDF-Expand-Label (RFC 8446, section 7.1), for outputs no longer than the hash. */
 export function expandLabel(hash: string, secret: Buffer, name: string, bytes: number): Buffer {
   const label = Buffer.from(`tls13 ${name}`);
   const info = Buffer.concat([Buffer.of(0, bytes, label.length), label, Buffer.of(0, 1)]);
@@ -171,7 +171,7 @@ function checkHello(hello: Reader): void {
   const lists = [1, 2, 1].map((lengthBytes) => hello.vector(lengthBytes));
   for (const extensions = hello.vector(2); extensions.rest.length > 0;) {
     const [type, body] = [extensions.take(2).readUInt16BE(), extensions.vector(2)];
-    // Only where early data is offered does OpenSSL skip records. Such a one could show the screen something harmless.
+    // With early data OpenSSL skips records, so a client could show the filter a decoy.
     if (type === EARLY_DATA) throw new Error("a hello that offers early data");
     if (!LONG_EXTENSIONS.includes(type)) lists.push(body);
   }
@@ -196,12 +196,12 @@ function checkChain(chain: readonly Buffer[], trusted: readonly X509Certificate[
   if (unproven.size > 0) throw new Error("a certificate that no trusted CA has signed");
 }
 
-/** By way of PEM: in other bytes Node would look for a PEM text first. */
+/** Converts to PEM first, because Node would prefer a PEM block embedded in the DER bytes. */
 export function certificateOf(der: Buffer): X509Certificate {
   return new X509Certificate(`${PEM.begin}\n${der.toString("base64")}\n${PEM.end}\n`);
 }
 
-/** The signed bytes name the algorithm, but nothing in them is believed yet: the usual ones are tried. */
+/** Tries the common algorithms, because the one that the certificate declares is not yet trusted. */
 export function isSignedBy(der: Buffer, signer: X509Certificate): boolean {
   const { signed, issuer, signature } = partsOf(der);
   if (!issuer.equals(partsOf(signer.raw).subject)) return false;
@@ -242,7 +242,7 @@ export function partsOf(
   return { signed, issuer, subject, afterSubject: fields.rest, signature: certificate.der(DER.bits).rest.subarray(1) };
 }
 
-/** Takes fields off the front of some bytes. What OpenSSL could read in another way, such as a field without a length, is refused. */
+/** A strict reader of TLS and DER fields. It rejects encodings that OpenSSL might interpret differently, such as indefinite lengths. */
 export class Reader {
   rest: Buffer;
 
@@ -250,7 +250,7 @@ export class Reader {
     this.rest = bytes;
   }
 
-  /** A field behind a length of so many bytes. */
+  /** Reads a length-prefixed field. */
   vector(lengthBytes: number): Reader {
     return new Reader(this.take(this.take(lengthBytes).readUIntBE(0, lengthBytes)));
   }

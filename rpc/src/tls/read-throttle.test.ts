@@ -20,13 +20,13 @@ describe("reading in turns", () => {
   it("hands on costly bytes of many connections a slice or two in a turn, and all of them in order", async () => {
     const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(60_000, `connection ${i}.`));
     const received: Buffer[] = [];
-    let [inThisTurn, most] = [0, 0];
+    let [inThisIteration, most] = [0, 0];
     await serve(sent, (socket) => {
       const slices: Buffer[] = [];
       socket.on("data", (slice: Buffer) => {
         if (slices.push(slice) === 2) setImmediate((paused) => paused.resume(), socket.pause());
-        if (inThisTurn++ === 0) setImmediate(() => (inThisTurn = 0));
-        most = Math.max(most, inThisTurn);
+        if (inThisIteration++ === 0) setImmediate(() => (inThisIteration = 0));
+        most = Math.max(most, inThisIteration);
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
       });
       socket.on("end", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { RecordCutter } from "./record-slicer.js";
+import { RecordSlicer } from "./record-slicer.js";
 
 describe("slices for TLS", () => {
   it("end after 16 records or 16 KiB, wherever the chunks do", () => {
@@ -11,11 +11,11 @@ describe("slices for TLS", () => {
           lengths.flatMap((one) => [Buffer.of(23, 3, 3, one >> 8, one), Buffer.alloc(one, 255)]),
         );
         let sum = 0;
-        const [ends, cutter] = [lengths.map((one) => (sum += 5 + one)), new RecordCutter()];
+        const [ends, slicer] = [lengths.map((one) => (sum += 5 + one)), new RecordSlicer()];
         for (let at = 0; at < bytes.length;) {
           const start = at - (at % chunkBytes);
           const due = Math.min(ends.filter((end) => end > at)[15] ?? sum, at + 16_384, start + chunkBytes);
-          at += cutter.cut(bytes.subarray(start, start + chunkBytes), at - start).length;
+          at += slicer.next(bytes.subarray(start, start + chunkBytes), at - start).length;
           assert.equal(at, due);
         }
       }),

@@ -1,16 +1,16 @@
-/** Cuts a connection's bytes into slices for TLS, which decrypts all that it is given, even if nobody reads, and makes a buffer of each record. */
+/** Splits incoming bytes into slices of a few TLS records, for the read throttle. Node decrypts all that it is given, and allocates a buffer per record. */
 
 const SLICE = { bytes: 16 << 10, records: 16 } as const;
-/** Its last two are the length. */
+/** A record header ends with a two-byte length. */
 const HEADER_BYTES = 5;
 
-export class RecordCutter {
+export class RecordSlicer {
   #headerBytes = 0;
-  /** Of the present record, once its header is whole. */
+  /** Bytes left in the current record, once its header is complete. */
   #leftBytes = 0;
 
   /** The next slice, which begins at `from`. */
-  cut(chunk: Buffer, from: number): Buffer {
+  next(chunk: Buffer, from: number): Buffer {
     const end = Math.min(chunk.length, from + SLICE.bytes);
     let at = from;
     for (let records = 0; at < end && records < SLICE.records; records++) {

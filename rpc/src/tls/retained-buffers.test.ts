@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { KeptBuffers } from "./retained-buffers.js";
+import { RetainedBuffers } from "./retained-buffers.js";
 
 const MIB = 1 << 20;
 
@@ -7,7 +7,7 @@ const MIB = 1 << 20;
 function afterWrites(count: number, mib: number) {
   let nowMs = 0;
   let timer: { readonly atMs: number; readonly run: () => void } | undefined;
-  const buffers = new KeptBuffers(
+  const buffers = new RetainedBuffers(
     { monotonicMs: () => nowMs, wallMs: () => nowMs },
     {
       setTimer: (delayMs, run) => {

@@ -1,14 +1,14 @@
 /**
- * Node's TLS keeps two output buffers for a connection, as large as its largest write and the largest before that, until the connection ends.
- * So idle connections that each took one large answer would hold gigabytes.
- * This counts those buffers for one owner, and ends the connections that used theirs longest ago. Clients connect again.
+ * Bounds the TLS output buffers retained for one caller ("owner"). Node keeps two per connection until it closes, sized by its largest writes, so idle
+ * connections that each received one large response could hold gigabytes. Over the limit, the least recently used connections are closed, and clients
+ * reconnect.
  */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 
 /** Smaller writes are not counted: every connection has about that much anyway. */
 const COUNTED_BYTES = 64 << 10;
-/** What an owner may keep for good, and what it may keep while it uses the buffers. */
-const KEPT_BYTES = { unused: 32 << 20, used: 256 << 20 } as const;
+/** Limits per owner: for idle buffers, and while they are in use. */
+const MAX_RETAINED_BYTES = { unused: 32 << 20, used: 256 << 20 } as const;
 const UNUSED_MS = 20_000;
 
 interface Connection {
@@ -16,11 +16,11 @@ interface Connection {
 }
 
 /** The buffers of one owner's connections. */
-export class KeptBuffers {
+export class RetainedBuffers {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #onEnded: (why: string) => void;
-  /** The one that was used longest ago comes first. */
+  /** In LRU order, oldest first. */
   readonly #buffers = new Map<
     Connection,
     { readonly largest: number; readonly bytes: number; readonly usedMs: number }
@@ -34,7 +34,7 @@ export class KeptBuffers {
     this.#scheduler = scheduler;
   }
 
-  /** A connection writes so many bytes at once. It uses its buffer if that fills half of it. */
+  /** Records a write. It counts as a use of the buffer if it fills at least half. */
   onWrite(connection: Connection, bytes: number): void {
     if (bytes < COUNTED_BYTES) return;
     const before = this.#buffers.get(connection) ?? { largest: 0, bytes: 0 };
@@ -46,7 +46,7 @@ export class KeptBuffers {
     this.#trim();
   }
 
-  /** A connection has ended. */
+  /** Call when a connection closes. */
   forget(connection: Connection): void {
     this.#bytes -= this.#buffers.get(connection)?.bytes ?? 0;
     this.#buffers.delete(connection);
@@ -56,9 +56,9 @@ export class KeptBuffers {
   #trim(): void {
     this.#timer?.cancel();
     for (const [connection, { usedMs }] of this.#buffers) {
-      if (this.#bytes <= KEPT_BYTES.unused) return;
+      if (this.#bytes <= MAX_RETAINED_BYTES.unused) return;
       const leftMs = usedMs + UNUSED_MS - this.#clock.monotonicMs();
-      if (leftMs > 0 && this.#bytes <= KEPT_BYTES.used) {
+      if (leftMs > 0 && this.#bytes <= MAX_RETAINED_BYTES.used) {
         this.#timer = this.#scheduler.setTimer(leftMs, () => this.#trim());
         return;
       }

@@ -1,7 +1,6 @@
 /**
- * Certificates from files, kept up to date: the files are looked at every second, and what is good in them is taken over without a restart.
- * A pair of files that do not belong together (caught half-way through a change) or garbage never takes the
- * certificate in force away. It watches by `stat` through the given paths, so that Kubernetes' swap of the `..data` link is seen like a rename.
+ * Loads TLS files and reloads them when they change. Invalid or mismatched files, as seen halfway through a rotation, never replace the current
+ * certificate. It polls with `stat` on the given paths, which also detects Kubernetes swapping the `..data` symlink.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync, statSync, type Stats } from "node:fs";
@@ -17,21 +16,21 @@ import {
   type TlsFiles,
 } from "@rhea/common";
 import { expandHome } from "@rhea/common/env-node";
-import { SCREENED_TLS } from "./handshake-filter.js";
+import { FILTERED_TLS } from "./handshake-filter.js";
 
-/** How often the files are looked at, in ms. */
+/** The default polling interval. */
 const RELOAD_MS = 1_000;
 
-/** What the files hold, checked. */
+/** The validated contents of the files. */
 interface TlsMaterial {
-  /** For servers; it holds the least protocol version too. */
+  /** For servers. Includes the minimum protocol version. */
   readonly options: SecureContextOptions;
-  /** The same for connections. */
+  /** For outgoing connections. */
   readonly context: SecureContext;
   readonly trusted: readonly X509Certificate[];
-  /** Serial number, issuer and expiry of the own certificate, for messages. */
+  /** Serial number, issuer and expiry of this process's certificate, for messages. */
   readonly identity: string;
-  /** Who the own certificate names; undefined if it names no role. */
+  /** The identity in this process's certificate; undefined if it names no role. */
   readonly owner: Caller | undefined;
 }
 
@@ -73,8 +72,8 @@ function check(files: TlsFiles, [ca, cert, key]: Texts): TlsMaterial {
   if (leaf?.checkPrivateKey(privateKey) !== true) {
     throw refuse(files.keyFile, `the key does not match the certificate in ${files.certFile}`);
   }
-  // Anybody may ask for a key exchange: only those that cost little.
-  const options: SecureContextOptions = { ca, cert, key, ...SCREENED_TLS, ecdhCurve: "X25519:P-256" };
+  // Only cheap curves, since unauthenticated peers can trigger a key exchange.
+  const options: SecureContextOptions = { ca, cert, key, ...FILTERED_TLS, ecdhCurve: "X25519:P-256" };
   const identity = `serial ${leaf.serialNumber}, issuer ${leaf.issuer.replaceAll("\n", ", ")}, valid to ${leaf.validTo}`;
   try {
     return { options, context: createSecureContext(options), trusted, identity, owner: callerOf(leaf.subjectAltName) };
@@ -95,11 +94,11 @@ export class TlsSource {
   readonly #listeners = new Set<(material: TlsMaterial) => void>();
   #material: TlsMaterial;
   #seen: string;
-  #complaint: string | undefined;
+  #lastWarning: string | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #isLooking = false;
+  #isPolling = false;
 
-  /** Reads the files. Throws INVALID_CONFIG with the file's name for one that is absent, garbage or no match. */
+  /** Reads the files. Throws INVALID_CONFIG, naming the file that is missing, malformed or mismatched. */
   constructor(
     files: TlsFiles,
     options: { readonly logger?: Logger | undefined; readonly reloadMs?: number | undefined },
@@ -112,16 +111,16 @@ export class TlsSource {
     this.#seen = seen;
   }
 
-  /** What is in force: new connections take it, running ones keep what they began with. */
+  /** The material for new connections. Existing ones are unaffected by reloads. */
   get material(): TlsMaterial {
     return this.#material;
   }
 
-  /** Keeps the source looking at its files until the returned function is called; `listener` hears of new material. */
+  /** Subscribes to reloads, and keeps polling until the returned function is called. */
   retain(listener: (material: TlsMaterial) => void): () => void {
     if (this.#listeners.size === 0) {
-      this.#lookNow();
-      this.#timer = setInterval(() => void this.#look(), this.#reloadMs);
+      this.#pollSync();
+      this.#timer = setInterval(() => void this.#poll(), this.#reloadMs);
       this.#timer.unref();
     }
     // One entry per caller, also when two pass the same function.
@@ -148,19 +147,19 @@ export class TlsSource {
     return { seen: signature(all.map((each) => each.stat)), texts: [all[0].text, all[1].text, all[2].text] };
   }
 
-  /** For the first that retains it again: the files may have changed while nobody looked. */
-  #lookNow(): void {
+  /** For the first subscriber, since the files may have changed while polling was off. */
+  #pollSync(): void {
     try {
       const { seen, texts } = this.#readNow();
-      if (seen !== this.#seen) this.#take(seen, texts);
+      if (seen !== this.#seen) this.#reload(seen, texts);
     } catch (error) {
-      this.#complain(error);
+      this.#warnOnce(error);
     }
   }
 
-  async #look(): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  async #poll(): Promise<void> {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     try {
       const paths = pathsOf(this.#files);
       const before = signature(await Promise.all(paths.map((path) => stat(path))));
@@ -168,30 +167,30 @@ export class TlsSource {
       const [ca = "", cert = "", key = ""] = await Promise.all(
         paths.map(async (path) => decodeLeniently(await readFile(path), path)),
       );
-      // Changed while it was read: what was read may be of two ages. The next look settles it.
+      // The files changed while being read, and may be inconsistent. The next poll retries.
       if (signature(await Promise.all(paths.map((path) => stat(path)))) !== before) return;
-      this.#take(before, [ca, cert, key]);
+      this.#reload(before, [ca, cert, key]);
     } catch (error) {
-      this.#complain(error);
+      this.#warnOnce(error);
     } finally {
-      this.#isLooking = false;
+      this.#isPolling = false;
     }
   }
 
-  #take(seen: string, texts: Texts): void {
+  #reload(seen: string, texts: Texts): void {
     this.#seen = seen;
     const { ca, cert, key } = this.#material.options;
     if (texts[0] === ca && texts[1] === cert && texts[2] === key) return;
     this.#material = check(this.#files, texts);
-    this.#complaint = undefined;
+    this.#lastWarning = undefined;
     this.#logger.log("info", "certificate reloaded", { certificate: this.#material.identity });
     for (const listener of [...this.#listeners]) listener(this.#material);
   }
 
-  #complain(error: unknown): void {
+  #warnOnce(error: unknown): void {
     const message = RheaError.from(error).message;
-    if (message === this.#complaint) return;
-    this.#complaint = message;
+    if (message === this.#lastWarning) return;
+    this.#lastWarning = message;
     this.#logger.log("warn", `${message}; keeping the current certificate`, { certificate: this.#material.identity });
   }
 }

@@ -105,7 +105,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     find: "silent: 7",
     replace: "silent: Infinity",
     breaks: "after a cut of the network, stores wait for TCP's next attempt",
-    test: ["rpc/src/grpc/keepalive-monitor.test.ts", "reset after seven silent looks"],
+    test: ["rpc/src/grpc/keepalive-monitor.test.ts", "reset after seven silent ticks"],
   },
   {
     name: "leadsBeforeOwnVote",

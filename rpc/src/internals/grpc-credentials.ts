@@ -1,20 +1,20 @@
 /**
- * How gRPC's connections are secured: mutual TLS from a {@link TlsSource}, or none. gRPC's own file watcher is not used: it drops every new
- * connection while a file is unreadable or a key does not match, begins without a certificate, and allows TLS 1.2.
- * Here are also the words for what goes wrong in a handshake.
+ * grpc-js credentials backed by a {@link TlsSource}, with readable handshake errors. They subclass the credentials classes through underscored and
+ * experimental methods, because the public ones expose no socket, and grpc-js's own file watcher drops new connections while a file is unreadable or
+ * mismatched, starts without a certificate, and allows TLS 1.2.
  */
 import type { Socket } from "node:net";
 import { isIP } from "node:net";
 import * as tls from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { checkServerIdentity } from "../tls/server-identity.js";
-import type { SilenceWatch } from "./keepalive-monitor.js";
+import type { KeepaliveMonitor } from "../grpc/keepalive-monitor.js";
 import type { TlsSource } from "../tls/tls-source.js";
 
-/** A peer that does not finish its handshake in this time is cut off. */
+/** A peer that takes longer is disconnected. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** Servers: a client without a certificate of a known CA is cut off. New connections get the newest certificate, running ones go on. */
+/** Server credentials that require a client certificate from a trusted CA. A reload affects only new connections. */
 export class ServerSecurity extends grpc.ServerCredentials {
   readonly #source: TlsSource;
   readonly #release: () => void;
@@ -40,40 +40,39 @@ export class ServerSecurity extends grpc.ServerCredentials {
     return this === other;
   }
 
-  /** Lets the source stop looking at its files. */
+  /** Unsubscribes from certificate reloads. */
   release(): void {
     this.#release();
   }
 }
 
-/** How far the newest connection attempt has come. `waiting`: no TCP connection yet, or none wanted. */
-type Progress = "waiting" | "handshake" | "greeting" | "established";
+/** The phase of the latest connection attempt. `waiting`: no TCP connection. `preface`: awaiting the server's HTTP/2 preface. */
+type Progress = "waiting" | "handshake" | "preface" | "established";
 
-/** A channel's side: TLS, or plain text without a source. It knows how far the newest attempt came and why it failed. */
+/** Client credentials: TLS, or plain text if there is no source. They track the latest attempt's phase and why it failed. */
 export class ChannelSecurity extends grpc.ChannelCredentials {
   readonly #address: string;
   readonly #host: string;
   readonly #source: TlsSource | undefined;
-  readonly #silence: SilenceWatch;
+  readonly #keepalive: KeepaliveMonitor;
   readonly #release: (() => void) | undefined;
   #progress: Progress = "waiting";
   #newest: Socket | undefined;
-  #cutOff: string | undefined;
-  /** Connections on their way: gRPC (1.14) forgets those of a channel that is closed before it has made a session of them. */
-  readonly #begun = new Set<Socket>();
+  #closeReason: string | undefined;
+  /** Pending connections. grpc-js 1.14 leaks them if their channel is closed before the HTTP/2 session exists. */
+  readonly #pending = new Set<Socket>();
   #isReleased = false;
 
   /** `address`: host:port as the caller named it; the server's certificate must be for this host, wherever the channel dials. */
-  constructor(address: string, source: TlsSource | undefined, silence: SilenceWatch) {
+  constructor(address: string, source: TlsSource | undefined, keepalive: KeepaliveMonitor) {
     super();
-    this.#silence = silence;
+    this.#keepalive = keepalive;
     this.#address = address;
     this.#host = address.slice(0, address.lastIndexOf(":")).replace(/^\[|\]$/g, "");
     this.#source = source;
     this.#release = source?.retain(() => undefined);
   }
 
-  /** How far the newest attempt is. */
   get progress(): Progress {
     return this.#progress;
   }
@@ -83,25 +82,25 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     return this.#newest;
   }
 
-  /** Why the newest attempt that reached the other side was cut off without a word, if it was. */
-  get cutOff(): string | undefined {
-    return this.#cutOff;
+  /** The likely cause, if the peer closed the latest attempt without an error message. */
+  get closeReason(): string | undefined {
+    return this.#closeReason;
   }
 
-  /** The channel's owner says so when gRPC reports the connection as ready. */
+  /** The channel calls this when grpc-js reports READY. */
   established(): void {
     this.#progress = "established";
-    this.#cutOff = undefined;
-    if (this.#newest !== undefined) this.#begun.delete(this.#newest);
+    this.#closeReason = undefined;
+    if (this.#newest !== undefined) this.#pending.delete(this.#newest);
   }
 
-  /** Ends the connections that are on their way: the client that wanted them has been closed. */
+  /** Destroys pending connections, after their client has been closed. */
   abandon(): void {
-    for (const socket of this.#begun) socket.destroy();
-    this.#begun.clear();
+    for (const socket of this.#pending) socket.destroy();
+    this.#pending.clear();
   }
 
-  /** Lets the source stop looking at its files. The channel is closed. */
+  /** Called when the channel closes. Unsubscribes from certificate reloads. */
   release(): void {
     this.#isReleased = true;
     this.abandon();
@@ -125,12 +124,12 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
       connect: async (socket) => {
         if (this.#isReleased) throw new Error(`the channel to ${this.#address} is closed`); // gRPC then ends the socket
         this.#newest = socket;
-        this.#begun.add(socket);
-        socket.once("close", () => this.#begun.delete(socket));
+        this.#pending.add(socket);
+        socket.once("close", () => this.#pending.delete(socket));
         this.#progress = "handshake";
         const secured = this.#source === undefined ? socket : await this.#handshake(socket, this.#source);
-        this.#expectGreeting(socket, secured);
-        this.#silence.add({ socket, secured });
+        this.#expectPreface(socket, secured);
+        this.#keepalive.add({ socket, secured });
         return { socket: secured, secure: this.#source !== undefined };
       },
       waitForReady: () => {
@@ -153,7 +152,7 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
           socket,
           secureContext: context,
           host: this.#host,
-          // The name indication must not be an address.
+          // SNI must not be an IP address.
           servername: isIP(this.#host) === 0 ? this.#host : "",
           ALPNProtocols: ["h2"],
           minVersion: "TLSv1.3",
@@ -172,13 +171,13 @@ export class ChannelSecurity extends grpc.ChannelCredentials {
     });
   }
 
-  /** From here HTTP/2 has the socket: its server speaks first, or has refused what it saw. */
-  #expectGreeting(socket: Socket, secured: Socket): void {
-    if (this.#newest === socket) this.#progress = "greeting";
+  /** A server that closes before sending its HTTP/2 preface has probably rejected this client. Records that explanation. */
+  #expectPreface(socket: Socket, secured: Socket): void {
+    if (this.#newest === socket) this.#progress = "preface";
     const noteEnd = (): void => {
-      if (this.#newest !== socket || this.#progress !== "greeting") return;
+      if (this.#newest !== socket || this.#progress !== "preface") return;
       this.#progress = "waiting";
-      this.#cutOff =
+      this.#closeReason =
         this.#source === undefined
           ? `${this.#address} closed a plain-text connection without a response: it may require TLS (a CA, a certificate and a key), or has just stopped`
           : `${this.#address} closed the connection after the TLS handshake: it seems not to accept this side's certificate (${this.#source.material.identity}), which must be signed by a CA that it trusts and must not have expired`;

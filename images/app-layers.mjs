@@ -1,4 +1,4 @@
-// The two upper layers: the packages from the registry, which change seldom, and our own built code with the programs.
+// Builds the image's two upper layers: npm dependencies, which rarely change, and Rhea's compiled code with its launchers.
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { NODE } from "./node-layer.mjs";
@@ -67,8 +67,7 @@ export function appLayers(root) {
 }
 
 /**
- * A program without a shell. The kernel ignores a signal that the first process of a container has no handler for: until the program has
- * its own, and in one that never has any, this one ends it.
+ * A launcher that needs no shell. The kernel ignores signals for which PID 1 has no handler, so it exits on them until the program installs its own.
  *
  * @param {string} main
  */

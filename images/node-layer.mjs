@@ -1,5 +1,4 @@
-// The lowest layer: this machine's Node with the shared libraries it loads, and the few files that a program expects of a system. No
-// shell, no package manager.
+// Builds the image's base layer: this machine's Node, its shared libraries, and minimal system files. It has no shell or package manager.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-// Another commit of this repository as a built checkout of its own: what an upgrade comes from.
+// Checks out and builds another commit of this repository, for upgrade tests and `npm run image -- --rev`.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { runInstall } from "../scripts/setup/install.mjs";
 
 /**
- * Asks git; undefined where it has no answer (no git, no repository, no such commit).
+ * Runs git and returns its output, or undefined if it fails.
  *
  * @param {string} root
  * @param {readonly string[]} args

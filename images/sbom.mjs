@@ -1,4 +1,4 @@
-// The list of what an image holds, in CycloneDX, for scanners. It is read off the layers, so it cannot name other things than they have.
+// The image's software bill of materials (CycloneDX). It is derived from the layers, so it always matches them.
 import { spawnSync } from "node:child_process";
 
 const PACKAGE = /node_modules\/(?:@[^/]+\/)?[^/]+\/package\.json$/;

@@ -1,10 +1,10 @@
-/** What this build can write and read, as one number, and the levels that features need. */
+/** Feature levels gate new formats and commands during rolling upgrades, like etcd's cluster version. */
 
 /**
- * The highest set of formats and commands that this build speaks: the only place that says so. What is written is ruled by the level in
- * force, the least that all stores and PD members of the cluster speak (docs/internals/formats.md, Feature level).
+ * The highest level that this build supports. Writes use the cluster's active level, which is the minimum over all stores and PD members
+ * (docs/internals/formats.md, Feature level).
  *
- * 1: the first version. 2: an entry's commands are judged by their keys too when they are applied. 3: sessions expire, and
+ * 1: the first version. 2: commands' keys are also checked at apply. 3: sessions expire, and
  * what an entry reads and leaves in them is bounded. 4: rows that expire, and the commands that came with them. 5: the
  * changelog that watches read, procedures, and learners that stay. 6: merges, splits into several, guests. 7: keyspaces.
  * 8: what backup, restore and recovery need, and transactions.
@@ -15,7 +15,7 @@ export const FEATURE_LEVEL = 8;
 export const MERGE_LEVEL = 6;
 /** From this level on a split may have several children. */
 export const SEVERAL_CHILDREN_LEVEL = 6;
-/** Members of PD below this level would turn guests away. */
+/** From this level on PD can serve other clusters (guests). */
 export const GUESTS_LEVEL = 6;
 /** From this level on regions may hold keyspaces. */
 export const KEYSPACES_LEVEL = 7;

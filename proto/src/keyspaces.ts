@@ -1,6 +1,6 @@
-/** Where keyspaces lie among the regions, and what may be asked of them. Stores, PD and clients all take it from here. */
+/** Names, key ranges and limits of keyspaces (virtual etcd clusters), shared by stores, PD and clients. */
 
-/** Keys are Latin-1. The rows of keyspaces have a namespace of their own, so users' keys that begin like this are not in their way. */
+/** Latin-1. Keyspace rows have their own engine namespace, so native keys with this prefix do not collide with them. */
 const PREFIX = "\xff\xffetcd/";
 const NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -19,7 +19,7 @@ export const KEYSPACE_SETTINGS = {
   maxTxnOps: { min: 1, max: 4_096, default: 128 },
 } as const;
 
-/** The most rows in one call that loads a keyspace, and the highest revision: they are exact below 2^53, and this leaves them room. */
+/** The most rows per load call, and the highest loadable revision, which leaves headroom below 2^53. */
 export const KEYSPACE_LOAD_LIMITS = { rows: 1_024, revision: 2 ** 52 } as const;
 
 /** Why a text cannot name a keyspace; undefined if it can. */
@@ -33,7 +33,7 @@ export function keyspaceRange(name: string): { readonly start: string; readonly 
   return { start: `${PREFIX}${name}/`, end: `${PREFIX}${name}0` };
 }
 
-/** The name of the keyspace whose range this is, if it is one's. That keyspace need not exist. */
+/** The inverse of {@link keyspaceRange}; undefined for any other range. The keyspace need not exist. */
 export function keyspaceAt(start: string, end: string): string | undefined {
   if (!start.startsWith(PREFIX)) return undefined;
   const name = start.slice(PREFIX.length, -1);

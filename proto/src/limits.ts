@@ -1,4 +1,4 @@
-/** How large a request may be. Clients and stores take their numbers from here, so that both refuse the same. */
+/** Request limits, shared so that clients and stores enforce the same ones. */
 import { CommandKind } from "../gen/rhea.js";
 
 /** Each value is an inclusive maximum. */
@@ -17,22 +17,22 @@ export const LIMITS = {
   sessionWindow: 4_096,
 } as const;
 
-/** What a lock may ask for; all inclusive. */
+/** Inclusive bounds of a lock request. */
 export const LOCK_LIMITS = {
   minLeaseMs: 100,
   maxLeaseMs: 86_400_000,
   contextBytes: 1_024,
-  /** Exactly so many. */
+  /** An exact length. */
   acquirerBytes: 16,
-  /** How long a store keeps the answer to one wait back. */
+  /** The long-poll timeout of a lock wait. */
   waitMs: 5_000,
 } as const;
 
-/** What one request for changes gets at most; all inclusive. */
+/** Inclusive limits of one request for changes. */
 export const WATCH_LIMITS = {
-  /** How long a store keeps the answer back while nothing changes. */
+  /** The long-poll timeout. */
   waitMs: 10_000,
-  /** One change is given however large it is. */
+  /** A page may exceed this to hold one change. */
   pageBytes: 1 << 20,
 } as const;
 
@@ -46,14 +46,14 @@ export const TIMESTAMP_LIMITS = {
   openRequests: 64,
 } as const;
 
-/** What one call of a procedure may take; all inclusive. Replicas judge by these at apply, so changing one takes a feature level. */
+/** Inclusive limits of a procedure call. Replicas enforce them at apply, so changing one requires a new feature level. */
 export const PROCEDURE_LIMITS = {
   keys: 256,
   argumentBytes: 64 << 10,
   resultBytes: 64 << 10,
   /** The values of its keys together: before the call, and those that it writes. */
   valueBytes: 256 << 10,
-  /** A step is a statement, or about as much work of a built-in function. Few, as they also bound what a price that is too low can cost. */
+  /** A step is a statement, or equivalent work in a built-in. The limit is low, to bound the effect of an underestimated cost. */
   steps: 25_000,
   /** Of calls within calls, and of arrays and objects within each other. */
   depth: 64,

@@ -1,4 +1,4 @@
-/** Decodes a command of a log entry, which a build of an earlier feature level may have let in. */
+/** Decodes a command in a raft log entry the way the feature level that accepted it did. */
 import { Command } from "../gen/rhea.js";
 import { Reader } from "./wire.js";
 
@@ -39,7 +39,7 @@ class EarlierReader extends Reader {
 }
 
 /**
- * An older leader has not looked into fields that came later. What a hostile client put there must not stop the replicas that know them.
+ * An older leader did not validate newer fields, so malformed bytes in them must not stop the replicas that know those fields.
  * `featureLevel`: of the entry. Throws for malformed bytes.
  */
 export function decodeLoggedCommand(bytes: Uint8Array, featureLevel: number): Command {

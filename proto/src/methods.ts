@@ -1,15 +1,15 @@
-/** The remote methods: paths and codecs. Structurally the `RpcMethod` of common. */
+/** The table of RPC methods: paths, codecs and allowed roles. Each entry structurally implements common's `RpcMethod`. */
 import * as pb from "../gen/rhea.js";
 import { toBytes } from "./to-bytes.js";
 
-/** What a certificate can name its owner as. docs/operating/security.md says who holds which. */
+/** The roles that a certificate can carry; see docs/operating/security.md. */
 export type Role = "store" | "pd" | "operator" | "admin" | "client" | "same role";
 
-/** Who runs the cluster, by hand or by rule. */
+/** Administrators and the operator. */
 const ADMINS = ["operator", "admin"] as const;
-/** The same, of the cluster to which PD belongs: not of its guests. */
+/** Administrators of PD's own cluster (the host), but not of other clusters that share it (guests). */
 const HOST_ADMINS = [...ADMINS] as const;
-/** Whoever reads and writes data, and has to find it. */
+/** The roles that access data and look up routes. */
 const USERS = ["client", ...ADMINS] as const;
 const STORES = ["store"] as const;
 const MEMBERS = ["pd"] as const;
@@ -17,15 +17,15 @@ const EVERYBODY = [...USERS, ...STORES, ...MEMBERS] as const;
 /** Stores among each other, and members of PD among each other. */
 const EQUALS = ["same role"] as const;
 
-/** How one method's messages become bytes and back. */
+/** An RPC method's access rules and codecs. */
 export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
   readonly path: string;
   readonly kind: "unary" | "stream";
-  /** Roles whose certificates may call it; "same role": that of who serves it. */
+  /** The roles that may call it. "same role" means the server's own. */
   readonly callers: readonly Role[];
   /** Whether it is served on raft's port alone. */
   readonly isForPeers: boolean;
-  /** Whether PD serves it to its guests too, each about itself. */
+  /** Whether guest clusters may call it, for their own data. */
   readonly isForGuests: boolean;
   readonly maxRequestBytes: number;
   encodeRequest(message: Req): Uint8Array;
@@ -90,7 +90,7 @@ export const VerifyMethods = {
   Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, EQUALS),
 };
 
-/** Cuts: a backup agent to every store. */
+/** Consistent cuts (cluster-wide snapshots): a backup agent to every store. */
 export const BackupMethods = {
   Probe: method("/rhea.Backup/Probe", "unary", pb.BackupProbeRequest, pb.BackupProbeResponse, ADMINS),
   Hold: method("/rhea.Backup/Hold", "unary", pb.HoldCutRequest, pb.HoldCutResponse, ADMINS),

@@ -1,4 +1,4 @@
-/** The form of a procedure's call. Clients and stores refuse the same. */
+/** Validates calls of stored procedures, identically in clients and stores. */
 import { isUtf8 } from "node:buffer";
 import { PROCEDURE_LIMITS } from "./limits.js";
 

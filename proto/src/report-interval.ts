@@ -1,2 +1,2 @@
-/** A store tells PD of itself at least this often, also when nothing happens; ms. PD must not take a shorter silence for a failure. */
+/** The longest interval between a store's heartbeats to PD. PD's failure timeouts must not be shorter. */
 export const STORE_REPORT_MS = 5_000;

@@ -1,4 +1,7 @@
-/** Reads a client's message bit by bit. Decoded at once, 16 MiB of tiny operations would take seconds, and a hundred times their size in memory. */
+/**
+ * Decodes client messages incrementally, with limits on their field counts. Decoded at once, 16 MiB of tiny operations would take seconds, and a hundred
+ * times their size in memory.
+ */
 import {
   ClientHello,
   Command,
@@ -29,13 +32,13 @@ const TAG = {
 
 type RegionHead = Pick<RegionOperations, "regionId" | "confVer" | "version" | "timeoutMs">;
 
-/** What a message says next. */
+/** The next decoded part of a message. */
 export type RequestPart =
   | { readonly kind: "hello"; readonly hello: ClientHello }
   | { readonly kind: "operation"; readonly region: RegionHead; readonly operation: KvOperation }
-  /** A read with more keys than are allowed; they were not looked at. */
+  /** A read with too many keys, which was not decoded. */
   | { readonly kind: "too long"; readonly id: number }
-  /** Nothing to act on: the caller may look at its clock. */
+  /** A point at which the caller may yield to other work. */
   | { readonly kind: "nothing" };
 
 const NOTHING: RequestPart = { kind: "nothing" };
@@ -145,7 +148,7 @@ function operationOf(region: RegionHead, bytes: Uint8Array): RequestPart {
 }
 
 function skip(reader: Reader, tag: number): void {
-  // A group has no length: it would have to be walked. proto3 knows none.
+  // Skipping a group requires scanning it, and proto3 has none.
   if ((tag & 7) === 3 || tag < 8) throw new RangeError(`there can be no field with tag ${tag}`);
   reader.skipType(tag & 7);
 }

@@ -1,9 +1,9 @@
-/** What PD and the stores must count alike when they split regions (docs/internals/regions.md). */
+/** Split sizing and load measurement, shared by PD and the stores (docs/internals/regions.md). */
 
-/** Children of one split at most: each gets a copy of the sessions in one turn. Replicas judge by it, so changing it takes a feature level. */
+/** Limited because sessions are copied to every child synchronously. Enforced at apply, so changing it requires a new feature level. */
 export const MAX_SPLIT_CHILDREN = 16;
 
-/** The parts of a region that has outgrown its limit get this share of it at most: they have room to grow, and may be uneven. */
+/** A split fills each part to at most this fraction of the size limit, which allows for growth and uneven parts. */
 const FILL_RATIO = 3 / 4;
 /** So many bytes are as much load as one more key. */
 const BYTES_PER_KEY = 4_096;

@@ -1,8 +1,8 @@
-/** Encodes into one buffer that is kept. A fresh writer grows as it goes, which copies a large value three times, each time into new memory. */
+/** Encodes messages through one reused buffer. A new writer grows incrementally, which copies a large value three times. */
 import type { MessageCodec } from "../gen/rhea.js";
 import { Writer } from "./wire.js";
 
-/** A buffer that has grown beyond this is let go. */
+/** A buffer that has grown beyond this is not reused. */
 const KEPT_BYTES = 9 << 20;
 
 let kept: Writer | undefined;
@@ -10,7 +10,7 @@ let kept: Writer | undefined;
 /** Returns the bytes of a message, in memory of their own. `version` (below 128) goes before them, as one byte. */
 export function toBytes<Init>(codec: MessageCodec<unknown, Init>, message: Init, version?: number): Uint8Array {
   const writer = kept ?? new Writer();
-  // One that a bad message leaves half-way is not used again.
+  // If encoding throws, the half-filled writer is discarded.
   kept = undefined;
   if (version !== undefined) writer.uint32(version);
   const bytes = codec.encode(message, writer).finish();

@@ -7,7 +7,10 @@ protobuf.configure();
 
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
-/** What `subarray` constructs, without its checks of the arguments. */
+/**
+ * Node's internal FastBuffer, which `subarray` constructs. Used directly to skip argument checks for every decoded key and value. This is undocumented,
+ * so wire.test.ts checks it; it is not in rpc/src/internals because this package imports no other.
+ */
 const View = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species] as new (
   memory: ArrayBufferLike,
   offset: number,
@@ -28,7 +31,7 @@ export class Reader extends protobuf.BufferReader {
     this.#offset = bytes.byteOffset;
   }
 
-  /** Reads a length, and no further than that from now on. The result is for {@link Reader.leave}. */
+  /** Enters a length-delimited field, and limits reads to it. Pass the result to {@link Reader.leave}. */
   enter(): number {
     const { len } = this;
     this.len = this.#endOfField();

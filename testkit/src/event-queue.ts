@@ -1,8 +1,8 @@
-/** Virtual time. One queue holds all that will happen; ties go by order of planning, so a seed replays exactly. */
+/** The discrete-event queue that drives virtual time. Ties run in scheduling order, so a seed replays exactly. */
 import type { TimerHandle } from "@rhea/common";
 import { drainMicrotasks } from "./env-node/drain.js";
 
-/** A class, as its handle and without closures: tens of thousands are made per virtual second. */
+/** Its own timer handle, which avoids closures: tens of thousands are created per virtual second. */
 class Event implements TimerHandle {
   readonly atMs: number;
   readonly delayMs: number;
@@ -39,12 +39,12 @@ export class EventQueue {
     return this.#count;
   }
 
-  /** The delays with which the events that are still to come were planned, shortest first. */
+  /** The original delays of the pending events, shortest first. */
   get delays(): number[] {
     return this.#heap.flatMap(({ run, delayMs }) => (run === undefined ? [] : [delayMs])).sort((a, b) => a - b);
   }
 
-  /** Plans `run` in `delayMs` (>= 0) virtual ms. */
+  /** Schedules `run` after `delayMs` (>= 0) of virtual time. */
   plan(delayMs: number, run: () => void): TimerHandle {
     const heap = this.#heap;
     const event = new Event(this.#nowMs, Math.max(0, delayMs), this.#order++, run);
@@ -83,7 +83,7 @@ export class EventQueue {
     return false;
   }
 
-  /** Lets `ms` pass in which nothing runs: what was due meanwhile comes late, in its order. */
+  /** Advances the clock without running events. Overdue ones then run late, in order. */
   stall(ms: number): void {
     this.#nowMs += ms;
   }

@@ -1,10 +1,10 @@
-/** Waiting for what a test expects: a value that comes in time, or a failure. */
+/** Test helpers that await a value or an expected error. */
 import assert from "node:assert/strict";
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 
 const RETRY_MS = 20;
 
-/** Makes a function that tries until `attempt` gives something. After `limitMs` of rests between tries it rejects, with what was thrown last as the cause. */
+/** Returns a function that retries `attempt` until it yields a value. After sleeping `limitMs` in total, it rejects with the last error as the cause. */
 export function polling(scheduler: Scheduler, limitMs: number) {
   return async <T>(what: string, attempt: () => T | undefined | Promise<T | undefined>): Promise<T> => {
     let last: unknown;

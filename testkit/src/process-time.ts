@@ -1,6 +1,6 @@
 /**
- * The event loop of one process, turn by turn as Node has it: timers, then what arrived, then the tasks of the turn's end. How long a turn
- * lasts, and so what else arrives in it, is drawn from the seed; so is the order of what is due at once when a process wakes from a stall.
+ * Simulates one process's clock and event loop. As in Node, an iteration runs timers, then I/O callbacks ("arrivals"), then immediates ("tasks"). The
+ * seed decides how long an iteration lasts, and the order of the callbacks that are due after a stall.
  */
 import type { Clock, Scheduler, TimerHandle } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
@@ -8,11 +8,11 @@ import type { SimRandom } from "./random.js";
 
 /** How busy a process is. */
 export interface Pace {
-  /** Chance that a turn lasts, so that more arrives before its tasks run. */
+  /** Probability that an iteration takes time, so that more I/O arrives before its tasks run. */
   readonly longTurnRatio: number;
-  /** How long such a turn lasts at most, in ms. */
+  /** The maximum duration of such an iteration. */
   readonly turnMs: number;
-  /** Chance that the process stalls within a turn: its machine is busy, its garbage is collected. */
+  /** Probability of a stall within an iteration, as from preemption or garbage collection. */
   readonly stallRatio: number;
   /** How long such a stall lasts at most, in ms. */
   readonly stallMs: number;
@@ -22,20 +22,20 @@ export interface Pace {
 export interface ProcessTime {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Brings something from outside, a message or the end of a disk operation: runs now, or when the process can. What has one lane keeps its order. */
+  /** Delivers a message or disk completion, as soon as the process can run. Callbacks from the same source keep their order. */
   arrive(lane: object, run: () => void): void;
-  /** Nothing planned by this process runs any more. */
+  /** Cancels all of the process's callbacks. */
   kill(): void;
-  /** Holds back everything of this process until `durationMs` have passed, as SIGSTOP does. */
+  /** Suspends the process, like SIGSTOP. */
   pause(durationMs: number): void;
   /** Moves the wall clock. */
   jumpWall(deltaMs: number): void;
 }
 
-/** A process that always has time. */
+/** A process without delays. */
 const IDLE: Pace = { longTurnRatio: 0, turnMs: 0, stallRatio: 0, stallMs: 0 };
 
-/** Draws how busy a process is: half of them are idle. */
+/** Picks a random load. Half of all processes are idle. */
 export function pickPace(random: SimRandom): Pace {
   if (random.chance(0.5)) return IDLE;
   return {
@@ -63,7 +63,7 @@ interface Arrival {
   readonly run: () => void;
 }
 
-/** A loop waits for arrivals, in the phase of that name, when it has nothing to do. */
+/** An idle loop waits in the arrivals phase, like libuv's poll phase. */
 class Loop {
   readonly #queue: EventQueue;
   readonly #random: SimRandom;
@@ -73,10 +73,10 @@ class Loop {
   #phase: "timers" | "arrivals" | "tasks" = "arrivals";
   readonly #due: Timer[] = [];
   readonly #arrived: Arrival[] = [];
-  /** Wait for the end of the turn, at `#turnEndsMs`. */
+  /** Run at the end of the iteration. */
   #tasks: (() => void)[] = [];
   #turnEndsMs = 0;
-  /** The tasks of a turn that ends now. */
+  /** The tasks of the iteration that is ending. */
   #ending: (() => void)[] = [];
   #next: { readonly atMs: number; readonly planned: TimerHandle } | undefined;
 
@@ -154,7 +154,7 @@ class Loop {
     this.#next = { atMs, planned };
   }
 
-  /** A stall may have begun when all that had arrived was seen to: then the turn goes on with what comes next. */
+  /** Resumes after a stall. If all arrivals had been handled before it, the iteration continues with its next phase. */
   #wake(): void {
     if (this.#phase !== "arrivals" || this.#random.chance(0.5)) return;
     if (this.#tasks.length > 0) this.#endTurn();
@@ -185,7 +185,7 @@ class Loop {
     }
   }
 
-  /** The first of any lane. */
+  /** Takes the oldest arrival of a random source. */
   #takeArrival(): void {
     const picked = this.#arrived[this.#random.int(this.#arrived.length)];
     const at = this.#arrived.findIndex(({ lane }) => lane === picked?.lane);
@@ -193,7 +193,7 @@ class Loop {
   }
 }
 
-/** Gives a process its time. `rate`: speed of its clock against the world's (1 = exact). Default pace: idle. */
+/** `rate` is the speed of the process's clock relative to simulated time; 1 means no drift. The default load is idle. */
 export function createProcessTime(
   queue: EventQueue,
   random: SimRandom,

@@ -1,4 +1,4 @@
-/** The world's one source of randomness: sfc32, seeded by a whole number. */
+/** A simulation's only source of randomness: the sfc32 generator with an integer seed. */
 import type { Rng } from "@rhea/common";
 
 /** A replayable random source. */

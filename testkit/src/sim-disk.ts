@@ -24,7 +24,7 @@ interface DirectoryChange {
   readonly apply: (names: Map<string, Inode>) => void;
 }
 
-/** Has `act` take effect after a while, and tells the caller its outcome. */
+/** Runs `act` after a simulated latency, and resolves with its result. */
 type Later = <T>(delayMs: number, act: () => T) => Promise<T>;
 type Directories = Map<string, Map<string, Inode>>;
 
@@ -73,7 +73,7 @@ function store(inode: Inode, write: Inode["pending"][number], length: number): v
   inode.durableSize = Math.max(inode.durableSize, write.offset + length);
 }
 
-/** A disk, and what a nemesis can do to it. */
+/** A disk with fault-injection controls. */
 export type SimDisk = Disk & Drive;
 
 /** Makes an empty disk. `sectorBytes`: writes are torn at multiples of this. */
@@ -93,7 +93,7 @@ class Drive {
   readonly #failures = { write: { code: "EIO", count: 0 }, datasync: { code: "EIO", count: 0 } };
   readonly #inodes = new Set<Inode>();
   #nextInode = 1;
-  /** Rises when the disk's user ends. */
+  /** Incremented when the process that uses the disk dies. */
   #generation = 0;
   #directories: Directories = new Map([["/", new Map<string, Inode>()]]);
   #durableDirectories = copyOf(this.#directories);
@@ -106,8 +106,7 @@ class Drive {
   }
 
   /**
-   * The disk as the process sees it that runs now: once that has ended, every call through this view hangs. Operations end in any order;
-   * the process hears of it when it can.
+   * The disk as seen by the current process. Operations complete in any order, and hang once that process has died.
    */
   view(process?: Pick<ProcessTime, "arrive">): Disk {
     const bornAt = this.#generation;
@@ -139,12 +138,12 @@ class Drive {
     };
   }
 
-  /** The process dies and the machine lives: what was written stays, what was not yet is lost. */
+  /** A process crash without power loss: completed writes survive, and those in flight are lost. */
   detach(): void {
     this.#generation++;
   }
 
-  /** Power loss: forgets what was not durable, with luck of the draw. */
+  /** Power loss: drops a random part of the unsynced changes. */
   crash(): void {
     const random = this.#random;
     const sector = this.#sectorBytes;
@@ -175,8 +174,8 @@ class Drive {
   }
 
   /**
-   * Copies what is durable now; the returned call brings it back over whatever the disk holds then, as an older image. Only while nobody runs.
-   * Copied `files` are new files; of `blocks` nobody can tell.
+   * Snapshots the durable state, and returns a function that rolls the disk back to it while no process runs. A `files` copy creates new files, while a
+   * `blocks` copy is indistinguishable from the original.
    */
   image(of: "files" | "blocks" = "blocks"): () => void {
     const image = copyOf(this.#durableDirectories, (inode) =>

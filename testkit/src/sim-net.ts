@@ -35,8 +35,7 @@ class Network extends Wires {
   nextPort = 40_000;
 
   /**
-   * The network as a process on `node` sees it, which hears of everything in its own time (default: at once); `kill` cuts all its connections and
-   * servers, with a reset to the others.
+   * The network as seen by a process on `node`. Events go through its event loop if one is given. `kill` resets its connections and closes its servers.
    */
   processNet(node: string, process?: Pick<ProcessTime, "arrive">): { readonly net: Net; kill(): void } {
     let isAlive = true;
@@ -96,7 +95,7 @@ class Network extends Wires {
   }
 }
 
-/** Where a process is, and how it hears of things. */
+/** A process's node, and how events are delivered to it. */
 interface Place {
   readonly network: Network;
   readonly node: string;

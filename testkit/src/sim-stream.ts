@@ -1,13 +1,13 @@
-/** The streams of the simulated network: a connection, its two ends, and the messages on their way. */
+/** The streams of the simulated network: a connection, its two ends, and messages in flight. */
 import { RheaError, type RpcStream } from "@rhea/common";
 import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
 import type { SimRandom } from "./random.js";
 
-/** A stream whose messages are held back for so long breaks. */
+/** A stream that is blocked for this long breaks. */
 const KEEPALIVE_MS = 3_000;
 
-/** The dials of the network, changed by a nemesis while the world runs. */
+/** Fault settings, which may change while a simulation runs. */
 export interface NetFaults {
   /** Chances per message of a method in `unreliable`. */
   lossRatio: number;
@@ -16,9 +16,9 @@ export interface NetFaults {
   /** Extra delay of slow messages, and how many of them are slow. */
   tailMs: number;
   tailRatio: number;
-  /** Chance that what a killed process had sent on such a stream arrives much later, perhaps after its restart. */
+  /** Probability that a killed process's message on such a stream becomes a straggler, which arrives much later, perhaps after the restart. */
   ghostRatio: number;
-  /** How late ghosts are at most. */
+  /** The maximum delay of a straggler. */
   ghostMs: number;
   /** Paths of methods whose messages need not arrive in order. Their first message of a stream always does. */
   unreliable: readonly string[];
@@ -82,7 +82,7 @@ export class Wires {
   }
 }
 
-/** One end of a stream, bytes only; the typed face is laid over it. */
+/** One end of a byte stream. */
 class End {
   readonly node: string;
   /** The other end, as this one calls it. */
@@ -153,13 +153,13 @@ export class Connection {
     wires.connections.add(this);
   }
 
-  /** Nothing more passes; nobody is told. */
+  /** Drops the connection without notifying either end. */
   forget(): void {
     this.isOpen = false;
     this.wires.connections.delete(this);
   }
 
-  /** Breaks it; both ends hear of it. */
+  /** Breaks the connection, and notifies both ends. */
   reset(what: string): void {
     if (!this.isOpen) return;
     this.forget();
@@ -167,7 +167,7 @@ export class Connection {
     for (const end of [this.client, this.server]) this.wires.cross(() => end.finish(error));
   }
 
-  /** What a dying client had sent may come late, as what raft has seen worse of. */
+  /** Schedules late delivery of a killed client's in-flight messages, which raft must tolerate. */
   haunt(): void {
     const { faults, queue, random } = this.wires;
     if (faults.ghostRatio === 0 || !this.isUnreliable || !this.isBegun || !random.chance(faults.ghostRatio)) return;
@@ -179,7 +179,7 @@ export class Connection {
     }
   }
 
-  /** One of its ends as a process sees it. */
+  /** Wraps one end as a typed `RpcStream`. */
   face<In, Out>(
     end: End,
     encode: (message: Out) => Uint8Array,
@@ -219,7 +219,7 @@ export class Connection {
   }
 }
 
-/** One message on its way. A class: closures with names cost more than all the rest here. */
+/** A message in flight. A class, because closures dominated the simulator's profile here. */
 class Parcel {
   readonly #connection: Connection;
   readonly #to: End;
@@ -233,7 +233,7 @@ class Parcel {
     this.#bytes = Buffer.from(bytes);
   }
 
-  /** Leaves, or waits for the link to open. */
+  /** Sends the message, or waits until the link is unblocked. */
   leave(): void {
     const { wires, isOpen, isUnreliable, server } = this.#connection;
     const { random, faults } = wires;
@@ -269,7 +269,7 @@ class Parcel {
     queue.plan(atMs - queue.nowMs, () => this.#arrive(overtakes));
   }
 
-  /** What arrives is the oldest on its way, or just this message if it overtakes. */
+  /** Delivers the oldest message in flight, or this one if it is reordered. */
   #arrive(overtakes: boolean): void {
     const connection = this.#connection;
     const { wires } = connection;

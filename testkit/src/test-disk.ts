@@ -1,4 +1,4 @@
-/** A disk that takes no time: whole files, injected failures, and a gate in front of every fsync. */
+/** An in-memory disk without latency, on which tests can delay or fail individual calls. */
 import type { Disk, DiskFile, DiskStat } from "@rhea/common";
 
 interface StoredFile {
@@ -17,7 +17,7 @@ export class TestDisk implements Disk {
   /** Called before a call takes effect; may throw or wait. */
   intercept: ((call: DiskCall, path: string) => Promise<void> | void) | undefined;
   openFiles = 0;
-  /** When all its files were made, as far as anybody can tell. */
+  /** The birth time that `stat` reports for every file. */
   bornMs = 1;
   #inodes = 0;
 

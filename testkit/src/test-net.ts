@@ -27,7 +27,7 @@ export class TestNet {
     return process.net;
   }
 
-  /** Separates two nodes. */
+  /** Partitions two nodes from each other. */
   cut(a: string, b: string): void {
     this.sim.block(hostOf(a), hostOf(b));
     this.sim.block(hostOf(b), hostOf(a));
@@ -38,7 +38,7 @@ export class TestNet {
     for (const other of others) if (other !== node) this.cut(node, other);
   }
 
-  /** Ends all separations and breaks all streams: what was held back is lost. */
+  /** Heals all partitions and resets all streams, so blocked messages are lost. */
   heal(): void {
     this.sim.reset();
     this.sim.unblockAll();

@@ -1,21 +1,20 @@
-/** Which links are cut, and by how many at once: a fault that ends does not open what another one still holds shut. */
+/** Reference-counted partitions of the simulated network, so that healing one fault does not reopen a link that another still blocks. */
 import type { SimNet } from "./sim-net.js";
 
 /** A direction between two nodes. */
 export type Link = readonly [from: string, to: string];
 
-/** The cut links of a world. */
+/** The blocked links of a simulation. */
 export interface Walls {
-  /** Cuts links; the returned call opens them again and may be repeated. */
+  /** Blocks links, and returns an idempotent function that heals them. */
   raise(links: readonly Link[]): () => void;
-  /** Cuts a node from all the others, both ways. */
+  /** Blocks both directions between a node and the others. */
   raiseAround(node: string, others: readonly string[]): () => void;
-  /** Opens everything. */
   raze(): void;
   readonly isClear: boolean;
 }
 
-/** Makes the walls of a network that has none. */
+/** Starts with no link blocked. */
 export function createWalls(net: SimNet): Walls {
   const holders = new Map<string, { readonly link: Link; count: number }>();
   let era = 0;

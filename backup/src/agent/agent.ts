@@ -1,4 +1,7 @@
-/** Continuous archiving. Three loops run side by side, so that neither PD nor maintenance delays a restore point. */
+/**
+ * The continuous backup agent. Each round archives a consistent cut (a cluster-wide snapshot) into a chain: a full base backup followed by increments.
+ * Three loops run concurrently, so that neither PD nor maintenance delays a restore point.
+ */
 import { RheaError, type Environment } from "@rhea/common";
 import { parseChain, pointId, rfc3339, type ManifestEntry } from "../repository/names.js";
 import type { ClusterMetadata } from "../repository/restore-point.js";

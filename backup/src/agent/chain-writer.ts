@@ -1,4 +1,4 @@
-/** Appends restore points to a chain, one for each round. */
+/** Appends restore points to a chain (a base backup and its increments). Each round archives one consistent cut, a cluster-wide snapshot. */
 import { RheaError, type Environment } from "@rhea/common";
 import type { Cut, CutSource } from "../cut/cut.js";
 import { describeGaps } from "../cut/key-ranges.js";
@@ -55,7 +55,7 @@ export class ChainWriter {
   #state: ChainState | undefined;
   /** A put that failed may have succeeded, so this manifest is retried unchanged before another cut is taken. */
   #pending: ChainState | undefined;
-  /** PD's `restoredFrom`, once it has been looked up in vain. */
+  /** PD's `restoredFrom`, if that point was not found in this repository. */
   #foreignPoint: string | undefined;
 
   constructor(options: ChainWriterOptions) {

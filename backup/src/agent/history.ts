@@ -1,4 +1,7 @@
-/** Relates a cut to what the repository already holds. It lists only heads, because the cut is pinned meanwhile. */
+/**
+ * Relates a consistent cut (a cluster-wide snapshot) to earlier backups. The cut is pinned meanwhile, so this lists only heads: the pointers to each
+ * writer's latest manifest.
+ */
 import { RheaError } from "@rhea/common";
 import type { Cut } from "../cut/cut.js";
 import { listHeads } from "../repository/catalog.js";

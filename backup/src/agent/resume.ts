@@ -5,7 +5,10 @@ import { RangeMap } from "../repository/range-map.js";
 import type { Repository } from "../repository/restore-point.js";
 import type { ChainState } from "./chain-writer.js";
 
-/** Loads the cluster's newest continuous chain, preferring one with a complete point. Undefined if there is none that can be read. */
+/**
+ * Loads the newest continuous chain (base backup and increments) for a restarted agent, preferring one with a complete point. Undefined if none is
+ * readable.
+ */
 export async function loadNewestChain(
   repository: Repository,
   clusterId: number,

@@ -10,7 +10,7 @@ const BUSY = { pauseMs: 20, attempts: 250 } as const;
 /** Resolves to the error instead of rejecting, because a prefetched block may never be awaited. */
 type FetchBlock = (link: StoreLink, request: ReadCutRequestInit) => Promise<ReadCutResponse | RheaError>;
 
-/** Fetches the blocks of one cut. */
+/** Fetches the row blocks of one consistent cut (a cluster-wide snapshot) from the stores. */
 export function blockFetcher(scheduler: Scheduler): FetchBlock {
   /** Stores that failed a probe. Their remaining reads fail at once, so that the next cut can use the new leaders. */
   const unreachable = new Map<StoreLink, RheaError>();

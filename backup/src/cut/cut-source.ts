@@ -1,4 +1,7 @@
-/** Takes cuts: probes the stores, holds their writes, releases them, and retries until every range is covered. */
+/**
+ * Takes consistent cuts (cluster-wide snapshots): probes the stores, pauses their writes (a "hold"), releases them, and retries until every range is
+ * covered.
+ */
 import { RheaError, sleep, type Environment } from "@rhea/common";
 import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { Cut, CutSource } from "./cut.js";

@@ -1,4 +1,4 @@
-/** A cut is the state of all regions at one instant, pinned on their leaders' stores. Keys are Latin-1 strings. */
+/** A consistent cut is a snapshot of all regions at one instant, pinned on their leaders' stores. Keys are Latin-1 strings. */
 
 /** An empty `end` is the end of the key space. */
 export interface KeyRange {

@@ -1,3 +1,4 @@
+/** Compares and formats half-open key ranges. An empty `end` is unbounded. */
 import type { Cut, KeyRange } from "./cut.js";
 
 const MAX_DESCRIBED_GAPS = 10;

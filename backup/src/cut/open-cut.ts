@@ -1,4 +1,4 @@
-/** Reads a cut from the stores that have pinned it. */
+/** Reads a consistent cut (a cluster-wide snapshot) from the stores that have pinned it. */
 import { RheaError, type Environment } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
 import { blockFetcher } from "./block-fetcher.js";

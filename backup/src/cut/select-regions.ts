@@ -1,4 +1,7 @@
-/** Decides which regions were pinned in the state that they had at T, the instant at which the release was sent. Pure; docs/internals/backup.md gives the argument. */
+/**
+ * Decides which regions belong to a consistent cut (a cluster-wide snapshot). Stores pause writes from a hold request until a release request, and a
+ * region counts if it was pinned in its state at T, the instant the release was sent. docs/internals/backup.md gives the argument.
+ */
 import { toLatin1 } from "@rhea/common";
 import { PeerRole, type CutLeader, type Peer, type ReleaseCutResponse } from "@rhea/proto";
 import type { Cut, CutRegion, KeyRange } from "./cut.js";

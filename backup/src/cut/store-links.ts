@@ -10,7 +10,7 @@ export type StoreDirectory = Pick<Admin, "stores" | "clusterInfo">;
 export interface StoreLink {
   readonly id: { readonly clusterId: number; readonly storeId: number };
   readonly control: RpcChannel;
-  /** A connection of its own, so that a release never waits behind another cut's blocks. */
+  /** A separate connection for row blocks, so that they never delay the request that resumes a store's writes. */
   readonly data: RpcChannel;
 }
 

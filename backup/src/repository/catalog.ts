@@ -1,4 +1,7 @@
-/** What a repository holds, going by names and heads. It needs no encryption key. */
+/**
+ * Lists a repository's chains (a base backup and its increments) from object names and heads, the pointers to each writer's latest manifest. It needs no
+ * encryption key.
+ */
 import type { RheaError } from "@rhea/common";
 import type { ObjectStore } from "../objects/object-store.js";
 import { corruptObject } from "../objects/object-header.js";

@@ -1,4 +1,4 @@
-/** Deletes one cluster's expired chains. It can be interrupted, and can run beside other agents. */
+/** Deletes one cluster's expired chains (a base backup and its increments). It can be interrupted, and can run concurrently with other agents. */
 import { entriesOf, listChains, type Chain } from "./catalog.js";
 import { readManifest } from "./manifest.js";
 import { chainOfData, manifestPrefix, parseChain } from "./names.js";

@@ -1,4 +1,7 @@
-/** Folds a restore point into sorted rows. Full copies are sorted already and are streamed; only the increments go through scratch space. */
+/**
+ * Merges a restore point's full copies and increments into sorted rows. Full copies are sorted already and are streamed; only the increments go through
+ * scratch space.
+ */
 import { decodeRowBlock, firstWhere, isInRange, type RowChange } from "@rhea/common";
 import type { KeyRange } from "../cut/cut.js";
 import { readBlocks, readPoint } from "../repository/read-blocks.js";

@@ -1,4 +1,4 @@
-/** Carries out the keyspace steps of a plan. */
+/** Loads the etcd keyspaces of a restore plan into the target cluster. */
 import { RheaError } from "@rhea/common";
 import { loadKeyspace } from "@rhea/etcd/files";
 import { KEYSPACE_SETTINGS, type KeyspaceInfo } from "@rhea/proto";

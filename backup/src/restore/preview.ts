@@ -1,4 +1,4 @@
-/** Works out which keys a plan would add, change and delete. */
+/** The dry run of a restore: computes which keys it would add, change and delete. */
 import { hash } from "node:crypto";
 import { RheaError, decodeRowBlock, toLatin1 } from "@rhea/common";
 import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
@@ -39,7 +39,7 @@ function addExample(examples: string[], key: string): void {
   if (examples.length < MAX_EXAMPLES) examples.push(key);
 }
 
-/** Changes nothing. Takes one cut of the target if the plan replaces or deletes a keyspace that has keys. */
+/** Read-only. Takes one consistent cut (snapshot) of the target if the plan replaces or deletes a keyspace that has keys. */
 export async function previewRestore(
   dependencies: RestoreDependencies,
   plan: RestorePlan,

@@ -1,4 +1,4 @@
-/** What a restore is asked to do, and what it works with. */
+/** The options and dependencies of a restore. */
 import type { RheaClient } from "@rhea/client";
 import { keyspaceRange } from "@rhea/proto";
 import type { KeyRange } from "../cut/cut.js";

@@ -42,7 +42,7 @@ export async function planRestore(
     const advice = `continue it with --id ${unfinished}, or use --replace to restore ${point.id} instead`;
     throw new RheaError("OPERATION_REFUSED", `a restore of another point is unfinished: ${advice}`);
   }
-  // Behind a closed gate there is only what the interrupted run has written, or was told to replace.
+  // While an unfinished restore blocks clients, the cluster holds only what that run wrote or was told to replace.
   const request: RestoreRequest = target.unfinished === undefined ? asked : { ...asked, onConflict: "replace" };
   const source = await openSource(dependencies, request, point);
   try {
@@ -118,7 +118,7 @@ export async function applyRestore(
     if (Object.keys(plan.config).length > 0) await client.admin.setClusterConfig(plan.config);
     if (target.conflict === undefined) warnings.push(...(await preSplit(dependencies, source.chosen.ranges)));
   }
-  // Counters come first: a prefix has no gate, so clients can see its keys at once.
+  // Counters come first, because a prefix restore does not block clients, which see its keys immediately.
   if (kind !== "keyspace") await restoreCounters(client, plan, dependencies.nowMs());
   const keys = await restoreKeys(dependencies, request, source.chosen);
   await restoreKeyspaces(dependencies, plan.keyspaces);

@@ -1,6 +1,6 @@
-/** The simulator's touch of the real event loop. */
+/** The simulator's only use of the real event loop. */
 
-/** Resolves when every promise callback that can run now has run: Node takes its tick queue up only when there is none left. */
+/** Resolves once the microtask queue is empty, which is when Node returns to its nextTick queue. */
 export function drainMicrotasks(): Promise<void> {
   return new Promise((resolve) => {
     process.nextTick(resolve);

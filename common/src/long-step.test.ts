@@ -3,7 +3,7 @@ import type { Scheduler } from "./env.js";
 import { scheduleLongStep } from "./long-step.js";
 
 describe("long steps", () => {
-  it("run in order, one in a turn, also those that a step asks for and those after a pause", () => {
+  it("run in order, one in an iteration, also those that a step asks for and those after a pause", () => {
     const tasks: (() => void)[] = [];
     const scheduler: Scheduler = { nextTurn: (run) => tasks.push(run), setTimer: () => fail() };
     const turns: string[][] = [];

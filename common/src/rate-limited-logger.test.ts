@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { silentLogger, type LogLevel, type Logger } from "./logger.js";
 import { rateLimitedLogger } from "./rate-limited-logger.js";
 
-describe("a seldom logger", () => {
+describe("a rate-limited logger", () => {
   let nowMs = 0;
   let lines: string[] = [];
   let isLoud = true;

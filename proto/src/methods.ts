@@ -15,7 +15,7 @@ const STORES = ["store"] as const;
 const MEMBERS = ["pd"] as const;
 const EVERYBODY = [...USERS, ...STORES, ...MEMBERS] as const;
 /** Stores among each other, and members of PD among each other. */
-const EQUALS = ["same role"] as const;
+const SAME_ROLE = ["same role"] as const;
 
 /** An RPC method's access rules and codecs. */
 export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
@@ -53,7 +53,7 @@ function method<Req, ReqInit, Res, ResInit>(
     kind,
     callers,
     // Raft and membership have a port of their own.
-    isForPeers: callers === EQUALS || path.startsWith("/rhea.Cli/"),
+    isForPeers: callers === SAME_ROLE || path.startsWith("/rhea.Cli/"),
     isForGuests: path.startsWith("/rhea.Pd/") && callers !== MEMBERS && callers !== HOST_ADMINS,
     maxRequestBytes: maxRequestBytes(kind, callers),
     encodeRequest: (message: ReqInit) => toBytes(request, message),
@@ -73,21 +73,21 @@ export const KvMethods = {
 
 /** Region merges: the target's leader to the other stores, and any store about what a merge may have left behind. */
 export const MergeMethods = {
-  Step: method("/rhea.Merge/Step", "unary", pb.MergeStepRequest, pb.MergeStepResponse, EQUALS),
-  Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, EQUALS),
+  Step: method("/rhea.Merge/Step", "unary", pb.MergeStepRequest, pb.MergeStepResponse, SAME_ROLE),
+  Fates: method("/rhea.Merge/Fates", "unary", pb.RegionFatesRequest, pb.RegionFatesResponse, SAME_ROLE),
 };
 
 /** Two-phase commit: stores to each other. */
 export const TransactionMethods = {
-  Step: method("/rhea.Transactions/Step", "unary", pb.TxnStepRequest, pb.CommandResult, EQUALS),
-  Locate: method("/rhea.Transactions/Locate", "unary", pb.LocateLeaderRequest, pb.LocateLeaderResponse, EQUALS),
+  Step: method("/rhea.Transactions/Step", "unary", pb.TxnStepRequest, pb.CommandResult, SAME_ROLE),
+  Locate: method("/rhea.Transactions/Locate", "unary", pb.LocateLeaderRequest, pb.LocateLeaderResponse, SAME_ROLE),
 };
 
 /** Comparing replicas: stores to each other, and rheactl to the leader's store. */
 export const VerifyMethods = {
-  Digest: method("/rhea.Verify/Digest", "unary", pb.DigestRequest, pb.DigestResponse, EQUALS),
+  Digest: method("/rhea.Verify/Digest", "unary", pb.DigestRequest, pb.DigestResponse, SAME_ROLE),
   Compare: method("/rhea.Verify/Compare", "unary", pb.CompareRequest, pb.CompareResponse, ADMINS),
-  Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, EQUALS),
+  Procedures: method("/rhea.Verify/Procedures", "unary", pb.ProceduresRequest, pb.ProceduresResponse, SAME_ROLE),
 };
 
 /** Consistent cuts (cluster-wide snapshots): a backup agent to every store. */
@@ -102,8 +102,8 @@ export const BackupMethods = {
 /** Keyspaces: administrators to any store, and stores to each other. */
 export const KeyspaceMethods = {
   Manage: method("/rhea.Keyspaces/Manage", "unary", pb.ManageKeyspaceRequest, pb.KeyspaceInfo, ADMINS),
-  Locate: method("/rhea.Keyspaces/Locate", "unary", pb.LocateKeyspaceRequest, pb.LocateKeyspaceResponse, EQUALS),
-  Relay: method("/rhea.Keyspaces/Relay", "stream", pb.RelayFrames, pb.RelayFrames, EQUALS),
+  Locate: method("/rhea.Keyspaces/Locate", "unary", pb.LocateKeyspaceRequest, pb.LocateKeyspaceResponse, SAME_ROLE),
+  Relay: method("/rhea.Keyspaces/Relay", "stream", pb.RelayFrames, pb.RelayFrames, SAME_ROLE),
 };
 
 /** Stores, clients, operator and rheactl to PD. */
@@ -196,9 +196,9 @@ export const RecoveryMethods = {
 
 /** Raft hosts to each other. */
 export const RaftMethods = {
-  Messages: method("/rhea.Raft/Messages", "stream", pb.RaftBatch, pb.RaftBatchReply, EQUALS),
-  Snapshot: method("/rhea.Raft/Snapshot", "stream", pb.SnapshotChunk, pb.SnapshotReply, EQUALS),
-  Admission: method("/rhea.Raft/Admission", "unary", pb.AdmissionRequest, pb.AdmissionResponse, EQUALS),
+  Messages: method("/rhea.Raft/Messages", "stream", pb.RaftBatch, pb.RaftBatchReply, SAME_ROLE),
+  Snapshot: method("/rhea.Raft/Snapshot", "stream", pb.SnapshotChunk, pb.SnapshotReply, SAME_ROLE),
+  Admission: method("/rhea.Raft/Admission", "unary", pb.AdmissionRequest, pb.AdmissionResponse, SAME_ROLE),
   EndWait: method("/rhea.Raft/EndWait", "unary", pb.EndWaitRequest, pb.EndWaitResponse, ADMINS),
 };
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Command, type CommandInit } from "../gen/rhea.js";
 import { toBytes } from "./to-bytes.js";
 
-describe("encoding into a kept buffer", () => {
+describe("encoding into a reused buffer", () => {
   const list = (size: number): CommandInit => ({ seq: size, entries: [{ value: Buffer.alloc(size, size) }] });
 
   it("gives the bytes of a fresh writer, and later messages leave them alone", () => {

@@ -3,18 +3,18 @@ import type { MessageCodec } from "../gen/rhea.js";
 import { Writer } from "./wire.js";
 
 /** A buffer that has grown beyond this is not reused. */
-const KEPT_BYTES = 9 << 20;
+const MAX_REUSED_BYTES = 9 << 20;
 
-let kept: Writer | undefined;
+let reused: Writer | undefined;
 
 /** Returns the bytes of a message, in memory of their own. `version` (below 128) goes before them, as one byte. */
 export function toBytes<Init>(codec: MessageCodec<unknown, Init>, message: Init, version?: number): Uint8Array {
-  const writer = kept ?? new Writer();
+  const writer = reused ?? new Writer();
   // If encoding throws, the half-filled writer is discarded.
-  kept = undefined;
+  reused = undefined;
   if (version !== undefined) writer.uint32(version);
   const bytes = codec.encode(message, writer).finish();
   writer.reset();
-  if (bytes.length <= KEPT_BYTES) kept = writer;
+  if (bytes.length <= MAX_REUSED_BYTES) reused = writer;
   return bytes;
 }

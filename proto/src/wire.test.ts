@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import protobuf from "protobufjs";
 import * as generated from "../gen/rhea.js";
+import { Reader } from "./wire.js";
 
 type Fields = Record<string, unknown>;
 type Codec = generated.MessageCodec<Fields, Fields>;
@@ -168,5 +169,15 @@ describe("the generated codecs, against those of protobufjs", () => {
     const { SetStoreLabelsRequest: codec, PdHeader } = generated;
     const twice = Buffer.concat([{ clusterId: 1 }, {}].map((header) => codec.encode({ header }).finish()));
     assert.deepEqual(codec.decode(twice).header, PdHeader.decode(Buffer.alloc(0)));
+  });
+});
+
+describe("Node's internal Buffer constructor", () => {
+  it("is distinct from the deprecated one, and makes a Buffer that shares memory", () => {
+    assert.notEqual(Reflect.get(Buffer, Symbol.species), Buffer);
+    const bytes = Uint8Array.of(9, 2, 7, 8, 9).subarray(1);
+    const view = new Reader(bytes).bytes();
+    assert.deepEqual(view, Buffer.of(7, 8));
+    assert.equal(view.buffer, bytes.buffer);
   });
 });

@@ -15,7 +15,7 @@ const PROCESSES = 2;
 
 /** A campaign in which one of these never happens tests less than it says. */
 const SOMETIMES = [
-  ...["crash", "kill", "killLeader", "powerFailure", "restartAll", "addressChange", "pause", "clockJump", "ghost"],
+  ...["crash", "kill", "killLeader", "powerFailure", "restartAll", "addressChange", "pause", "clockJump", "straggler"],
   ...["partition", "halves", "oneWay", "partialPartition", "reset", "loss", "newLeaderCut"],
   ...["slowDisk", "diskError", "failedSync", "failStop", "tornTailRecovered", "flipBit", "loseDisk", "oldImage"],
   ...["refused DISK_LOST", "refused STALE_IDENTITY", "groupCondemned", "condemnedReplaced", "storeReplaced"],

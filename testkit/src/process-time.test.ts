@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { EventQueue } from "./event-queue.js";
-import { createProcessTime, type Pace, type ProcessTime } from "./process-time.js";
+import { createProcessTime, type ProcessLoad, type ProcessTime } from "./process-time.js";
 import { createRandom } from "./random.js";
 
-const LONG_TURNS: Pace = { longTurnRatio: 1, turnMs: 2, stallRatio: 0, stallMs: 0 };
+const LONG_TURNS: ProcessLoad = { longIterationRatio: 1, iterationMs: 2, stallRatio: 0, stallMs: 0 };
 
 /** Runs `plan` with a process of each seed and gives what each did, as one word per seed. */
 async function outcomes(
-  pace: Pace | undefined,
+  load: ProcessLoad | undefined,
   plan: (process: ProcessTime, queue: EventQueue, say: (word: string) => () => void) => void,
 ): Promise<Set<string>> {
   const found = new Set<string>();
@@ -16,7 +16,7 @@ async function outcomes(
     const process = createProcessTime(queue, createRandom(seed), {
       rate: 1,
       wallOffsetMs: 0,
-      ...(pace === undefined ? {} : { pace }),
+      ...(load === undefined ? {} : { load }),
     });
     const words: string[] = [];
     plan(process, queue, (word) => () => void words.push(word));
@@ -43,7 +43,7 @@ describe("the time of a process", () => {
     assert.deepEqual(seen.toSorted(), ["message at 50", "slow at 50"]);
   });
 
-  it("lets more arrive before the tasks of a long turn run, and no timer", async () => {
+  it("lets more arrive before the tasks of a long iteration run, and no timer", async () => {
     const found = await outcomes(LONG_TURNS, (process, queue, say) => {
       queue.plan(1, () => {
         process.arrive({}, () => {
@@ -62,13 +62,13 @@ describe("the time of a process", () => {
     const found = await outcomes(undefined, (process, queue, say) => {
       const [stream, other] = [{}, {}];
       process.pause(50);
-      for (const [lane, word] of [
+      for (const [source, word] of [
         [stream, "1"],
         [stream, "2"],
         [other, "a"],
       ] as const)
         queue.plan(5, () => {
-          process.arrive(lane, say(word));
+          process.arrive(source, say(word));
         });
       process.scheduler.setTimer(10, say("timer"));
     });
@@ -79,7 +79,7 @@ describe("the time of a process", () => {
     );
   });
 
-  it("runs the tasks of a turn in any order, each once", async () => {
+  it("runs the tasks of an iteration in any order, each once", async () => {
     const found = await outcomes(undefined, (process, _queue, say) => {
       process.scheduler.nextTurn(say("a"));
       process.scheduler.nextTurn(say("b"));

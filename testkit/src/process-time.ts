@@ -7,11 +7,11 @@ import type { EventQueue } from "./event-queue.js";
 import type { SimRandom } from "./random.js";
 
 /** How busy a process is. */
-export interface Pace {
+export interface ProcessLoad {
   /** Probability that an iteration takes time, so that more I/O arrives before its tasks run. */
-  readonly longTurnRatio: number;
+  readonly longIterationRatio: number;
   /** The maximum duration of such an iteration. */
-  readonly turnMs: number;
+  readonly iterationMs: number;
   /** Probability of a stall within an iteration, as from preemption or garbage collection. */
   readonly stallRatio: number;
   /** How long such a stall lasts at most, in ms. */
@@ -23,7 +23,7 @@ export interface ProcessTime {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Delivers a message or disk completion, as soon as the process can run. Callbacks from the same source keep their order. */
-  arrive(lane: object, run: () => void): void;
+  arrive(source: object, run: () => void): void;
   /** Cancels all of the process's callbacks. */
   kill(): void;
   /** Suspends the process, like SIGSTOP. */
@@ -33,14 +33,14 @@ export interface ProcessTime {
 }
 
 /** A process without delays. */
-const IDLE: Pace = { longTurnRatio: 0, turnMs: 0, stallRatio: 0, stallMs: 0 };
+const IDLE: ProcessLoad = { longIterationRatio: 0, iterationMs: 0, stallRatio: 0, stallMs: 0 };
 
 /** Picks a random load. Half of all processes are idle. */
-export function pickPace(random: SimRandom): Pace {
+export function pickLoad(random: SimRandom): ProcessLoad {
   if (random.chance(0.5)) return IDLE;
   return {
-    longTurnRatio: random.fraction(),
-    turnMs: 0.2 + random.fraction() * 2,
+    longIterationRatio: random.fraction(),
+    iterationMs: 0.2 + random.fraction() * 2,
     stallRatio: random.chance(0.5) ? random.fraction() * 0.001 : 0,
     stallMs: random.between(5, 80),
   };
@@ -59,7 +59,7 @@ class Timer implements TimerHandle {
 }
 
 interface Arrival {
-  readonly lane: object;
+  readonly source: object;
   readonly run: () => void;
 }
 
@@ -67,7 +67,7 @@ interface Arrival {
 class Loop {
   readonly #queue: EventQueue;
   readonly #random: SimRandom;
-  readonly #pace: Pace;
+  readonly #load: ProcessLoad;
   #isAlive = true;
   #stalledUntilMs = 0;
   #phase: "timers" | "arrivals" | "tasks" = "arrivals";
@@ -75,15 +75,15 @@ class Loop {
   readonly #arrived: Arrival[] = [];
   /** Run at the end of the iteration. */
   #tasks: (() => void)[] = [];
-  #turnEndsMs = 0;
+  #iterationEndsMs = 0;
   /** The tasks of the iteration that is ending. */
   #ending: (() => void)[] = [];
   #next: { readonly atMs: number; readonly planned: TimerHandle } | undefined;
 
-  constructor(queue: EventQueue, random: SimRandom, pace: Pace) {
+  constructor(queue: EventQueue, random: SimRandom, load: ProcessLoad) {
     this.#queue = queue;
     this.#random = random;
-    this.#pace = pace;
+    this.#load = load;
   }
 
   kill(): void {
@@ -94,11 +94,11 @@ class Loop {
     this.#stalledUntilMs = Math.max(this.#stalledUntilMs, this.#queue.nowMs + durationMs);
   }
 
-  arrive(lane: object, run: () => void): void {
+  arrive(source: object, run: () => void): void {
     if (!this.#isAlive) return;
     if (this.#isWaiting()) run();
     else {
-      this.#arrived.push({ lane, run });
+      this.#arrived.push({ source, run });
       this.#continue();
     }
   }
@@ -119,9 +119,9 @@ class Loop {
   nextTurn(run: () => void): void {
     this.#tasks.push(run);
     if (this.#tasks.length > 1) return;
-    const { longTurnRatio, turnMs, stallRatio, stallMs } = this.#pace;
-    const isLong = longTurnRatio > 0 && this.#random.chance(longTurnRatio);
-    this.#turnEndsMs = this.#queue.nowMs + (isLong ? this.#random.fraction() * turnMs : 0);
+    const { longIterationRatio, iterationMs, stallRatio, stallMs } = this.#load;
+    const isLong = longIterationRatio > 0 && this.#random.chance(longIterationRatio);
+    this.#iterationEndsMs = this.#queue.nowMs + (isLong ? this.#random.fraction() * iterationMs : 0);
     if (stallRatio > 0 && this.#random.chance(stallRatio)) this.stall(this.#random.fraction() * stallMs);
     this.#continue();
   }
@@ -136,7 +136,7 @@ class Loop {
     const isIdle = this.#phase === "arrivals" && this.#arrived.length + this.#tasks.length + this.#due.length === 0;
     if (isIdle) return;
     const { nowMs } = this.#queue;
-    const atMs = Math.max(nowMs, this.#stalledUntilMs, isTurnOpen ? this.#turnEndsMs : 0);
+    const atMs = Math.max(nowMs, this.#stalledUntilMs, isTurnOpen ? this.#iterationEndsMs : 0);
     if (this.#next !== undefined) {
       if (this.#next.atMs === atMs) return;
       this.#next.planned.cancel();
@@ -179,7 +179,7 @@ class Loop {
       timer?.run?.();
     } else if (this.#arrived.length > 0) this.#takeArrival();
     else if (this.#tasks.length === 0) this.#phase = "timers";
-    else if (this.#queue.nowMs >= this.#turnEndsMs) {
+    else if (this.#queue.nowMs >= this.#iterationEndsMs) {
       this.#endTurn();
       this.#step();
     }
@@ -188,7 +188,7 @@ class Loop {
   /** Takes the oldest arrival of a random source. */
   #takeArrival(): void {
     const picked = this.#arrived[this.#random.int(this.#arrived.length)];
-    const at = this.#arrived.findIndex(({ lane }) => lane === picked?.lane);
+    const at = this.#arrived.findIndex(({ source }) => source === picked?.source);
     this.#arrived.splice(at, 1)[0]?.run();
   }
 }
@@ -197,11 +197,11 @@ class Loop {
 export function createProcessTime(
   queue: EventQueue,
   random: SimRandom,
-  options: { readonly rate: number; readonly wallOffsetMs: number; readonly pace?: Pace },
+  options: { readonly rate: number; readonly wallOffsetMs: number; readonly load?: ProcessLoad },
 ): ProcessTime {
   const bornMs = queue.nowMs;
-  const { rate, wallOffsetMs, pace = IDLE } = options;
-  const loop = new Loop(queue, random, pace);
+  const { rate, wallOffsetMs, load = IDLE } = options;
+  const loop = new Loop(queue, random, load);
   let wallJumpMs = 0;
   return {
     clock: {
@@ -214,8 +214,8 @@ export function createProcessTime(
         loop.nextTurn(run);
       },
     },
-    arrive: (lane, run) => {
-      loop.arrive(lane, run);
+    arrive: (source, run) => {
+      loop.arrive(source, run);
     },
     kill: () => {
       loop.kill();

@@ -17,12 +17,12 @@ import {
 import type { EventQueue } from "./event-queue.js";
 import type { ProcessTime } from "./process-time.js";
 import type { SimRandom } from "./random.js";
-import { Connection, hostOf, Wires } from "./sim-stream.js";
+import { Connection, hostOf, NetworkState } from "./sim-stream.js";
 
 const CONNECT_TIMEOUT_MS = 1_000;
 const REFUSED = "ECONNREFUSED, connection refused";
 
-export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "ghosts" | "digest" | Levers>;
+export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Levers>;
 type Levers = "processNet" | "block" | "unblock" | "unblockAll" | "reset";
 
 /** Makes a network without nodes. `delayMs`: what every message takes; default: drawn for each. */
@@ -30,7 +30,7 @@ export function createSimNet(queue: EventQueue, random: SimRandom, delayMs?: num
   return new Network(queue, random, delayMs);
 }
 
-class Network extends Wires {
+class Network extends NetworkState {
   readonly servers = new Map<string, Server>();
   nextPort = 40_000;
 
@@ -40,24 +40,24 @@ class Network extends Wires {
   processNet(node: string, process?: Pick<ProcessTime, "arrive">): { readonly net: Net; kill(): void } {
     let isAlive = true;
     const own: Server[] = [];
-    const arrive = (lane: object, run: () => void): void => {
+    const arrive = (source: object, run: () => void): void => {
       if (!isAlive) return;
       if (process === undefined) run();
-      else process.arrive(lane, run);
+      else process.arrive(source, run);
     };
-    const place: Place = { network: this, node, arrive };
+    const endpoint: Endpoint = { network: this, node, arrive };
     const createServer = (): RpcServer => {
-      const server = new Server(place);
+      const server = new Server(endpoint);
       own.push(server);
       return server;
     };
     return {
-      net: { connect: (address) => new Channel(place, address), createServer },
+      net: { connect: (address) => new Channel(endpoint, address), createServer },
       kill: () => {
         isAlive = false;
         for (const server of own) server.isOpen = false;
         for (const connection of [...this.connections]) {
-          if (connection.client.node === node) connection.haunt();
+          if (connection.client.node === node) connection.deliverStragglers();
           if (connection.client.node === node || connection.server.node === node) connection.reset(node);
         }
       },
@@ -96,20 +96,20 @@ class Network extends Wires {
 }
 
 /** A process's node, and how events are delivered to it. */
-interface Place {
+interface Endpoint {
   readonly network: Network;
   readonly node: string;
   readonly arrive: ProcessTime["arrive"];
 }
 
 class Server implements RpcServer {
-  readonly place: Place;
+  readonly endpoint: Endpoint;
   readonly calls = new Map<string, (bytes: Uint8Array, context: RpcContext) => Promise<Uint8Array>>();
   readonly streams = new Map<string, (connection: Connection) => void>();
   isOpen = true;
 
-  constructor(place: Place) {
-    this.place = place;
+  constructor(endpoint: Endpoint) {
+    this.endpoint = endpoint;
   }
 
   readonly unary: RpcServer["unary"] = (method, handler) => {
@@ -121,12 +121,14 @@ class Server implements RpcServer {
   readonly stream: RpcServer["stream"] = (method, handler) => {
     const encode: typeof method.encodeResponse = (message) => method.encodeResponse(message);
     this.streams.set(method.path, (connection) =>
-      handler(connection.face(connection.server, encode, (bytes) => method.decodeRequest(bytes), this.place.arrive)),
+      handler(
+        connection.asStream(connection.server, encode, (bytes) => method.decodeRequest(bytes), this.endpoint.arrive),
+      ),
     );
   };
 
   async listen(address: string): Promise<string> {
-    const { network } = this.place;
+    const { network } = this.endpoint;
     const bound = address.endsWith(":0") ? `${hostOf(address)}:${network.nextPort++}` : address;
     if (network.servers.get(bound)?.isOpen) throw new RheaError("UNAVAILABLE", `cannot listen on ${bound}: in use`);
     network.servers.set(bound, this);
@@ -140,16 +142,16 @@ class Server implements RpcServer {
 
 class Channel implements RpcChannel {
   readonly address: string;
-  readonly #place: Place;
+  readonly #endpoint: Endpoint;
   #isClosed = false;
 
-  constructor(place: Place, address: string) {
-    this.#place = place;
+  constructor(endpoint: Endpoint, address: string) {
+    this.#endpoint = endpoint;
     this.address = address;
   }
 
   readonly unary: RpcChannel["unary"] = (method, request, { timeoutMs, signal }) => {
-    const { network, node, arrive } = this.#place;
+    const { network, node, arrive } = this.#endpoint;
     const bytes = Buffer.from(method.encodeRequest(request));
     const what = `${method.path} at ${this.address}`;
     return new Promise((resolve, reject) => {
@@ -179,7 +181,7 @@ class Channel implements RpcChannel {
         const answer = (tell: () => void): void => {
           if (server.isOpen && !this.#isBlocked()) network.cross(tell);
         };
-        server.place.arrive(bytes, () => {
+        server.endpoint.arrive(bytes, () => {
           handler(bytes, { remote: node }).then(
             (response) => answer(() => finish(() => resolve(method.decodeResponse(response)))),
             (error: unknown) => answer(() => fail(RheaError.from(error))),
@@ -190,7 +192,7 @@ class Channel implements RpcChannel {
   };
 
   stream<ReqInit, Req, ResInit, Res>(method: RpcMethod<ReqInit, Req, ResInit, Res>): RpcStream<Res, ReqInit> {
-    const { network, node, arrive } = this.#place;
+    const { network, node, arrive } = this.#endpoint;
     const { queue } = network;
     const connection = new Connection(network, node, this.address, method.path);
     const refuse = (why: string) => (): void => {
@@ -205,11 +207,11 @@ class Channel implements RpcChannel {
         const server = network.servers.get(this.address);
         const accept = server?.streams.get(method.path);
         if (server?.isOpen !== true || accept === undefined) network.cross(refuse(REFUSED));
-        else server.place.arrive(connection.server, () => accept(connection));
+        else server.endpoint.arrive(connection.server, () => accept(connection));
       });
     }
     const encode = (message: ReqInit): Uint8Array => method.encodeRequest(message);
-    return connection.face(connection.client, encode, (bytes) => method.decodeResponse(bytes), arrive);
+    return connection.asStream(connection.client, encode, (bytes) => method.decodeResponse(bytes), arrive);
   }
 
   close(): void {
@@ -217,7 +219,7 @@ class Channel implements RpcChannel {
   }
 
   #isBlocked(): boolean {
-    const { network, node } = this.#place;
+    const { network, node } = this.#endpoint;
     const target = hostOf(this.address);
     return network.blocked.has(`${node}>${target}`) || network.blocked.has(`${target}>${node}`);
   }

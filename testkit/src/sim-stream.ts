@@ -17,23 +17,23 @@ export interface NetFaults {
   tailMs: number;
   tailRatio: number;
   /** Probability that a killed process's message on such a stream becomes a straggler, which arrives much later, perhaps after the restart. */
-  ghostRatio: number;
+  stragglerRatio: number;
   /** The maximum delay of a straggler. */
-  ghostMs: number;
+  stragglerMs: number;
   /** Paths of methods whose messages need not arrive in order. Their first message of a stream always does. */
   unreliable: readonly string[];
 }
 
 /** What all streams of a network share. */
-export class Wires {
+export class NetworkState {
   readonly faults: NetFaults = {
     lossRatio: 0,
     duplicateRatio: 0,
     reorderRatio: 0,
     tailMs: 50,
     tailRatio: 0.01,
-    ghostRatio: 0,
-    ghostMs: 600,
+    stragglerRatio: 0,
+    stragglerMs: 600,
     unreliable: [],
   };
   /** Sees every message of streams, before it is encoded: from which node to which, and whether it answers. */
@@ -43,7 +43,7 @@ export class Wires {
   /** Messages delivered so far. */
   delivered = 0;
   /** Messages that came long after their sender's death. */
-  ghosts = 0;
+  stragglers = 0;
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly connections = new Set<Connection>();
@@ -90,7 +90,7 @@ class End {
   /** The direction towards this end. */
   readonly link: string;
   /** What has not arrived here yet, in order. */
-  readonly onWay: Uint8Array[] = [];
+  readonly inFlight: Uint8Array[] = [];
   lastArrivalMs: number;
   isOpen = true;
   #listener: { onBytes(bytes: Uint8Array): void; onEnd(error: Error | undefined): void } | undefined;
@@ -131,7 +131,7 @@ export function hostOf(address: string): string {
 
 /** One stream between two nodes. */
 export class Connection {
-  readonly wires: Wires;
+  readonly network: NetworkState;
   readonly path: string;
   readonly client: End;
   readonly server: End;
@@ -143,20 +143,20 @@ export class Connection {
   sent = 0;
   isOpen = true;
 
-  constructor(wires: Wires, node: string, address: string, path: string) {
-    this.wires = wires;
+  constructor(network: NetworkState, node: string, address: string, path: string) {
+    this.network = network;
     this.path = path;
-    this.openMs = wires.queue.nowMs;
+    this.openMs = network.queue.nowMs;
     this.client = new End(node, address, this.openMs);
     this.server = new End(hostOf(address), node, this.openMs);
-    this.isUnreliable = wires.faults.unreliable.includes(path);
-    wires.connections.add(this);
+    this.isUnreliable = network.faults.unreliable.includes(path);
+    network.connections.add(this);
   }
 
   /** Drops the connection without notifying either end. */
   forget(): void {
     this.isOpen = false;
-    this.wires.connections.delete(this);
+    this.network.connections.delete(this);
   }
 
   /** Breaks the connection, and notifies both ends. */
@@ -164,30 +164,31 @@ export class Connection {
     if (!this.isOpen) return;
     this.forget();
     const error = new RheaError("UNAVAILABLE", `${what}: connection reset`);
-    for (const end of [this.client, this.server]) this.wires.cross(() => end.finish(error));
+    for (const end of [this.client, this.server]) this.network.cross(() => end.finish(error));
   }
 
   /** Schedules late delivery of a killed client's in-flight messages, which raft must tolerate. */
-  haunt(): void {
-    const { faults, queue, random } = this.wires;
-    if (faults.ghostRatio === 0 || !this.isUnreliable || !this.isBegun || !random.chance(faults.ghostRatio)) return;
-    for (const bytes of this.server.onWay) {
-      queue.plan(random.fraction() * faults.ghostMs, () => {
-        this.wires.ghosts++;
+  deliverStragglers(): void {
+    const { faults, queue, random } = this.network;
+    if (faults.stragglerRatio === 0 || !this.isUnreliable || !this.isBegun || !random.chance(faults.stragglerRatio))
+      return;
+    for (const bytes of this.server.inFlight) {
+      queue.plan(random.fraction() * faults.stragglerMs, () => {
+        this.network.stragglers++;
         this.server.deliver(bytes);
       });
     }
   }
 
   /** Wraps one end as a typed `RpcStream`. */
-  face<In, Out>(
+  asStream<In, Out>(
     end: End,
     encode: (message: Out) => Uint8Array,
     decode: (bytes: Uint8Array) => In,
     arrive: ProcessTime["arrive"],
   ): RpcStream<In, Out> {
-    const { wires } = this;
-    const { queue } = wires;
+    const { network } = this;
+    const { queue } = network;
     const other = end === this.server ? this.client : this.server;
     return {
       remote: end.remote,
@@ -202,14 +203,14 @@ export class Connection {
       },
       send: (message) => {
         if (!end.isOpen || !this.isOpen) return false;
-        wires.tap?.(end.node, other.node, this.path, message, end === this.server);
-        new Parcel(this, other, encode(message)).leave();
+        network.tap?.(end.node, other.node, this.path, message, end === this.server);
+        new Packet(this, other, encode(message)).leave();
         return true;
       },
       close: (error) => {
         if (!end.isOpen) return;
         end.isOpen = false;
-        queue.plan(Math.max(queue.nowMs + wires.delay(), other.lastArrivalMs) - queue.nowMs, () => {
+        queue.plan(Math.max(queue.nowMs + network.delay(), other.lastArrivalMs) - queue.nowMs, () => {
           this.forget();
           other.finish(error);
         });
@@ -220,7 +221,7 @@ export class Connection {
 }
 
 /** A message in flight. A class, because closures dominated the simulator's profile here. */
-class Parcel {
+class Packet {
   readonly #connection: Connection;
   readonly #to: End;
   readonly #isFirst: boolean;
@@ -235,24 +236,24 @@ class Parcel {
 
   /** Sends the message, or waits until the link is unblocked. */
   leave(): void {
-    const { wires, isOpen, isUnreliable, server } = this.#connection;
-    const { random, faults } = wires;
+    const { network, isOpen, isUnreliable, server } = this.#connection;
+    const { random, faults } = network;
     if (!isOpen) return;
-    if (wires.blocked.has(this.#to.link)) {
+    if (network.blocked.has(this.#to.link)) {
       this.#hold(() => this.leave());
       return;
     }
     const isLoose = isUnreliable && this.#to === server && !this.#isFirst;
     if (isLoose && random.chance(faults.lossRatio)) return;
     const overtakes = isLoose && random.chance(faults.reorderRatio);
-    if (!overtakes) this.#to.onWay.push(this.#bytes);
+    if (!overtakes) this.#to.inFlight.push(this.#bytes);
     this.#travel(overtakes);
     if (isLoose && random.chance(faults.duplicateRatio)) this.#travel(true);
   }
 
   #hold(send: () => void): void {
     const connection = this.#connection;
-    const { held, queue } = connection.wires;
+    const { held, queue } = connection.network;
     held.push({ connection, send, link: this.#to.link });
     queue.plan(KEEPALIVE_MS, () => {
       if (held.some((item) => item.connection === connection)) connection.reset("held");
@@ -261,9 +262,9 @@ class Parcel {
 
   #travel(overtakes: boolean): void {
     const connection = this.#connection;
-    const { wires } = connection;
-    const { queue } = wires;
-    let atMs = Math.max(queue.nowMs + wires.delay(), this.#isFirst ? 0 : connection.openMs);
+    const { network } = connection;
+    const { queue } = network;
+    let atMs = Math.max(queue.nowMs + network.delay(), this.#isFirst ? 0 : connection.openMs);
     if (!overtakes) atMs = this.#to.lastArrivalMs = Math.max(atMs, this.#to.lastArrivalMs);
     if (this.#isFirst) connection.openMs = atMs;
     queue.plan(atMs - queue.nowMs, () => this.#arrive(overtakes));
@@ -272,19 +273,19 @@ class Parcel {
   /** Delivers the oldest message in flight, or this one if it is reordered. */
   #arrive(overtakes: boolean): void {
     const connection = this.#connection;
-    const { wires } = connection;
+    const { network } = connection;
     const to = this.#to;
     if (!connection.isOpen) return;
-    if (wires.blocked.has(to.link)) {
+    if (network.blocked.has(to.link)) {
       this.#hold(() => this.#travel(overtakes));
       return;
     }
-    const sent = overtakes ? this.#bytes : to.onWay.shift();
+    const sent = overtakes ? this.#bytes : to.inFlight.shift();
     if (sent === undefined || (overtakes && !connection.isBegun)) return;
     if (to === connection.server) connection.isBegun = true;
-    const bytes = wires.intercept ? wires.intercept(connection.path, hostOf(to.remote), to.node, sent) : sent;
+    const bytes = network.intercept ? network.intercept(connection.path, hostOf(to.remote), to.node, sent) : sent;
     if (bytes === undefined) return;
-    wires.countDelivery(bytes);
+    network.countDelivery(bytes);
     to.deliver(bytes);
   }
 }

@@ -72,7 +72,7 @@ describe("the admission controller", () => {
     assert.deepEqual(shares([busy("a")]), [2]);
   });
 
-  it("runs a quiet tenant's call within a turn, ahead of a hundred busy tenants", () => {
+  it("runs an idle tenant's call within an iteration, ahead of a hundred busy tenants", () => {
     shares(Array.from({ length: 100 }, (_, at) => busy(`busy-${at}`)));
     let hasRun = false;
     tenant("quiet").run(() => !(hasRun = true), "calls");
@@ -108,7 +108,7 @@ describe("the admission controller", () => {
     assert.ok(hasRun);
   });
 
-  it("keeps applying when other work makes turns long", () => {
+  it("keeps applying when other work makes iterations long", () => {
     assert.deepEqual(shares([busy("a", "apply")], 40), [4]);
   });
 

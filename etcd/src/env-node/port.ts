@@ -245,7 +245,7 @@ class Port {
     this.#keyspaces.set(name, keyspace);
     this.#connections.set(connection, pass);
     this.#forgetStranger(tcp);
-    if (refusal === undefined) this.#limit.prove(tcp, name);
+    if (refusal === undefined) this.#limit.markAuthenticated(tcp, name);
     else this.#closeRefused(tcp, connection);
     socket.on("data", (chunk: Buffer) => connection.receive(chunk)).on("end", () => connection.destroy());
     tcp.once("close", () => {

@@ -7,8 +7,8 @@ import {
   createRandom,
   createSimDisk,
   createSimNet,
-  createWalls,
-  pickPace,
+  createPartitions,
+  pickLoad,
   polling,
   VirtualTime,
   type SimDisk,
@@ -24,7 +24,7 @@ class Group {
   readonly until = polling(this.time.scheduler, 10_000);
   readonly #random = createRandom(Number(process.env["RHEA_TEST_SEED"]));
   readonly #network = createSimNet(this.time, this.#random);
-  readonly walls = createWalls(this.#network);
+  readonly partitions = createPartitions(this.#network);
   readonly outside = this.#network.processNet("outside").net;
   readonly disks = new Map<string, SimDisk>();
   readonly running = new Map<string, RunningPd>();
@@ -36,7 +36,7 @@ class Group {
     options: { join?: boolean; featureLevel?: number; isExpected?: boolean; address?: string } = {},
   ): Promise<RunningPd> {
     const rng = this.#random;
-    const time = createProcessTime(this.time, rng, { rate: 1, wallOffsetMs: 0, pace: pickPace(rng) });
+    const time = createProcessTime(this.time, rng, { rate: 1, wallOffsetMs: 0, load: pickLoad(rng) });
     const network = this.#network.processNet(name, time);
     const drive = this.disks.get(name) ?? createSimDisk(this.time, rng);
     this.disks.set(name, drive);
@@ -153,7 +153,7 @@ describe("PD's members", () => {
         }
       };
       await take(old);
-      const mend = group.walls.raiseAround(old, ["a", "b", "c"]);
+      const mend = group.partitions.isolate(old, ["a", "b", "c"]);
       await take(old).catch((error: unknown) => assert.ok(RheaError.from(error).retryable));
       const next = await group.until("another leader", async () => {
         const found = await group.leading((members) => members.some(({ name, leader }) => leader && name !== old));

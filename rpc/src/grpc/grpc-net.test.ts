@@ -141,7 +141,7 @@ describe("grpcNet", () => {
     assert.equal(stream.queuedBytes, 0);
   });
 
-  it("tells the client why the server cut a stream", async () => {
+  it("tells the client why the server aborted a stream", async () => {
     accepted = (stream) => {
       stream.close(new RheaError("CLUSTER_MISMATCH", "cluster 1 met cluster 2"));
     };

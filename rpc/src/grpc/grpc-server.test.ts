@@ -98,7 +98,7 @@ describe("a gRPC server", () => {
     assert.deepEqual(new Set(answers.map(({ length }) => length)), new Set([1 << 20]));
   });
 
-  it("spreads a burst of a client's calls over many turns, and answers all", async () => {
+  it("spreads a burst of a client's calls over many iterations, and answers all", async () => {
     const seen = { inThisIteration: 0, most: 0 };
     answer = () => {
       seen.most = Math.max(seen.most, ++seen.inThisIteration);

@@ -205,7 +205,7 @@ export class GrpcServer implements RpcServer {
       } else if (call.writable) {
         const { session } = streamOf(call);
         if (session?.destroyed === false) {
-          this.#connections.prove(session.socket, owner);
+          this.#connections.markAuthenticated(session.socket, owner);
           this.#watchConnection(call, session.socket);
           if (kind !== "unary" && method.callers?.includes("client") === false) this.#enlargeWindow(session);
         }

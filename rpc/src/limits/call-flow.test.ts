@@ -63,7 +63,7 @@ describe("the calls of a server", () => {
     assert.ok(chunks.reduce((sum, { buffer }) => sum + buffer.byteLength, 0) <= 2_000);
   });
 
-  it("give the same messages wherever the bytes are cut, also when they had to wait for room", async () => {
+  it("give the same messages wherever the bytes are split, also when they had to wait for capacity", async () => {
     const sizes = fc.array(fc.constantFrom(0, 1, 5, 9_000, 70_000), { maxLength: 6 });
     const cuts = fc.array(fc.oneof(fc.nat(8), fc.nat(80_000)), { maxLength: 20 });
     const property = fc.asyncProperty(sizes, cuts, async (lengths, pieces) => {
@@ -116,7 +116,7 @@ describe("the calls of a server", () => {
     assert.equal(all.filter(({ stream }) => stream.readableLength === 0).length, 4);
   });
 
-  it("wait for a slow sender, and cut it two seconds after it has stopped in another's way", async () => {
+  it("wait for a slow sender, and abort it two seconds after it has stopped in another's way", async () => {
     const [slow, next] = [call("a", 16 * MIB, 0), call("a", MIB)];
     for (let i = 0; i < 10; i++) {
       slow.stream.push(Buffer.alloc(64 << 10));

@@ -4,8 +4,8 @@ import { connect, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { limitCalls } from "./call-limit.js";
 
-describe("the gate before gRPC", () => {
-  it("hands on no call that has ended already: answering it would end the process", async () => {
+describe("the call limit", () => {
+  it("forwards no call that has ended already: answering it would end the process", async () => {
     const passed: unknown[] = [];
     const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
       passed.push(headers[":path"]);
@@ -25,7 +25,7 @@ describe("the gate before gRPC", () => {
     assert.deepEqual(passed, ["/fine"]);
   });
 
-  it("hands on a crowd of calls in order, a few in a turn, and another owner's call before most of them", async () => {
+  it("forwards a crowd of calls in order, a few in an iteration, and another owner's call before most of them", async () => {
     const passed: string[] = [];
     const seen = { inTurn: 0, most: 0 };
     const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {

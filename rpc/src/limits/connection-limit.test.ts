@@ -12,7 +12,7 @@ function portWith(most: number, maxUnauthenticated: number) {
   return (remoteAddress: string, owner?: string): Socket => {
     const socket = Object.assign(new PassThrough(), { remoteAddress, remotePort: ++remotePort }) as unknown as Socket;
     server.emit("connection", socket);
-    if (owner !== undefined) limit.prove(socket, owner);
+    if (owner !== undefined) limit.markAuthenticated(socket, owner);
     return socket;
   };
 }
@@ -28,14 +28,14 @@ describe("ConnectionLimit", () => {
     assert.deepEqual(ended([...others, accept("e", "carol")]), []);
   });
 
-  it("has room again when a connection has gone", async () => {
+  it("has capacity again when a connection has gone", async () => {
     const accept = portWith(4, 2);
     const [first, second] = [accept("a", "bob"), accept("a", "bob")];
     await once(second.destroy(), "close");
     assert.deepEqual(ended([first, accept("a", "bob")]), []);
   });
 
-  it("lets a known host in while strangers hold one idle connection each", () => {
+  it("lets a known host in while unauthenticated peers hold one idle connection each", () => {
     const accept = portWith(10, 3);
     const known = accept("known", "bob");
     assert.deepEqual(ended([...["a", "b", "c", "known"].map((address) => accept(address)), known]), [0]);

@@ -55,7 +55,7 @@ export class ConnectionLimit {
   }
 
   /** Records that a connection has carried an authorized call from `owner`. */
-  prove(remote: Remote, owner: string): void {
+  markAuthenticated(remote: Remote, owner: string): void {
     const socket = this.socketOf(remote);
     if (socket !== undefined && this.#unauthenticated.delete(socket)) this.#authenticated.add(socket, owner);
   }

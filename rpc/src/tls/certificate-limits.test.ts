@@ -3,7 +3,7 @@ import { X509Certificate, generateKeyPairSync } from "node:crypto";
 import { checkChainLimits } from "./certificate-limits.js";
 import { certificate, holder, onlyExtension } from "../testing/certificates.js";
 
-describe("plain certificates", () => {
+describe("certificate limits", () => {
   const root = holder("root");
   const der = (subject = root, extensions?: Buffer) => new X509Certificate(certificate(subject, root, extensions)).raw;
   const keyed = (keys: typeof root.keys) => [der({ name: "a", keys })];

@@ -10,7 +10,7 @@ import { certificate, holder, type Holder } from "../testing/certificates.js";
 
 const curve = (namedCurve: string) => generateKeyPairSync("ec", { namedCurve });
 
-describe("the screening of a client's certificates", () => {
+describe("the filtering of a client's certificates", () => {
   const [root, middle, client, stranger] = [holder("root"), holder("middle"), holder("client"), holder("stranger")];
   const key = client.keys.privateKey.export({ type: "pkcs8", format: "pem" });
   const leaf = (issuer: Holder) => certificate(client, issuer, Buffer.alloc(0));

@@ -3,7 +3,7 @@ import { EventEmitter, once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { throttleTlsReads } from "./read-throttle.js";
 
-describe("reading in turns", () => {
+describe("the TLS read throttle", () => {
   let server: Server;
   /** Sends each of `sent` on a connection of its own, and resolves when they are closed. */
   async function serve(sent: readonly Buffer[], onConnection: (socket: Socket) => void): Promise<void> {
@@ -17,7 +17,7 @@ describe("reading in turns", () => {
   }
   afterEach(() => void server.close());
 
-  it("hands on costly bytes of many connections a slice or two in a turn, and all of them in order", async () => {
+  it("forwards costly bytes of many connections a slice or two in an iteration, and all of them in order", async () => {
     const sent = Array.from({ length: 8 }, (_, i) => Buffer.alloc(60_000, `connection ${i}.`));
     const received: Buffer[] = [];
     let [inThisIteration, most] = [0, 0];

@@ -65,9 +65,9 @@ export class CutFaults {
   }
 
   #isolate(store: SimStore): void {
-    const { walls, stores, queue } = this.#site;
+    const { partitions, stores, queue } = this.#site;
     store.pause(DELAY_MS);
-    queue.plan(DELAY_MS + 50, walls.raiseAround(store.node, [...stores().map(({ node }) => node), "writers"]));
+    queue.plan(DELAY_MS + 50, partitions.isolate(store.node, [...stores().map(({ node }) => node), "writers"]));
   }
 
   /** As when the engine is behind. */

@@ -24,8 +24,8 @@ export function drawFollower(site: KeyspaceCluster, region: RegionHandle | undef
 }
 
 /** From the other stores. Its clients still reach it. */
-export function isolate({ stores, walls }: KeyspaceCluster, { node }: SimStore): () => void {
-  return walls.raiseAround(
+export function isolate({ stores, partitions }: KeyspaceCluster, { node }: SimStore): () => void {
+  return partitions.isolate(
     node,
     stores().map((store) => store.node),
   );

@@ -12,7 +12,7 @@ const SETTLE_MS = 1_500;
 
 /** Begins in a healed cluster, and leaves one. */
 export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
-  const { queue, random, until, walls, admin } = site;
+  const { queue, random, until, partitions, admin } = site;
   const { name } = random.pick(site.histories);
   const region = regionOf(site, name);
   const leader = region && random.chance(0.7) ? leaderOf(site, region.descriptor) : undefined;
@@ -38,7 +38,7 @@ export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
   await queue.runUntil(queue.nowMs + SETTLE_MS);
   const outwards = others.map((other): [string, string] => [node, other.node]);
   const inwards = others.map((other): [string, string] => [other.node, node]);
-  const heal = walls.raise(random.pick([outwards, inwards, [...outwards, ...inwards]]));
+  const heal = partitions.block(random.pick([outwards, inwards, [...outwards, ...inwards]]));
   site.count("longCut");
   await write("KV/Put", toBytes(PutRequest, { key: KEY }));
   await awaitResponses(`a watch is silent while ${node} is cut off`, reachable, 2);

@@ -23,11 +23,11 @@ const pauseClient: LockFault = ({ queue, random, count }, { all }) => {
   count("clientPause");
 };
 
-const cutClient: LockFault = ({ random, stores, walls, later, count }, { all }) => {
+const cutClient: LockFault = ({ random, stores, partitions, later, count }, { all }) => {
   const { node } = random.pick(all);
   // One way only: its commands are applied, and it hears of them late or never.
   const isDeaf = random.chance(0.5);
-  later(100, 1_500, walls.raise(stores().map((store) => (isDeaf ? [store.node, node] : [node, store.node]))));
+  later(100, 1_500, partitions.block(stores().map((store) => (isDeaf ? [store.node, node] : [node, store.node]))));
   count("clientCut");
 };
 

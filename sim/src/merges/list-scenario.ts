@@ -32,7 +32,7 @@ async function outcome<T>(site: SmallCluster, call: Promise<T>): Promise<{ value
 
 /** `round` makes its keys differ from those of all other scenarios. */
 export async function playList(site: SmallCluster, round: number, isApplied: boolean): Promise<void> {
-  const { walls, stores, net, random, admin } = site;
+  const { partitions, stores, net, random, admin } = site;
   const name = `lister${round}`;
   const [lister, other] = [connect(site, name), connect(site, `other${round}`)];
   // Beyond the keys of the mix, whose last deleteRange may still be in flight.
@@ -42,7 +42,7 @@ export async function playList(site: SmallCluster, round: number, isApplied: boo
   const read = async () => (await outcome(site, other.multiGet(keys)))?.value.join();
   const run = async (): Promise<void> => {
     if ((await outcome(site, lister.putAll(all("first")))) === undefined) return;
-    const lower = walls.raise(stores().map(({ node }) => (isApplied ? [node, name] : [name, node])));
+    const lower = partitions.block(stores().map(({ node }) => (isApplied ? [node, name] : [name, node])));
     const list = lister.putAll(all("list"));
     list.catch(() => undefined); // checked below
     await waitFor(site, 200, () => false);
@@ -70,7 +70,7 @@ export async function playList(site: SmallCluster, round: number, isApplied: boo
     if ([...parts.values()].some(({ size }) => size > 1)) site.count(LIST_SCENARIOS[isOverwritten ? 0 : 1]);
   };
   await run();
-  walls.raze();
+  partitions.healAll();
   await Promise.all([lister.close(), other.close()]);
 }
 

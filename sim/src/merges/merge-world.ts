@@ -66,7 +66,7 @@ async function playScenarios(site: MergeContext): Promise<void> {
   const { seed, random, stores, violations } = site;
   const scenarios = SCENARIOS.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
   for (let left = scenarios.length + ENCORES; left > 0 && scenarios.length > 0 && violations.length === 0; left--) {
-    await waitFor(site, 10_000, () => site.walls.isClear && isConverged(stores(), "members") === "");
+    await waitFor(site, 10_000, () => site.partitions.isClear && isConverged(stores(), "members") === "");
     for (let i = 0; i < 10 && regionsOf(site).length < LEAST_REGIONS; i++) await splitAt(site, drawKey(random));
     if (random.chance(0.4)) FAULTS[random.pick(BESIDE)](site);
     await waitFor(site, random.between(50, 300), () => false);

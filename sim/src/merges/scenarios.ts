@@ -41,14 +41,14 @@ function bystander(site: MergeContext, { source, target }: Pair): SimStore | und
 }
 
 function isolate(
-  { walls, net, stores, later }: MergeContext,
+  { partitions, net, stores, later }: MergeContext,
   store: SimStore | undefined,
   fromMs: number,
   toMs: number,
 ): boolean {
   if (store === undefined) return false;
   const nodes = stores().map(({ node }) => node);
-  later(fromMs, toMs, walls.raiseAround(store.node, nodes));
+  later(fromMs, toMs, partitions.isolate(store.node, nodes));
   // A partition only delays the messages in flight.
   for (const node of nodes) net.reset(store.node, node);
   return true;
@@ -170,7 +170,7 @@ export async function play(site: MergeContext, pair: Pair, scenario: Scenario): 
 async function awaitReturn(site: MergeContext, pair: Pair): Promise<void> {
   const { random, moments, count } = site;
   const away = holders(site, pair.target).find(
-    (store) => store.engine?.region(pair.source.regionId) !== undefined && !site.walls.isClear,
+    (store) => store.engine?.region(pair.source.regionId) !== undefined && !site.partitions.isClear,
   );
   if (away === undefined) return;
   const merged = asItIs(site, pair.target);
@@ -201,7 +201,7 @@ async function awaitReturn(site: MergeContext, pair: Pair): Promise<void> {
       kind: StepKind.REMOVE_PEER,
       peer: merged.peers.find(({ storeId }) => storeId === away.storeId) ?? null,
     });
-  await waitFor(site, 5_000, () => site.walls.isClear && away.engine?.region(pair.source.regionId) === undefined);
+  await waitFor(site, 5_000, () => site.partitions.isClear && away.engine?.region(pair.source.regionId) === undefined);
   await waitFor(site, 500, () => hasMerged(away, pair));
   if (hasMerged(away, pair) && !moments.commits.has(`${away.node}/${merged.regionId}`)) count("snapshot over both");
 }

@@ -19,9 +19,9 @@ const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
 /** Its commands are applied, and it hears of them late or never. */
-function deafenClient({ random, stores, walls, later, count }: SimCluster, { nodes }: BankClients): void {
+function deafenClient({ random, stores, partitions, later, count }: SimCluster, { nodes }: BankClients): void {
   const node = random.pick(nodes);
-  later(100, 1_500, walls.raise(stores().map((store) => [store.node, node])));
+  later(100, 1_500, partitions.block(stores().map((store) => [store.node, node])));
   count("clientCut");
 }
 
@@ -34,7 +34,7 @@ const OFTEN = [
 /** Runs one seed. A violation is returned in the report, not thrown. */
 export async function runBankWorld(seed: number): Promise<WorldReport> {
   const sim = createSimContext(seed);
-  const { queue, random, net, walls, violations, count } = sim;
+  const { queue, random, net, partitions, violations, count } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...sim, settings: {}, clusterId: 1 }, 1);
   const pd = [member.address];
@@ -64,7 +64,7 @@ export async function runBankWorld(seed: number): Promise<WorldReport> {
     FAULTS[random.pick(OFTEN)](site, bankClients);
   }
   Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
-  walls.raze();
+  partitions.healAll();
   for (const store of stores) store.heal();
   bankClients.isStopped = true;
   await until(LIMIT_MS, "did not converge", () =>

@@ -34,7 +34,7 @@ export interface WorldShape {
   readonly cutNewLeaderRatio: number;
   /** Chance that a new leader loses power before its disk has what it just said. */
   readonly crashNewLeaderRatio: number;
-  readonly ghostRatio: number;
+  readonly stragglerRatio: number;
   /** Chance that a store loses power between the install record of a snapshot and its installation. */
   readonly crashAtInstallRatio: number;
   readonly process: ProcessShape;
@@ -110,7 +110,7 @@ export function shapeWorld(random: SimRandom, wanted: Profile | undefined): Worl
     cutNewLeaderRatio: isStormy && profile !== "figureEight" ? random.fraction() * 0.6 : 0,
     crashNewLeaderRatio: profile === "crashes" ? 0.5 : 0.02,
     crashAtInstallRatio: profile === "snapshots" ? 0.4 : 0.05,
-    ghostRatio: random.chance(0.5) ? 0.5 : 0,
+    stragglerRatio: random.chance(0.5) ? 0.5 : 0,
     process: {
       limits: {
         tickMs: random.pick([10, 15, 20]),

@@ -58,9 +58,9 @@ export class RaftNemesis {
       duplicateRatio: 0,
       reorderRatio: 0,
       tailRatio: 0.01,
-      ghostRatio: 0,
+      stragglerRatio: 0,
     });
-    this.setting.walls.raze();
+    this.setting.partitions.healAll();
     const mend = (): void => {
       for (const store of this.stores()) store.heal();
       // What a planned restart still takes down comes back by its own plan, or by this.
@@ -84,13 +84,13 @@ export class RaftNemesis {
 
   /** Cuts one store off for a while. */
   cutOff(store: RaftProcess, fromMs: number, toMs: number): void {
-    this.setting.later(fromMs, toMs, this.setting.walls.raiseAround(store.node, this.nodes()));
+    this.setting.later(fromMs, toMs, this.setting.partitions.isolate(store.node, this.nodes()));
   }
 
   /** Cuts some stores off from all the others for a while. */
   divide(side: readonly string[], fromMs: number, toMs: number): void {
     const others = this.nodes().filter((node) => !side.includes(node));
-    const lowers = side.map((node) => this.setting.walls.raiseAround(node, others));
+    const lowers = side.map((node) => this.setting.partitions.isolate(node, others));
     this.setting.later(fromMs, toMs, () => lowers.forEach((lower) => lower()));
   }
 
@@ -140,7 +140,7 @@ export class RaftNemesis {
   }
 
   raiseFor(links: readonly Link[], fromMs: number, toMs: number): void {
-    this.setting.later(fromMs, toMs, this.setting.walls.raise(links));
+    this.setting.later(fromMs, toMs, this.setting.partitions.block(links));
   }
 
   freeStore(peers: readonly PeerInfo[]): RaftProcess | undefined {
@@ -185,9 +185,9 @@ export class RaftNemesis {
   }
 
   #isWell(): boolean {
-    const { walls, queue, repairer, groups } = this.setting;
+    const { partitions, queue, repairer, groups } = this.setting;
     return (
-      walls.isClear &&
+      partitions.isClear &&
       queue.nowMs - this.shrunkAtMs > SHRINKING_MS &&
       this.stores().every((store) => store.host !== undefined && !store.isDamaged) &&
       repairer.isRepaired &&
@@ -343,11 +343,11 @@ const FAULTS = {
     const peer: PeerInfo = { peerId: n.setting.newPeerId(), storeId: free.storeId, role: "learner" };
     n.attempt("learnerAdded", () => at.node.addPeer(peer));
   },
-  promote: (n, { walls, count }) => {
+  promote: (n, { partitions, count }) => {
     const at = n.leading();
     const learner = at?.node.listPeers().find(({ role }) => role === "learner");
     if (at === undefined || learner === undefined) return;
-    const isDivided = !walls.isClear;
+    const isDivided = !partitions.isClear;
     n.attempt("promoted", async () => {
       await at.node.addPeer({ ...learner, role: "voter" });
       if (isDivided) count("promotedWhileDivided");

@@ -70,7 +70,7 @@ class RaftWorld {
     const shape = (this.#shape = shapeWorld(bare.random, profile));
     const groups = Array.from({ length: shape.groups }, (_, i) => i + 1);
     const sim = (this.#sim = { ...bare, groups, stores: () => this.#stores, newPeerId: () => ++this.#lastPeerId });
-    Object.assign(sim.net.faults, { unreliable: [RaftMethods.Messages.path], ghostRatio: shape.ghostRatio });
+    Object.assign(sim.net.faults, { unreliable: [RaftMethods.Messages.path], stragglerRatio: shape.stragglerRatio });
     this.#setting = this.#createSetting();
     this.#clients = new RaftClients({ ...sim, ...shape.clients });
     this.#repairer = new Repairer({ ...sim, replicas: shape.replicas, replace: (lost) => this.#replace(lost) });
@@ -127,7 +127,7 @@ class RaftWorld {
   /** Checks the history and stops the stores. */
   end(): RaftWorldReport {
     const { net, counts } = this.#sim;
-    if (net.ghosts > 0) counts["ghost"] = net.ghosts;
+    if (net.stragglers > 0) counts["straggler"] = net.stragglers;
     if (this.#isSound()) this.#checkHistory();
     for (const store of this.#stores) store.kill();
     const outcome = outcomeOf(this.#sim, this.#clients, this.#setting.checker.checked);

@@ -48,17 +48,17 @@ export async function runRecoveryWorld(
 }
 
 async function loseTwoStores(site: RecoveryCluster): Promise<number> {
-  const { random, walls, queue } = site.sim;
+  const { random, partitions, queue } = site.sim;
   const safeMs = queue.nowMs - REPLICATION_MS;
   const lagging = random.pick(site.stores);
   const others = site.stores.filter((store) => store !== lagging);
-  walls.raiseAround(
+  partitions.isolate(
     lagging.node,
     others.map(({ node }) => node),
   );
   await site.pass(random.pick([0, 100, 3_000]));
   site.lose(others.slice(0, 2));
-  walls.raze();
+  partitions.healAll();
   for (const store of site.stores.filter(() => random.fraction() < 0.5)) {
     store.crash();
     store.start();

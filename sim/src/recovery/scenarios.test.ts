@@ -58,7 +58,7 @@ async function rollBack(site: RecoveryCluster, store: SupervisedStore, write: ()
   await site.pass(7_000);
   store.crash();
   restore();
-  site.sim.walls.raiseAround("pd1", [store.node]);
+  site.sim.partitions.isolate("pd1", [store.node]);
   store.start();
   await site.pass(2_000);
 }
@@ -98,8 +98,8 @@ describe("a forced recovery", () => {
     const { site } = world;
     site.lose(site.stores.slice(1));
     await world.recover();
-    const reachPd = site.sim.walls.raiseAround("pd1", ["s2", "s3"]);
-    const reachSurvivor = site.sim.walls.raiseAround("s1", ["s2", "s3"]);
+    const reachPd = site.sim.partitions.isolate("pd1", ["s2", "s3"]);
+    const reachSurvivor = site.sim.partitions.isolate("s1", ["s2", "s3"]);
     for (const store of site.lost) store.start();
     await site.pass(5_000);
     assert.equal(leaders(site.lost).length, 0);
@@ -215,7 +215,7 @@ describe("a forced recovery", () => {
     await rollBack(site, site.stores[2]!, () => client.put("k", ""));
     await interruptAfterEnter(site, true);
     await site.finish(site.admin.abortRecovery());
-    site.sim.walls.raze();
+    site.sim.partitions.healAll();
     await site.until("not rejected", () => (site.stores[2]!.refusal ? "" : "running"));
     await world.checkData();
   });

@@ -37,10 +37,10 @@ const FAULTS: Record<string, (world: World, leader: SimPd) => void> = {
   },
   pause: ({ random }, leader) => leader.pause(random.between(300, 7_000)),
   // Clients still reach it.
-  cutOff({ members, walls, later }, leader) {
+  cutOff({ members, partitions, later }, leader) {
     const others = members.filter((member) => member !== leader);
     const there = others.map(({ node }): [string, string] => [leader.node, node]);
-    later(300, 3_000, walls.raise([...there, ...there.map(([from, to]): [string, string] => [to, from])]));
+    later(300, 3_000, partitions.block([...there, ...there.map(([from, to]): [string, string] => [to, from])]));
   },
   transfer({ admin, members, random }) {
     admin.transferPdLeader(random.pick(members).node).catch(() => undefined); // it may be down, or lead already
@@ -62,7 +62,7 @@ export async function runTimestampWorld(seed: number): Promise<WorldReport> {
     FAULTS[name]?.(world, await leaderOf(world));
     world.count(name);
   }
-  world.walls.raze();
+  world.partitions.healAll();
   await untilServed(world, "after healing");
   await loseRecords(world, seed % 2 === 0 ? restores : undefined);
   timestampClients.checkDistinct();

@@ -43,9 +43,9 @@ function powerFailure(site: SimCluster): void {
   site.count("powerFailure");
 }
 
-function cutWatcher({ random, stores, walls, later, count }: SimCluster, { watchers }: Cast): void {
+function cutWatcher({ random, stores, partitions, later, count }: SimCluster, { watchers }: Cast): void {
   const { node } = random.pick(watchers);
-  later(100, 2_500, walls.raise(stores().map((store) => [store.node, node])));
+  later(100, 2_500, partitions.block(stores().map((store) => [store.node, node])));
   count("watcherCut");
 }
 

@@ -101,10 +101,10 @@ export const WHOLE_CLUSTER_FAULTS = {
     random.pick(members).pause(random.between(100, 3_000));
     count("pdPause");
   },
-  pdCut({ random, stores, members, walls, later, count }) {
+  pdCut({ random, stores, members, partitions, later, count }) {
     const { node } = random.pick(members);
     const nodes = [...stores(), ...members].map((other) => other.node);
-    later(300, 3_000, walls.raiseAround(node, nodes));
+    later(300, 3_000, partitions.isolate(node, nodes));
     count("pdCut");
   },
 } satisfies Record<string, Fault>;

@@ -1,7 +1,7 @@
 /** What all parts of one simulation share: virtual time, the seeded random source, the network, counters and violations. */
 import { silentLogger, type Logger } from "@rhea/common";
-import { createRandom, createSimNet, createWalls, EventQueue } from "@rhea/testkit";
-import type { SimNet, SimRandom, Walls } from "@rhea/testkit";
+import { createRandom, createSimNet, createPartitions, EventQueue } from "@rhea/testkit";
+import type { SimNet, SimRandom, Partitions } from "@rhea/testkit";
 
 /** A range to draw from; both ends belong to it. */
 export type RangeMs = readonly [fromMs: number, toMs: number];
@@ -11,7 +11,7 @@ export interface SimContext {
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly net: SimNet;
-  readonly walls: Walls;
+  readonly partitions: Partitions;
   /** Hears what all processes log. */
   readonly logger: Logger;
   /** Bugs and broken invariants, never planned faults. The first one ends the simulation. */
@@ -37,7 +37,7 @@ export function createSimContext(seed: number, logger = silentLogger): SimContex
     queue,
     random,
     net,
-    walls: createWalls(net),
+    partitions: createPartitions(net),
     logger,
     violations,
     onViolation: (error) => void violations.push(error),

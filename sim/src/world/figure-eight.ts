@@ -86,7 +86,7 @@ export class FigureEight {
     const freeFormer = this.#free;
     const nodes = this.#setting.stores().map((store) => store.node);
     this.#awaited = undefined;
-    this.#free = this.#setting.walls.raiseAround(node, nodes);
+    this.#free = this.#setting.partitions.isolate(node, nodes);
     freeFormer?.();
   }
 }

@@ -65,11 +65,11 @@ export class Nemesis {
 
   /** Ends all faults: starts what is down, heals the network, waits for nothing. */
   stop(): void {
-    const { net, walls, stores, members, later } = this.#site;
+    const { net, partitions, stores, members, later } = this.#site;
     this.#isActive = false;
     Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0, tailRatio: 0 });
     this.#figureEight.end();
-    walls.raze();
+    partitions.healAll();
     for (const one of [...stores(), ...members]) one.heal();
     // What a planned restart still takes down comes back by its own plan, or now.
     later(5_000, 5_000, () => {
@@ -125,15 +125,15 @@ export class Nemesis {
 
   #beginScenario(): void {
     const at = drawLeader(this.#site);
-    if (at === undefined || !mayTakeDown(this.#site) || !this.#site.walls.isClear) return;
+    if (at === undefined || !mayTakeDown(this.#site) || !this.#site.partitions.isClear) return;
     this.#site.count("figureEight");
     this.#figureEight.begin(at.regionId, at.store.node);
   }
 
   #cutOff({ node }: SimStore): void {
-    const { random, stores, walls, later } = this.#site;
+    const { random, stores, partitions, later } = this.#site;
     const friend = random.chance(0.2) ? random.pick(stores()) : undefined;
     const others = stores().flatMap((other) => (other === friend ? [] : other.node));
-    later(150, 900, walls.raiseAround(node, others));
+    later(150, 900, partitions.isolate(node, others));
   }
 }

@@ -1,7 +1,7 @@
 /** A simulated process. Its disk and name survive restarts; each start is a new incarnation. */
 import { RheaError } from "@rhea/common";
 import type { StoreEnvironment } from "@rhea/store";
-import { createProcessTime, createSimDisk, pickPace, type ProcessTime, type SimDisk } from "@rhea/testkit";
+import { createProcessTime, createSimDisk, pickLoad, type ProcessTime, type SimDisk } from "@rhea/testkit";
 import type { SimContext } from "./context.js";
 
 /** One incarnation, as what runs in it sees it. */
@@ -61,7 +61,7 @@ export abstract class SimProcess<Running> {
     const time = createProcessTime(queue, random, {
       rate: 1 - this.#driftRatio + random.fraction() * 2 * this.#driftRatio,
       wallOffsetMs: random.between(-5_000, 5_000),
-      pace: pickPace(random),
+      load: pickLoad(random),
     });
     const network = net.processNet(this.node, time);
     this.#present = { time, network };

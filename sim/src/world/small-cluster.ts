@@ -52,7 +52,7 @@ export async function startSmallCluster(sim: SimContext, options: SmallClusterOp
     overrides,
     compareMs = 0,
   } = options;
-  const { net, walls } = sim;
+  const { net, partitions } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
   const member = new SimPd({ ...sim, settings, clusterId: 1, awaitRestore: options.awaitRestore }, 1);
   const pd = [member.address];
@@ -79,7 +79,7 @@ export async function startSmallCluster(sim: SimContext, options: SmallClusterOp
     until,
     heal() {
       Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
-      walls.raze();
+      partitions.healAll();
       for (const store of stores) store.heal();
     },
     async end(clients) {

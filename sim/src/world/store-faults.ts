@@ -17,17 +17,17 @@ export const STORE_FAULTS = {
     store.startLater(50, 1_000);
   },
   partition(site) {
-    const { random, stores, walls, later, count } = site;
+    const { random, stores, partitions, later, count } = site;
     const store = drawLeader(site)?.store ?? random.pick(stores());
     const nodes = stores().map(({ node }) => node);
-    later(500, 2_500, walls.raiseAround(store.node, nodes));
+    later(500, 2_500, partitions.isolate(store.node, nodes));
     count("partition");
   },
-  oneWay({ random, stores, walls, later, count }) {
+  oneWay({ random, stores, partitions, later, count }) {
     const [a, b] = [random.pick(stores()), random.pick(stores())];
     if (a === b) return;
     count("oneWay");
-    later(300, 2_000, walls.raise([[a.node, b.node]]));
+    later(300, 2_000, partitions.block([[a.node, b.node]]));
   },
   reset({ random, stores, net, count }) {
     net.reset(random.pick(stores()).node, random.pick(stores()).node);
@@ -72,12 +72,14 @@ export const STORE_FAULTS = {
   },
   /** A leader that reaches one follower only dies. */
   stormyLeader(site) {
-    const { random, stores, walls, later, count } = site;
+    const { random, stores, partitions, later, count } = site;
     const leader = drawLeader(site)?.store;
     if (leader === undefined) return;
     const others = stores().filter((store) => store !== leader);
     const friend = random.pick(others);
-    const lower = walls.raise(others.filter((other) => other !== friend).map((other) => [leader.node, other.node]));
+    const lower = partitions.block(
+      others.filter((other) => other !== friend).map((other) => [leader.node, other.node]),
+    );
     count("stormyLeader");
     later(10, 200, () => {
       if (mayTakeDown(site)) {

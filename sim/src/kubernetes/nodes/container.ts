@@ -1,7 +1,7 @@
 /** A running container: a program with the arguments of its pod, a time of its own, the pod's address and the disks of its volumes. */
 import { RheaError, type Clock, type Disk, type Net, type Scheduler } from "@rhea/common";
 import type { Pod } from "@rhea/operator/kube";
-import { createProcessTime, pickPace, type EventQueue, type ProcessTime, type SimRandom } from "@rhea/testkit";
+import { createProcessTime, pickLoad, type EventQueue, type ProcessTime, type SimRandom } from "@rhea/testkit";
 import { addressOf, type PodNetwork } from "./pod-network.js";
 import { mainContainer } from "./sidecars.js";
 import type { Volume } from "./volumes.js";
@@ -56,7 +56,7 @@ export function startContainer(
   const time = createProcessTime(queue, random, {
     rate: 0.99 + random.fraction() * 0.02,
     wallOffsetMs: random.between(-5_000, 5_000),
-    pace: pickPace(random),
+    load: pickLoad(random),
   });
   const link = network.attach(addressOf(pod), nodeName, time);
   const isLocked = [...volumes.values()].some(({ user }) => user !== undefined);

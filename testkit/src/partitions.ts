@@ -5,22 +5,22 @@ import type { SimNet } from "./sim-net.js";
 export type Link = readonly [from: string, to: string];
 
 /** The blocked links of a simulation. */
-export interface Walls {
+export interface Partitions {
   /** Blocks links, and returns an idempotent function that heals them. */
-  raise(links: readonly Link[]): () => void;
+  block(links: readonly Link[]): () => void;
   /** Blocks both directions between a node and the others. */
-  raiseAround(node: string, others: readonly string[]): () => void;
-  raze(): void;
+  isolate(node: string, others: readonly string[]): () => void;
+  healAll(): void;
   readonly isClear: boolean;
 }
 
 /** Starts with no link blocked. */
-export function createWalls(net: SimNet): Walls {
+export function createPartitions(net: SimNet): Partitions {
   const holders = new Map<string, { readonly link: Link; count: number }>();
-  let era = 0;
+  let generation = 0;
 
-  const raise = (links: readonly Link[]): (() => void) => {
-    const raisedIn = era;
+  const block = (links: readonly Link[]): (() => void) => {
+    const blockedIn = generation;
     for (const link of links) {
       const [from, to] = link;
       const held = holders.get(`${from}>${to}`);
@@ -32,7 +32,7 @@ export function createWalls(net: SimNet): Walls {
     }
     let isUp = true;
     return () => {
-      if (!isUp || raisedIn !== era) return;
+      if (!isUp || blockedIn !== generation) return;
       isUp = false;
       for (const [from, to] of links) {
         const held = holders.get(`${from}>${to}`);
@@ -44,9 +44,9 @@ export function createWalls(net: SimNet): Walls {
   };
 
   return {
-    raise,
-    raiseAround: (node, others) =>
-      raise(
+    block,
+    isolate: (node, others) =>
+      block(
         others
           .filter((other) => other !== node)
           .flatMap((other): Link[] => [
@@ -54,8 +54,8 @@ export function createWalls(net: SimNet): Walls {
             [other, node],
           ]),
       ),
-    raze: () => {
-      era++;
+    healAll: () => {
+      generation++;
       holders.clear();
       net.unblockAll();
     },

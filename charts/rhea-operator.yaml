@@ -612,6 +612,81 @@ spec:
                       Requires TLS. A change restarts the stores one at a time; turning
                       it off keeps the data. Defaults to false.
                     type: boolean
+                  keyspaceDomain:
+                    description: The TLS server name KEYSPACE.DOMAIN selects that
+                      keyspace on port 2379, so new keyspaces need no restart. The
+                      stores' certificates get a wildcard name, and you provide the
+                      wildcard DNS record. A change restarts the stores one at a time.
+                    maxLength: 189
+                    pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])+[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'etcd.keyspaceDomain must not be a domain of Services:
+                        its wildcard would let stores pass for them'
+                      rule: '!self.matches(''[.]svc([.]|$)'')'
+                  keyspacePorts:
+                    description: Ports of the stores and of the Service NAME-etcd
+                      that each serve one keyspace. A change restarts the stores one
+                      at a time.
+                    items:
+                      description: KeyspacePort dedicates a port to a keyspace.
+                      properties:
+                        keyspace:
+                          description: Name of the keyspace. For a RheaKeyspace in
+                            another namespace, this is its status.keyspaceName.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        port:
+                          description: The port. In a local cluster, store N listens
+                            on this port plus 100 times N.
+                          maximum: 2499
+                          minimum: 2400
+                          type: integer
+                      required:
+                      - keyspace
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: etcd.keyspacePorts must not repeat a keyspace or a
+                        port
+                      rule: self.all(a, self.exists_one(b, a.port == b.port || a.keyspace
+                        == b.keyspace))
+                  serverNames:
+                    description: TLS server names that select a keyspace on port 2379.
+                      They are added to the stores' certificates, and you point them
+                      at the Service. A change restarts the stores one at a time.
+                    items:
+                      description: KeyspaceServerName maps a TLS server name to a
+                        keyspace.
+                      properties:
+                        host:
+                          description: The DNS name that the keyspace's clients dial.
+                          maxLength: 253
+                          pattern: ^([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
+                          type: string
+                        keyspace:
+                          description: Name of the keyspace. For a RheaKeyspace in
+                            another namespace, this is its status.keyspaceName.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - keyspace
+                      - host
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: etcd.serverNames must not repeat a host
+                      rule: self.all(a, self.exists_one(b, a.host == b.host))
+                    - message: 'etcd.serverNames must not name stores or PD: every
+                        store gets these names, and could pass for another process'
+                      rule: self.all(a, !a.host.matches('-(pd|stores)[.][^.]+[.]svc'))
                   service:
                     description: EtcdServiceSpec configures the Service NAME-etcd.
                     properties:
@@ -2626,6 +2701,24 @@ spec:
             description: RheaKeyspaceSpec is the desired state of the keyspace. Only
               clusterName is required.
             properties:
+              clientCA:
+                description: Up to six CA certificates in PEM, such as a company CA,
+                  trusted in addition to the operator's. Their clients must use the
+                  keyspace's own port or server name.
+                maxLength: 36000
+                minLength: 1
+                type: string
+              clientNames:
+                description: Common names admitted from clientCA, or "*" for all.
+                  If unset, its certificates are admitted only while the keyspace
+                  has auth enabled. CAs named after the keyspace are exempt.
+                items:
+                  maxLength: 253
+                  pattern: ^([*]|[^*]+)$
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               clusterName:
                 description: Name of the RheaCluster that holds the keyspace. It needs
                   etcd.enabled. Immutable.
@@ -2658,6 +2751,24 @@ spec:
                   the setting it has; a new one gets 1h.
                 pattern: ^([0-9]{1,6}([.][0-9]{1,3})?[sm]|[0-9]{1,4}([.][0-9]{1,3})?h|[0-9]{1,3}([.][0-9]{1,3})?d){1,3}$
                 type: string
+              maxRequestBytes:
+                description: Largest write in bytes, like etcd's --max-request-bytes.
+                  If unset, the keyspace keeps the limit it has; a new one gets 1572864.
+                maximum: 10485760
+                minimum: 1024
+                type: integer
+              maxTxnOps:
+                description: Most operations in each list of a transaction, like etcd's
+                  --max-txn-ops. If unset, the keyspace keeps the limit it has; a
+                  new one gets 128.
+                maximum: 4096
+                minimum: 1
+                type: integer
+              passwordLogin:
+                description: Admits clients without a certificate while the keyspace
+                  has auth enabled. They must use its own port or server name. Defaults
+                  to false.
+                type: boolean
               quota:
                 description: Size, history included, above which the keyspace refuses
                   writes. From 1Mi to 16Gi. If unset, the keyspace keeps the quota
@@ -3289,4 +3400,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 70052dffb01a4c58c71810446ea22cbce3ce4308ea1fec6da932ccad5ef0d9bf
+# checksum: 4fce12ddb9ff55cba9438cba37811f81708ba8f515218f46e5fafb6f188a3e20

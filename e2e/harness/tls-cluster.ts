@@ -36,10 +36,16 @@ export class TlsCluster {
     this.#storeNodeFlags = storeNodeFlags;
   }
 
+  /** Picks the members' addresses, and returns `extra` more that differ from them. */
+  async pickAddresses(extra: number): Promise<string[]> {
+    const free = await freeAddresses(extra + 2 * (1 + STORES.length));
+    this.#addresses = free.slice(extra).map((address) => address.replace("127.0.0.1", this.#host));
+    return free.slice(0, extra);
+  }
+
   /** Starts all of it, and resolves with an administrator's client when the first region has three replicas. */
   async open(): Promise<RheaClient> {
-    const free = await freeAddresses(2 * (1 + STORES.length));
-    this.#addresses = free.map((address) => address.replace("127.0.0.1", this.#host));
+    if (this.#addresses.length === 0) await this.pickAddresses(0);
     await this.start([PD]);
     await this.start(STORES);
     const kv = await this.connect("admin", "root");

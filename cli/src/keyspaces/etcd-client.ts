@@ -48,7 +48,7 @@ export class EtcdClient {
   readonly #context: CommandContext;
   readonly #endpoints: readonly { readonly url: string; readonly client: Client }[];
   readonly #user: { readonly name: string; readonly password: string } | undefined;
-  #turn = 0;
+  #nextIndex = 0;
   #token = "";
   #clusterId: number | undefined;
 
@@ -108,7 +108,7 @@ export class EtcdClient {
     });
   }
 
-  /** Hands over the events of a watch, revision by revision, until `onEvents` returns false. After a failure they begin anew. */
+  /** Hands over the events of a watch, revision by revision, until `onEvents` returns false. After a failure the watch restarts. */
   async watch(createRequest: WatchCreateRequestInit, onEvents: (events: readonly Event[]) => boolean): Promise<void> {
     await this.#withRetries("Watch/Watch", async (client, metadata, deadline) => {
       const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", same, same, metadata, { deadline });
@@ -134,8 +134,8 @@ export class EtcdClient {
   ): Promise<T> {
     const { cli, timeoutMs } = this.#context;
     for (let left = ROUNDS * this.#endpoints.length - 1; ; left--) {
-      const [turn, token] = [this.#turn, method === LOG_IN ? "" : this.#token];
-      const endpoint = this.#endpoints[turn % this.#endpoints.length];
+      const [index, token] = [this.#nextIndex, method === LOG_IN ? "" : this.#token];
+      const endpoint = this.#endpoints[index % this.#endpoints.length];
       if (endpoint === undefined) throw new RheaError("INVALID_ARGUMENT", "--from names no endpoint");
       const metadata = new Metadata();
       if (token !== "") metadata.set("token", token);
@@ -146,7 +146,7 @@ export class EtcdClient {
         const mayPass = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
         if (left > 0 && token !== "" && TOKEN_IS_OLD.test(details)) await this.logIn();
         else if (left > 0 && mayPass) {
-          this.#turn = Math.max(this.#turn, turn + 1);
+          this.#nextIndex = Math.max(this.#nextIndex, index + 1);
           await cli.sleep(PAUSE_MS);
         } else if (NEEDS_USER.test(details)) {
           const advice = "give --from-user or --from-cert of a user who may read all keys";

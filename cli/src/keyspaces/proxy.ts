@@ -1,4 +1,4 @@
-/** `keyspace proxy`: etcd's clients cannot name a keyspace without a certificate, so this port says it for them. */
+/** `keyspace proxy`: a local TCP proxy to the stores' plaintext etcd port. It starts each connection with a line that selects the keyspace. */
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import type { Admin } from "@rhea/client";
@@ -10,7 +10,7 @@ import { renderRecord, write } from "../output.js";
 import { existing } from "./manage.js";
 
 const CONNECT_MS = 2_000;
-/** For so long, a store that could not be reached is tried last. Also the age at which PD is asked for the stores again. */
+/** How long an unreachable store is tried last, and how long PD's list of stores is cached. */
 const REMEMBER_MS = 5_000;
 const KEEP_ALIVE_MS = 30_000;
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS } as const;
@@ -65,7 +65,7 @@ function join(client: Socket, store: Socket | undefined, line: string): void {
   store.write(`KEYSPACE ${line}\n`);
   client.pipe(store).pipe(client);
   client.on("close", () => store.destroy());
-  // What the store has said last, such as why it ends, is passed on first.
+  // Flush the store's last bytes, such as a GOAWAY, before closing.
   store.on("close", () => client.destroySoon());
 }
 
@@ -85,14 +85,14 @@ async function etcdAddresses(admin: Admin): Promise<string[]> {
   throw new RheaError("OPERATION_REFUSED", why);
 }
 
-/** Takes the stores in turn. */
+/** Connects to the stores round-robin. */
 class Stores {
   readonly #context: CommandContext;
   readonly #admin: Admin;
   readonly #failedAtMs = new Map<string, number>();
   #addresses: readonly string[];
   #askedAtMs: number;
-  #turn = 0;
+  #nextIndex = 0;
 
   constructor(context: CommandContext, admin: Admin, addresses: readonly string[]) {
     this.#context = context;
@@ -105,10 +105,10 @@ class Stores {
   async connect(): Promise<Socket | undefined> {
     const { cli } = this.#context;
     this.#refresh();
-    const first = this.#turn++ % this.#addresses.length;
+    const first = this.#nextIndex++ % this.#addresses.length;
     const hasFailed = (address: string) => cli.now() - (this.#failedAtMs.get(address) ?? -Infinity) < REMEMBER_MS;
-    const inTurn = [...this.#addresses.slice(first), ...this.#addresses.slice(0, first)];
-    for (const address of inTurn.sort((a, b) => Number(hasFailed(a)) - Number(hasFailed(b)))) {
+    const rotated = [...this.#addresses.slice(first), ...this.#addresses.slice(0, first)];
+    for (const address of rotated.sort((a, b) => Number(hasFailed(a)) - Number(hasFailed(b)))) {
       try {
         return await open(cli.dial?.(address) ?? address);
       } catch (thrown) {

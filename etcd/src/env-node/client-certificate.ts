@@ -7,11 +7,11 @@ import type { ClientCertificate } from "../call.js";
 
 /** Extended key usages: client authentication, and any. */
 const CLIENT_USAGES = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
-const KEPT_SIGNATURES = 256;
+const MAX_CACHED_SIGNATURES = 256;
 
 type Validity = Readonly<Record<"validFrom" | "validTo", string>>;
 
-export interface ShownCertificate extends ClientCertificate {
+export interface PresentedCertificate extends ClientCertificate {
   /** Unix time. */
   readonly expiresMs: number;
 }
@@ -20,13 +20,13 @@ function isValidAt({ validFrom, validTo }: Validity, nowMs: number): boolean {
   return Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
 }
 
-/** Of several the last counts, as in etcd. */
+/** If there are several common names, the last counts, as in etcd. */
 function commonNameOf(name: { readonly CN?: string | string[] | undefined } | undefined): string {
   return [name?.CN ?? []].flat().at(-1) ?? "";
 }
 
-/** Signatures that were found good. Checking one takes a fifth of a new connection's time, and a kube-apiserver opens a hundred connections with one certificate. */
-export class Signatures {
+/** Caches verified signatures. A check takes a fifth of a new connection's time, and a kube-apiserver opens a hundred connections with one certificate. */
+export class SignatureCache {
   /** When the signer is valid, by the digests of both certificates. Oldest first. */
   readonly #good = new Map<string, Validity>();
 
@@ -39,7 +39,7 @@ export class Signatures {
     const validity = this.#good.get(key) ?? validityOfSigner(authority, leaf);
     if (validity === undefined) return false;
     const [oldest = ""] = this.#good.set(key, validity).keys();
-    if (this.#good.size > KEPT_SIGNATURES) this.#good.delete(oldest);
+    if (this.#good.size > MAX_CACHED_SIGNATURES) this.#good.delete(oldest);
     return isValidAt(validity, nowMs);
   }
 }
@@ -66,9 +66,9 @@ export interface Verification {
 export function readClientCertificate(
   leaf: Partial<PeerCertificate>,
   clock: Clock,
-  signatures: Signatures,
+  signatures: SignatureCache,
   verification?: Verification,
-): ShownCertificate | undefined {
+): PresentedCertificate | undefined {
   const refusal = (why: string) => new RheaError("PERMISSION_DENIED", why);
   const { raw, subject, issuer, valid_from: validFrom = "", valid_to: validTo = "", ext_key_usage: usages } = leaf;
   if (raw === undefined) return undefined;

@@ -13,7 +13,7 @@ import { deferred, silentLogger, type TlsFiles } from "@rhea/common";
 import { VirtualTime, folderPerTest } from "@rhea/testkit";
 import type { Call, CertifiedSession, Authenticator } from "../call.js";
 import { message } from "../http2/testing/peer.js";
-import { Signatures, readClientCertificate } from "./client-certificate.js";
+import { SignatureCache, readClientCertificate } from "./client-certificate.js";
 import { openEtcdPort, type EtcdPort } from "./port.js";
 
 const hasOpenssl = spawnSync("openssl", ["version"]).status === 0;
@@ -106,7 +106,7 @@ describe("the etcd port", () => {
     await port?.close(0);
   });
 
-  it("serves more long requests at once than it has room for", async () => {
+  it("serves more long requests at once than it has memory for", async () => {
     await open();
     const requests = Array.from({ length: 12 }, (_, i) => Buffer.alloc(3 << 19, `request ${i}`));
     assert.deepEqual(await Promise.all(requests.map((request) => ask("Echo", request))), requests);
@@ -163,7 +163,7 @@ describe("the etcd port", () => {
     assert.match(String(await ask("Echo", Buffer.alloc(3e7))), /^8 grpc: .* after decompression larger than max/);
   });
 
-  it("ends a connection whose certificate has expired or is locked out, and one that stays a stranger (needs openssl)", async function () {
+  it("ends a connection whose certificate has expired or is locked out, and one that stays silent (needs openssl)", async function () {
     if (!hasOpenssl) this.skip();
     const { own, files: tls } = selfSigned("a");
     const time = new VirtualTime();
@@ -173,8 +173,8 @@ describe("the etcd port", () => {
     port = await openEtcdPort({ address: "127.0.0.1:0", tls, authenticator, logger: silentLogger }, time);
     const dial = () => connectTls(Number(port!.address.split(":")[1]), "127.0.0.1", own).on("error", () => undefined);
     const beganMs = time.nowMs;
-    const stranger = dial().resume();
-    await once(stranger, "secureConnect");
+    const silent = dial().resume();
+    await once(silent, "secureConnect");
     const greet = async (socket = dial()) => {
       socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
       await once(socket, "data");
@@ -184,7 +184,7 @@ describe("the etcd port", () => {
     admitted = { ...session, isLockedOut: async () => time.nowMs > beganMs + 10_000 };
     const lockedOut = await greet();
     for (const [socket, ms] of [
-      [stranger, 10_000],
+      [silent, 10_000],
       [lockedOut, 15_000],
       [known, 45_000],
     ] as const) {
@@ -216,7 +216,7 @@ describe("the etcd port", () => {
     if (!hasOpenssl) this.skip();
     const [ca, time] = [new X509Certificate(selfSigned("a").own.cert), new VirtualTime()];
     time.wallOffsetMs = Date.parse(ca.validTo) - 30_000;
-    const shown = readClientCertificate(ca.toLegacyObject(), time.clock, new Signatures())!;
+    const shown = readClientCertificate(ca.toLegacyObject(), time.clock, new SignatureCache())!;
     assert.ok(shown.isSignedBy(ca.raw));
     time.wallOffsetMs += 60_000;
     assert.ok(!shown.isSignedBy(ca.raw));
@@ -225,7 +225,7 @@ describe("the etcd port", () => {
   it("remembers a signature only for the very same two certificates, and few of them (needs openssl)", function () {
     if (!hasOpenssl) this.skip();
     const make = () => new X509Certificate(selfSigned("a").own.cert).raw;
-    const [ca, namesake, signatures] = [make(), make(), new Signatures()];
+    const [ca, namesake, signatures] = [make(), make(), new SignatureCache()];
     const hasSigned = (authority: Buffer, leaf: Buffer) => signatures.hasSigned(authority, leaf, Date.now());
     assert.deepEqual([hasSigned(ca, ca), hasSigned(namesake, ca), hasSigned(ca, namesake)], [true, false, false]);
     assert.equal(signatures.count, 1);

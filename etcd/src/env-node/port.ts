@@ -17,7 +17,7 @@ import { TICK_MS, PER_KEYSPACE, PORT_HEAP_RATIO } from "../http2/limits.js";
 import type { Time } from "../http2/ping-acks.js";
 import { GRPC } from "../http2/protocol.js";
 import { CODE } from "../status.js";
-import { Signatures, readClientCertificate } from "./client-certificate.js";
+import { SignatureCache, readClientCertificate } from "./client-certificate.js";
 import { Http1Connection } from "./http1-connection.js";
 import { SocketLink } from "./socket-link.js";
 import { TlsListener, type Handshake } from "./tls-listener.js";
@@ -41,8 +41,8 @@ export interface EtcdPort {
 }
 
 const CONNECTIONS = 32_768;
-/** Connections that have not reached a keyspace yet: how many, and for how long. */
-const STRANGERS = { connections: 512, timeoutMs: 10_000 } as const;
+/** Limits for connections that have not reached a keyspace yet. */
+const UNAUTHENTICATED = { connections: 512, timeoutMs: 10_000 } as const;
 const TCP_KEEPALIVE_MS = 60_000;
 /** How long a refused connection stays open. If it closed at once, a Go client would reconnect without backoff. */
 const REFUSED_MS = 2_000;
@@ -53,8 +53,8 @@ const EXPIRED: Status = {
   message: "the client's certificate has expired, or its access was revoked",
 };
 
-/** For how long a connection with TLS may stay. Afterwards it would still take its keyspace's room. */
-interface Pass {
+/** How long a TLS connection stays authorized. It is then closed, because it would still count against its keyspace's limits. */
+interface Authorization {
   /** Unix time. */
   endsMs: number;
   isLockedOut(): Promise<boolean>;
@@ -63,16 +63,16 @@ interface Pass {
 /** The result of authenticating a connection. */
 interface Client {
   readonly session: Session;
-  readonly pass?: Pass;
+  readonly authorization?: Authorization;
   /** Set if the connection is served only to report this error. */
   readonly refusal?: Status;
 }
 
 /** Leaves half of the process's file descriptors to its disk and its other ports. */
-function mostConnections(): number {
+function maxConnections(): number {
   if (process.platform !== "linux") return CONNECTIONS;
   const files = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))?.[1];
-  return Math.max(STRANGERS.connections + 64, Math.min(CONNECTIONS, Number(files ?? Infinity) / 2));
+  return Math.max(UNAUTHENTICATED.connections + 64, Math.min(CONNECTIONS, Number(files ?? Infinity) / 2));
 }
 
 class Port {
@@ -81,14 +81,14 @@ class Port {
   readonly #time: Time;
   readonly #tls: TlsListener | undefined;
   readonly #servers: Server[] = [];
-  readonly #limit = new ConnectionLimit(mostConnections(), STRANGERS.connections);
+  readonly #limit = new ConnectionLimit(maxConnections(), UNAUTHENTICATED.connections);
   /** By their TCP socket, with the timer that ends them. */
-  readonly #strangers = new Map<Socket, TimerHandle>();
-  readonly #connections = new Map<Connection | Http1Connection, Pass | undefined>();
+  readonly #unauthenticated = new Map<Socket, TimerHandle>();
+  readonly #connections = new Map<Connection | Http1Connection, Authorization | undefined>();
   readonly #keyspaces = new Map<string, KeyspaceUsage>();
   readonly #load = new MemoryAccount("the port", PORT_HEAP_RATIO * getHeapStatistics().heap_size_limit);
-  readonly #signatures = new Signatures();
-  #lookTimer: TimerHandle | undefined;
+  readonly #signatures = new SignatureCache();
+  #tickTimer: TimerHandle | undefined;
   #closed: Promise<void> | undefined;
 
   constructor({ tls, authenticator, logger, routes }: EtcdPortOptions, time: Time) {
@@ -112,7 +112,7 @@ class Port {
       for (const [keyspace, port] of routes?.ports ?? [])
         await this.#listenOn(address.replace(/\d+$/, String(port)), keyspace);
       const bound = await this.#listenOn(address, undefined);
-      this.#look();
+      this.#tick();
       return bound;
     } catch (error) {
       await this.close(0);
@@ -141,7 +141,7 @@ class Port {
   async #close(graceMs: number): Promise<void> {
     const { scheduler } = this.#time;
     const closed = Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
-    for (const tcp of this.#strangers.keys()) tcp.destroy();
+    for (const tcp of this.#unauthenticated.keys()) tcp.destroy();
     for (const connection of this.#connections.keys()) connection.drain();
     let timer = scheduler.setTimer(graceMs, () => {
       for (const connection of this.#connections.keys()) connection.stop(STOPPED);
@@ -151,19 +151,19 @@ class Port {
     // The server does not wait for its sockets' last events.
     for (const connection of this.#connections.keys()) connection.destroy();
     timer.cancel();
-    this.#lookTimer?.cancel();
+    this.#tickTimer?.cancel();
     this.#tls?.release();
   }
 
   #onAccepted(tcp: Socket, dedicatedTo: string | undefined): void {
-    const timer = this.#time.scheduler.setTimer(STRANGERS.timeoutMs, () =>
-      this.#refuse(tcp, `it has not reached a keyspace within ${STRANGERS.timeoutMs} ms`),
+    const timer = this.#time.scheduler.setTimer(UNAUTHENTICATED.timeoutMs, () =>
+      this.#refuse(tcp, `it has not reached a keyspace within ${UNAUTHENTICATED.timeoutMs} ms`),
     );
-    this.#strangers.set(tcp, timer);
+    this.#unauthenticated.set(tcp, timer);
     // "close" follows each error.
-    tcp.on("error", () => undefined).once("close", () => this.#forgetStranger(tcp));
+    tcp.on("error", () => undefined).once("close", () => this.#cancelDeadline(tcp));
     if (this.#tls === undefined)
-      this.#greet(tcp, tcp, (line) => ({ session: this.#enterPlaintext(line, dedicatedTo) }));
+      this.#detectProtocol(tcp, tcp, (line) => ({ session: this.#enterPlaintext(line, dedicatedTo) }));
     else this.#tls.accept(tcp, dedicatedTo).catch((error: unknown) => this.#refuse(tcp, RheaError.from(error).message));
   }
 
@@ -189,20 +189,20 @@ class Port {
       const session = await this.#authenticator.admit(certificate, selected?.keyspace, selected?.route);
       if (!isOpen(socket) || !isOpen(tcp)) return;
       chargeTo(session.keyspace);
-      const pass = { endsMs: certificate?.expiresMs ?? Infinity, isLockedOut: () => session.isLockedOut() };
-      this.#greet(socket, tcp, () => ({ session, pass }));
+      const authorization = { endsMs: certificate?.expiresMs ?? Infinity, isLockedOut: () => session.isLockedOut() };
+      this.#detectProtocol(socket, tcp, () => ({ session, authorization }));
     } catch (error) {
       const { code, message } = RheaError.from(error);
       this.#logRefusal(tcp.remoteAddress, message);
       const refusal = { code: CODE.permissionDenied, message: `rhea: ${message}` };
       if (code === "PERMISSION_DENIED")
-        this.#greet(socket, tcp, () => ({ session: this.#authenticator.refuse(refusal), refusal }));
+        this.#detectProtocol(socket, tcp, () => ({ session: this.#authenticator.refuse(refusal), refusal }));
       // After a transient failure, the client should back off and try another store.
       else tcp.destroy();
     }
   }
 
-  #greet(socket: Socket, tcp: Socket, enter: (keyspaceLine: string | undefined) => Client): void {
+  #detectProtocol(socket: Socket, tcp: Socket, enter: (keyspaceLine: string | undefined) => Client): void {
     let bytes = EMPTY_BYTES;
     const onData = (chunk: Buffer): void => {
       if (!isOpen(tcp)) return;
@@ -211,7 +211,7 @@ class Port {
       if (greeting.kind === "unfinished") return;
       bytes = EMPTY_BYTES;
       socket.off("data", onData);
-      // It is closed when the peer has read its answer. One that goes on talking is not read, and runs out of time.
+      // The socket closes when the peer has read the response. A peer that keeps sending is paused and times out.
       try {
         if (greeting.kind === "refused") socket.once("data", () => socket.pause()).end(http1Response(greeting.page));
         else this.#open(socket, tcp, greeting.kind, enter(greeting.keyspace)).receive(greeting.rest);
@@ -226,25 +226,25 @@ class Port {
     socket: Socket,
     tcp: Socket,
     protocol: "http1" | "http2",
-    { session, pass, refusal }: Client,
+    { session, authorization, refusal }: Client,
   ): Connection | Http1Connection {
     const name = session.keyspace;
     const keyspace = this.#keyspaces.get(name) ?? new KeyspaceUsage(this.#load);
     if (keyspace.connections >= PER_KEYSPACE.connections)
       throw new RheaError("SERVER_BUSY", `keyspace ${name} has ${keyspace.connections} connections here: close some`);
     const pages = refusal === undefined ? pagesOf(session, residentBytes) : forbidden(refusal);
-    const means = { pages, load: keyspace, logger: this.#logger, time: this.#time };
+    const dependencies = { pages, load: keyspace, logger: this.#logger, time: this.#time };
     // HTTP/1.1 has no ping with which to detect that a watcher or a lock waiter is gone.
     if (protocol === "http1") tcp.setKeepAlive(true, TCP_KEEPALIVE_MS);
     const connection = new (protocol === "http1" ? Http1Connection : Connection)(
       new SocketLink(socket, tcp),
       session,
-      means,
+      dependencies,
     );
     keyspace.connections++;
     this.#keyspaces.set(name, keyspace);
-    this.#connections.set(connection, pass);
-    this.#forgetStranger(tcp);
+    this.#connections.set(connection, authorization);
+    this.#cancelDeadline(tcp);
     if (refusal === undefined) this.#limit.markAuthenticated(tcp, name);
     else this.#closeRefused(tcp, connection);
     socket.on("data", (chunk: Buffer) => connection.receive(chunk)).on("end", () => connection.destroy());
@@ -258,25 +258,26 @@ class Port {
 
   /** Until it closes, a refused connection still counts against the limit for unauthenticated peers. */
   #closeRefused(tcp: Socket, connection: Connection | Http1Connection): void {
-    const after = (ms: number, run: () => void) => this.#strangers.set(tcp, this.#time.scheduler.setTimer(ms, run));
+    const after = (ms: number, run: () => void) =>
+      this.#unauthenticated.set(tcp, this.#time.scheduler.setTimer(ms, run));
     after(REFUSED_MS, () => {
       after(LINGER_MS, () => tcp.destroy());
       connection.drain();
     });
   }
 
-  #look(): void {
+  #tick(): void {
     const nowMs = this.#time.clock.wallMs();
-    for (const [connection, pass] of this.#connections) {
-      if (pass !== undefined) void checkPass(connection, pass, nowMs);
+    for (const [connection, authorization] of this.#connections) {
+      if (authorization !== undefined) void checkAuthorization(connection, authorization, nowMs);
       connection.tick();
     }
-    this.#lookTimer = this.#time.scheduler.setTimer(TICK_MS, () => this.#look());
+    this.#tickTimer = this.#time.scheduler.setTimer(TICK_MS, () => this.#tick());
   }
 
-  #forgetStranger(tcp: Socket): void {
-    this.#strangers.get(tcp)?.cancel();
-    this.#strangers.delete(tcp);
+  #cancelDeadline(tcp: Socket): void {
+    this.#unauthenticated.get(tcp)?.cancel();
+    this.#unauthenticated.delete(tcp);
   }
 
   #refuse(tcp: Socket, why: string): void {
@@ -289,12 +290,16 @@ class Port {
   }
 }
 
-/** The client may have a new certificate by now. Its calls get a moment to finish. */
-async function checkPass(connection: Connection | Http1Connection, pass: Pass, nowMs: number): Promise<void> {
-  if (nowMs < pass.endsMs && (await pass.isLockedOut())) pass.endsMs = nowMs;
-  if (nowMs >= pass.endsMs + 2 * TICK_MS) connection.destroy();
-  else if (nowMs >= pass.endsMs + TICK_MS) connection.stop(EXPIRED);
-  else if (nowMs >= pass.endsMs) connection.drain();
+/** Drains and then closes a connection that is no longer authorized. The client may reconnect with a new certificate. */
+async function checkAuthorization(
+  connection: Connection | Http1Connection,
+  authorization: Authorization,
+  nowMs: number,
+): Promise<void> {
+  if (nowMs < authorization.endsMs && (await authorization.isLockedOut())) authorization.endsMs = nowMs;
+  if (nowMs >= authorization.endsMs + 2 * TICK_MS) connection.destroy();
+  else if (nowMs >= authorization.endsMs + TICK_MS) connection.stop(EXPIRED);
+  else if (nowMs >= authorization.endsMs) connection.drain();
 }
 
 function forbidden({ message }: Status): Pages {

@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import type { Link } from "../http2/connection.js";
 
-/** TLS keeps buffers as large as a connection's largest writes. From 64 KiB on, connections are ended to free them (rpc's retained-buffers.ts). */
+/** TLS retains buffers as large as a connection's largest write. From 64 KiB on, the TLS layer closes connections to free them. */
 const WRITE_BYTES = { plain: 256 << 10, secured: 60 << 10 } as const;
 
-/** Writes once in a turn of the event loop. What is answered after that write leaves together, when the turn ends. */
+/** Adapts a socket for the etcd port's connections. It writes once per event-loop iteration, so later responses are batched. */
 export class SocketLink implements Link {
   readonly remote: string;
   readonly writeBytes: number;
@@ -35,7 +35,7 @@ export class SocketLink implements Link {
   }
 
   soon(run: () => void): void {
-    // A tick that is asked for by a promise's callback runs after all other such callbacks.
+    // A nextTick scheduled from a microtask runs after all other microtasks.
     void Promise.resolve().then(() => process.nextTick(run));
   }
 

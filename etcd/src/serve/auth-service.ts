@@ -184,15 +184,15 @@ export const list = (what: "users" | "roles"): Service =>
 
 export function* getUser(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name } = decode(AuthNameRequest, request);
-  const rights = yield* context.begin();
-  if (rights.name !== name) rights.requireRoot();
+  const authorizer = yield* context.begin();
+  if (authorizer.name !== name) authorizer.requireRoot();
   return context.reply(AuthNamesResponse, { names: userNamed(context.replica.state, name).roles });
 }
 
 export function* getRole(context: CallContext, request: Uint8Array): Work<Reply> {
   const { name } = decode(AuthNameRequest, request);
-  const rights = yield* context.begin();
-  if (!rights.hasRole(name)) rights.requireRoot();
+  const authorizer = yield* context.begin();
+  if (!authorizer.hasRole(name)) authorizer.requireRoot();
   const granted = roleNamed(context.replica.state, name);
   return context.reply(AuthRoleGetResponse, { perm: name === ROOT ? [ALL_KEYS] : granted });
 }

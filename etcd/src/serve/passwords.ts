@@ -1,4 +1,4 @@
-/** Hashes of passwords. A store makes one at a time, its keyspaces in turn: each takes 40 to 80 ms of another thread. */
+/** Hashes and checks etcd users' passwords. A hash takes 40 to 80 ms of another thread, so a store computes one at a time, round-robin by keyspace. */
 import { scrypt, timingSafeEqual } from "node:crypto";
 import { fromLatin1, toLatin1, type Rng } from "@rhea/common";
 import { Queue } from "@rhea/common/admission";
@@ -9,10 +9,10 @@ import { ERRORS } from "../status.js";
 /** scrypt's N. */
 const COST = { stored: 16_384, remembered: 2 } as const;
 
-/** The call that waits. Its keyspace's budget bounds how many do. */
+/** The waiting call. Its keyspace's memory budget limits the queue. */
 type Asker = Pick<Outbox, "call" | "isOver">;
 
-/** scrypt ignores zeros at the end, so a byte follows them that no text has. */
+/** scrypt ignores trailing zeros, so a byte that is invalid in UTF-8 is appended. */
 const bytesOf = (password: string): Buffer =>
   Buffer.concat([Buffer.from(password), Buffer.from(password.endsWith("\0") ? [0xff] : [])]);
 
@@ -28,7 +28,7 @@ export class Passwords {
   readonly #bcrypt: Bcrypt;
   /** By keyspace; the first is served next. */
   readonly #lines = new Map<string, Queue<() => Promise<void>>>();
-  /** For a stored hash, a cheap one of the password that has matched it: after a restart, hundreds of clients log in as one user. */
+  /** Maps a stored hash to a cheap hash of the password that matched it. After a restart, hundreds of clients log in as one user. */
   readonly #matched = new WeakMap<Uint8Array, Buffer>();
   #isWorking = false;
 
@@ -46,7 +46,7 @@ export class Passwords {
     });
   }
 
-  /** A right password waits its turn too. Else the lack of a quick answer would tell of a wrong one for nothing. */
+  /** A cached password queues too. Otherwise the lack of a quick response would reveal a wrong guess at no cost. */
   matches(asker: Asker, password: string, stored: Uint8Array): Promise<boolean> {
     return this.#inTurn(asker, async () => {
       const [cheap, known] = [await derive(password, stored, COST.remembered), this.#matched.get(stored)];

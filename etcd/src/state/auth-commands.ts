@@ -20,7 +20,7 @@ import { spanOf } from "./span.js";
 
 const TYPES: readonly number[] = Object.values(PermissionType);
 
-/** For root alone. Counts as a revision of auth unless `apply` returns false, where etcd counts none. */
+/** Requires root. Increments the auth revision unless `apply` returns false, as in etcd. */
 function change<Request>(
   codec: { decode(bytes: Uint8Array): Request },
   apply: (state: KeyspaceState, request: Request, secret: Uint8Array) => unknown,

@@ -13,8 +13,8 @@ describe("a keyspace's users and roles", () => {
       await rig.at(1).must("UserGrantRole", { user: name, role: "wide" });
     }
     const keptCount = () => {
-      const first = [...accounts.users.values()].map((user) => ({ user, reach: accounts.reachOf(user) }));
-      return first.reverse().filter(({ user, reach }) => accounts.reachOf(user) === reach).length;
+      const first = [...accounts.users.values()].map((user) => ({ user, reach: accounts.permissionsOf(user) }));
+      return first.reverse().filter(({ user, reach }) => accounts.permissionsOf(user) === reach).length;
     };
     assert.equal(keptCount(), 8);
     const [permType, rangeEnd] = [PermissionType.READWRITE, Buffer.alloc(0)];

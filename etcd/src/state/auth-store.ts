@@ -20,8 +20,8 @@ const FULL = new EtcdError(
   `rhea: the users and roles of a keyspace may take ${MAX_BYTES} bytes: delete some, or use another keyspace`,
 );
 
-/** What a user's roles come to. Invariant: each list is in order, and no two of its spans touch. */
-export interface Reach {
+/** The union of a user's permissions. Invariant: each list is sorted, and no two of its spans touch. */
+export interface Permissions {
   readonly readable: readonly Span[];
   readonly writable: readonly Span[];
 }
@@ -31,7 +31,7 @@ export class AuthStore {
   readonly roles = new Map<string, readonly Permission[]>();
   readonly #rows: Pick<Rows, "put">;
   readonly #sizes = new Map<string, number>();
-  #reach: { readonly user: KeyspaceUser; readonly reach: Reach; readonly bytes: number }[] = [];
+  #reach: { readonly user: KeyspaceUser; readonly reach: Permissions; readonly bytes: number }[] = [];
   #bytes = 0;
 
   constructor(rows: Pick<Rows, "put">) {
@@ -83,7 +83,7 @@ export class AuthStore {
     return { isEnabled: isAuthEnabled, revision: authRevision, users, roles };
   }
 
-  reachOf(user: KeyspaceUser): Reach {
+  permissionsOf(user: KeyspaceUser): Permissions {
     const known = this.#reach.find((one) => one.user === user)?.reach;
     if (known !== undefined) return known;
     const granted = user.roles.flatMap((role) => this.roles.get(role) ?? []);

@@ -1,4 +1,4 @@
-/** What a caller may do in a keyspace. Asked anew wherever a call takes effect, of the state at that moment. */
+/** Checks a caller's permissions in a keyspace. An Authorizer is created wherever a call takes effect, from the state at that moment. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { firstWhere } from "@rhea/common";
 import { KeyspaceState as Phase, type KeyspaceCaller, type KeyspaceUser } from "@rhea/proto";
@@ -16,7 +16,7 @@ export class Authorizer {
   readonly #state: KeyspaceState;
   readonly #user: KeyspaceUser | undefined;
 
-  /** `caller`: null for the store itself. Throws where the keyspace does not serve, or the certificate or token is not good any more. */
+  /** `caller` is null for the store itself. Throws if the keyspace is not serving, or the certificate or token is no longer valid. */
   constructor(state: KeyspaceState, caller: KeyspaceCaller | null) {
     requireEntry(state, caller);
     const isChecked = caller !== null && state.record.isAuthEnabled;
@@ -42,11 +42,11 @@ export class Authorizer {
   }
 
   requireRead(span: Span): void {
-    if (!this.isRoot) requireWithin(this.#state.accounts.reachOf(this.#known()).readable, span);
+    if (!this.isRoot) requireWithin(this.#state.accounts.permissionsOf(this.#known()).readable, span);
   }
 
   requireWrite(span: Span): void {
-    if (!this.isRoot) requireWithin(this.#state.accounts.reachOf(this.#known()).writable, span);
+    if (!this.isRoot) requireWithin(this.#state.accounts.permissionsOf(this.#known()).writable, span);
   }
 
   #known(): KeyspaceUser {
@@ -55,7 +55,7 @@ export class Authorizer {
   }
 }
 
-/** Throws unless the keyspace serves, and this caller's connection is one of its own. */
+/** Throws unless the keyspace is serving and still admits the caller's connection. */
 export function requireEntry(state: KeyspaceState, caller: KeyspaceCaller | null): void {
   const phase = state.record.state;
   if (phase !== Phase.KEYSPACE_SERVING) throw phase === Phase.KEYSPACE_LOADING ? ERRORS.loading : ERRORS.absent;
@@ -70,7 +70,7 @@ function requireWithin(spans: readonly Span[], { start, end }: Span): void {
   if (around === undefined || around.end < end || around.end <= start) throw ERRORS.permissionDenied;
 }
 
-/** Good on every replica until the user's password changes or auth is switched off. */
+/** The token is valid on every replica until the user's password changes or auth is disabled. */
 export function tokenFor(state: KeyspaceState, name: string, { password }: KeyspaceUser): string {
   const named = Buffer.from(name).toString("base64url");
   return `${named}.${createHmac("sha256", state.record.tokenSecret).update(`${named}.`).update(password).digest("base64url")}`;

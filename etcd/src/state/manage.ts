@@ -1,4 +1,4 @@
-/** A keyspace's life: created, loaded, configured, deleted. Each step can be repeated, and names the keyspace by its id. */
+/** Applies administrators' commands that create, load, configure and delete a keyspace. Each is idempotent and names the keyspace by its ID. */
 import { toLatin1 } from "@rhea/common";
 import {
   KEYSPACE_CLIENTS_LEVEL,
@@ -33,7 +33,7 @@ const invalid = ({ name }: ManageKeyspaceRequest, why: string) =>
 const refused = ({ name }: ManageKeyspaceRequest, why: string) =>
   new EtcdError(CODE.failedPrecondition, `keyspace ${name}: ${why}`);
 
-/** Checks the form, before the log. The receiving store checks too, because an older leader would propose fields that it does not know. */
+/** Validates a request before it is proposed. The receiving store checks too, because an older leader would propose fields that it does not know. */
 export function checkManagement(request: ManageKeyspaceRequest, featureLevel: number): void {
   const { name, action, id, settings, owner, keys, leases, revision } = request;
   if (!ACTIONS.includes(action)) throw invalid(request, `this store knows no action ${action}; upgrade it`);
@@ -152,7 +152,7 @@ function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: numb
   }
 }
 
-/** Leases run from now on: nobody could renew them before. */
+/** Opens a loaded keyspace. Leases restart, because nobody could renew them before. */
 function* open(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: number): Work<void> {
   if (state.record.state !== Phase.KEYSPACE_LOADING) return;
   if (request.revision <= state.revision)

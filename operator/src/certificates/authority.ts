@@ -1,4 +1,4 @@
-/** Reads the authority's Secret, and a user's own one, into states. Damaged contents are a reason to stop, never to guess. */
+/** Parses the Secret of a cluster's certificate authority (CA), and that of a user-provided CA. Damaged contents block the planner. */
 import { describe, isPair, isSignedBy, splitPem, type CertificateFacts } from "./facts.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
@@ -7,7 +7,7 @@ export interface SecretContent {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-/** One authority: who signs, and what others must trust for it. */
+/** A CA with its chain. */
 export interface Authority {
   /** The issuer first; above it intermediate ones and roots, if it is not its own root. */
   readonly certificates: readonly string[];
@@ -20,19 +20,19 @@ export interface Authority {
 /** What the authority's Secret holds. */
 type AuthorityState =
   | { readonly kind: "absent" }
-  /** Somebody wrote into it what does not fit together. */
+  /** Its entries are inconsistent. */
   | { readonly kind: "damaged"; readonly reason: string }
   | {
       readonly kind: "present";
       /** Issues certificates. */
       readonly active: Authority;
-      /** Present: is being made known, before it becomes the active one. */
+      /** Set while it is distributed to trust bundles, before it becomes active. */
       readonly next: Authority | undefined;
       /** Authorities before the active one that are still trusted. */
       readonly old: readonly string[];
     };
 
-/** Puts certificates together, each once, in order. */
+/** Concatenates certificates in order, without duplicates. */
 export function bundle(...lists: readonly (readonly string[])[]): string[] {
   const seen = new Set<string>();
   return lists.flat().filter((certificate) => {
@@ -53,7 +53,7 @@ export function isSameAuthority(one: Authority, other: Authority): boolean {
   return one.facts.fingerprint === other.facts.fingerprint && isSameBundle(one.certificates, other.certificates);
 }
 
-/** Cuts a text into certificates that can all be read; a string says what is wrong. */
+/** Splits PEM into certificates and checks that each parses. A string says what is wrong. */
 export function readCertificates(text: string | undefined): readonly string[] | string {
   if (text === undefined || text === "") return "is missing";
   const certificates = splitPem(text);
@@ -68,7 +68,7 @@ export function readCertificates(text: string | undefined): readonly string[] | 
   return certificates;
 }
 
-/** Reads the authority's Secret. `given`: the user's own, whose key is taken from there, never copied. */
+/** Parses the CA's Secret. `given` is the user-provided CA, whose key is never copied into it. */
 export function readAuthority(secret: SecretContent | undefined, given: Authority | undefined): AuthorityState {
   if (secret === undefined || Object.keys(secret.data).length === 0) return { kind: "absent" };
   const read = (prefix: "ca" | "next-ca"): Authority | string => {

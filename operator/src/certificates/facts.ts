@@ -1,10 +1,10 @@
-/** What certificates in PEM say, and which of them belong together. Nothing here signs anything. */
+/** Parses PEM certificates, and checks key pairs and signatures, for the certificate planner. */
 import { X509Certificate, createHash, createPrivateKey } from "node:crypto";
 
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
-/** What a certificate's owner does with it. */
+/** The extended key usage. */
 export type Usage = "server" | "client" | "both";
 
 /** The contents of a certificate that decisions and status are made from. */
@@ -27,11 +27,11 @@ export interface CertificateFacts {
   readonly usages: Usage | undefined;
 }
 
-/** How many answers are remembered: certificates are judged again and again, and a signature takes 0.2 ms to check. */
+/** The cache size. Every reconcile checks the certificates, and a signature takes 0.2 ms. */
 const MEMORY = 4_096;
 
-/** Remembers a function of texts. By their hash, so that it keeps no keys. */
-function remember<T>(judge: (one: string, other: string) => T): (one: string, other?: string) => T {
+/** Memoizes a function. */
+function memoize<T>(judge: (one: string, other: string) => T): (one: string, other?: string) => T {
   const known = new Map<string, T>();
   return (one, other = "") => {
     const key = createHash("sha256").update(`${one.length} ${one}${other}`).digest("base64");
@@ -44,7 +44,7 @@ function remember<T>(judge: (one: string, other: string) => T): (one: string, ot
   };
 }
 
-/** Cuts a PEM text into its certificates. */
+/** Splits PEM into its certificates. */
 export function splitPem(text: string): string[] {
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
   return blocks.map((block) => `${block}\n`);
@@ -71,7 +71,7 @@ export function canonicalAddress(address: string): string {
 }
 
 /** Describes the first certificate of a PEM text. Throws for a text without one. */
-export const describe = remember((certPem): CertificateFacts => {
+export const describe = memoize((certPem): CertificateFacts => {
   const certificate = new X509Certificate(certPem);
   const names = (certificate.subjectAltName ?? "").split(", ");
   const namesOf = (prefix: string): string[] =>
@@ -93,7 +93,7 @@ export const describe = remember((certPem): CertificateFacts => {
 });
 
 /** Whether the private key belongs to the first certificate of the text. False for what cannot be read. */
-export const isPair = remember((certPem, keyPem): boolean => {
+export const isPair = memoize((certPem, keyPem): boolean => {
   try {
     return new X509Certificate(certPem).checkPrivateKey(createPrivateKey(keyPem));
   } catch {
@@ -102,7 +102,7 @@ export const isPair = remember((certPem, keyPem): boolean => {
 });
 
 /** Whether the first certificate of `certPem` carries a signature of that of `caPem`, in whose name it was issued. */
-export const isSignedBy = remember((certPem, caPem): boolean => {
+export const isSignedBy = memoize((certPem, caPem): boolean => {
   try {
     const [certificate, ca] = [new X509Certificate(certPem), new X509Certificate(caPem)];
     return certificate.checkIssued(ca) && certificate.verify(ca.publicKey);

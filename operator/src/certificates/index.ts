@@ -13,6 +13,6 @@ export { planCertificates } from "./plan-certificates.js";
 export type { CertificatePlan, Expiries } from "./plan-certificates.js";
 export { makeSecret, trialGivenCa } from "./execute.js";
 export type { SecretWrite } from "./execute.js";
-export { issueForKeyspace, judgeKeyspaceLeaf, makeKeyspaceCa, readKeyspaceCa, trustBundle } from "./keyspace-ca.js";
+export { issueForKeyspace, checkKeyspaceLeaf, makeKeyspaceCa, readKeyspaceCa, trustBundle } from "./keyspace-ca.js";
 export type { KeyspaceCa } from "./keyspace-ca.js";
 export { readClientCas } from "./client-cas.js";

@@ -1,15 +1,15 @@
-/** What decisions about certificates are made from: the Secrets as they are, the certificates that are wanted, and their times. */
+/** The certificate planner's input: the current Secrets, the wanted certificates and the renewal policy. */
 import type { SecretContent } from "./authority.js";
 import type { CertificateRequest } from "./issue.js";
 
 export interface CertificatePolicy {
-  /** Life of an authority made here, in ms; default 10 years. */
+  /** Lifetime of a generated CA, in ms; default 10 years. */
   readonly caValidMs: number;
-  /** Life of a certificate, in ms; default 90 days. */
+  /** Lifetime of a certificate, in ms; default 90 days. */
   readonly leafValidMs: number;
-  /** The part of its life that is left when it is renewed, 0..1; default 1/3. */
+  /** The fraction of its lifetime that is left at renewal, 0..1; default 1/3. */
   readonly renewBeforeRatio: number;
-  /** How long an old CA stays trusted after the last certificate was issued anew, for copies outside the cluster; default 1 hour. */
+  /** How long an old CA stays trusted after the last certificate was reissued, for copies outside the cluster; default 1 hour. */
   readonly overlapMs: number;
   /** How long kubelet and the processes may take to see a changed Secret, in ms; default 120 s. */
   readonly propagationMs: number;
@@ -27,7 +27,7 @@ export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
 export interface WantedLeaf extends CertificateRequest {
   /** Name of its Secret. */
   readonly name: string;
-  /** CAs of another cluster, in PEM, that its ca.crt holds beside this one's. Only for who never serves. */
+  /** Another cluster's CAs, in PEM, to add to its ca.crt. Only for client certificates. */
   readonly alsoTrusts?: string | undefined;
   /** Addresses that an existing certificate may keep, though a new one does not get them. */
   readonly toleratedAddresses?: readonly string[];

@@ -16,7 +16,7 @@ export interface KeyspaceCa extends KeyPair {
   readonly authority: Authority;
   /** What the keyspace is to trust, in DER. */
   readonly trusted: readonly Uint8Array[];
-  /** Whether another is to follow it. */
+  /** Whether it is due for rotation. */
   readonly isDue: boolean;
 }
 
@@ -44,7 +44,7 @@ export function readKeyspaceCa(
 }
 
 /** Says whether a client's certificate can stay. `due`: it works, and is to be renewed. `other`: it is no certificate of this CA with its key. */
-export function judgeKeyspaceLeaf(
+export function checkKeyspaceLeaf(
   { certPem, keyPem }: KeyPair,
   ca: KeyspaceCa,
   nowMs: number,

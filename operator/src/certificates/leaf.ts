@@ -1,11 +1,11 @@
-/** Judges one certificate's Secret: whether it may stay, and what it must be exchanged for. */
+/** Checks one leaf certificate's Secret, and plans its renewal or the update of its CA bundle. */
 import type { Authority, SecretContent } from "./authority.js";
 import { intermediatesPem, isSameBundle, readCertificates } from "./authority.js";
 import { canonicalAddress, describe, isPair, isSignedBy, type CertificateFacts } from "./facts.js";
 import type { CertificateInput, WantedLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
 
-/** What the operator remembers on its Secrets. */
+/** The annotations in which the operator records state on its Secrets. */
 export const ANNOTATIONS = {
   /** On the authority's Secret: the last `rotate-ca` that was fulfilled. */
   rotatedCa: "rheakv.io/rotated-ca",
@@ -23,11 +23,11 @@ export interface LeafAction {
   /** All of the Secret's data that is ours, but for what is to be issued. */
   readonly data: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
-  /** Absent: the certificate stays, its surroundings change. */
+  /** Absent: the certificate stays, and only other entries change. */
   readonly issue: { readonly ca: KeyPair; readonly chainPem: string; readonly request: CertificateRequest } | undefined;
 }
 
-/** How a certificate's Secret stands. */
+/** The state of a certificate's Secret. */
 interface Leaf {
   readonly exists: boolean;
   /** Whether its ca.crt is as it should be. */
@@ -81,14 +81,14 @@ function reasonToIssue(
   return isAsked ? `annotation rheakv.io/rotate-certificates is ${JSON.stringify(rotateCertificates)}` : undefined;
 }
 
-/** Absent or out of any sense (a clock that went back): unknown. */
+/** A missing or implausible time, as after a clock jump, counts as unknown. */
 function writtenMsOf(secret: SecretContent | undefined, { nowMs, policy }: CertificateInput): number | undefined {
   const ms = Date.parse(secret?.annotations[ANNOTATIONS.writtenAt] ?? "");
   return ms <= nowMs + policy.propagationMs ? ms : undefined;
 }
 
-/** Judges one. `trust`: what its ca.crt must hold. */
-export function judgeLeaf(
+/** `trust` is what the Secret's ca.crt must hold. */
+export function checkLeaf(
   wanted: WantedLeaf,
   input: CertificateInput,
   active: Authority,

@@ -20,7 +20,7 @@
 import type { Authority } from "./authority.js";
 import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readGiven } from "./authority.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
-import { ANNOTATIONS, judgeLeaf, type LeafAction } from "./leaf.js";
+import { ANNOTATIONS, checkLeaf, type LeafAction } from "./leaf.js";
 
 /** A write to the authority's Secret. */
 export interface CaAction {
@@ -44,14 +44,14 @@ export interface Expiries {
   readonly nextExpiryMs: number | undefined;
 }
 
-/** What is to be done now, and how things stand. */
+/** The writes to make now, and the state to report. */
 export interface CertificatePlan extends Expiries {
   /** Independent of each other. Empty: nothing to do before `nextMs`. */
   readonly actions: readonly CertificateAction[];
   readonly phase: "absent" | "steady" | "distributing" | "replacing" | "damaged";
   /** Why something cannot be done, and what the user can do. */
   readonly blocked: string | undefined;
-  /** When to look again although nothing changed. */
+  /** When to plan again even if nothing changes. */
   readonly nextMs: number;
 }
 
@@ -60,16 +60,16 @@ type Given =
   | { readonly kind: "usable"; readonly authority: Authority }
   | { readonly kind: "refused"; readonly reason: string };
 
-/** With nothing to do, the next look is not sooner than this, in ms: what is overdue and blocked must not spin. */
+/** The minimum requeue delay in ms, so that an overdue but blocked renewal does not spin. */
 const LOOK_AGAIN_MS = 10_000;
 
 /** Days or hours, for reasons. */
-function spell(ms: number): string {
+function formatDuration(ms: number): string {
   const hours = ms / 3_600_000;
   return Math.abs(hours) >= 48 ? `${(hours / 24).toFixed(0)} days` : `${hours.toFixed(1)} hours`;
 }
 
-function judgeGiven({ given, givenError, nowMs }: CertificateInput): Given {
+function checkGiven({ given, givenError, nowMs }: CertificateInput): Given {
   if (given === undefined) return { kind: "none" };
   const authority = givenError ?? readGiven(given.content, nowMs);
   if (typeof authority !== "string") return { kind: "usable", authority };
@@ -85,7 +85,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
 
 function decide(input: CertificateInput): CertificatePlan {
   const { nowMs, policy } = input;
-  const given = judgeGiven(input);
+  const given = checkGiven(input);
   const state = readAuthority(input.ca, given.kind === "usable" ? given.authority : undefined);
   const refusal = given.kind === "refused" ? given.reason : undefined;
   const idle = { actions: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined, blocked: refusal };
@@ -101,7 +101,7 @@ function decide(input: CertificateInput): CertificatePlan {
   const isDead = active.facts.notAfterMs <= nowMs;
   const trust = bundle(active.certificates, next?.certificates ?? [], old);
   const leaves = input.wanted.map((wanted) =>
-    judgeLeaf(wanted, input, active, bundle(trust, readable(wanted.alsoTrusts))),
+    checkLeaf(wanted, input, active, bundle(trust, readable(wanted.alsoTrusts))),
   );
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
@@ -148,7 +148,7 @@ function awaitedBy({ elsewhere = [] }: CertificateInput, next: Authority | undef
   return `the new CA is used once it has reached ${missing.join(", ")}: check the mode and status there`;
 }
 
-/** When an authority that was made here is to be followed by another. */
+/** When a generated CA is due for rotation. */
 export function caDueMs({ facts }: Authority, policy: CertificatePolicy): number {
   return facts.notAfterMs - (facts.notAfterMs - facts.notBeforeMs) * policy.renewBeforeRatio;
 }
@@ -169,7 +169,7 @@ function reasonForNew(
   if (active.keyPem === undefined) return `the key of ${active.facts.subject} is not here`;
   if (old.length > 0) return undefined; // one change at a time
   if (caDueMs(active, input.policy) <= input.nowMs) {
-    return `${active.facts.subject} has ${spell(active.facts.notAfterMs - input.nowMs)} left`;
+    return `${active.facts.subject} has ${formatDuration(active.facts.notAfterMs - input.nowMs)} left`;
   }
   const isAsked = input.rotateCa !== undefined && input.ca?.annotations[ANNOTATIONS.rotatedCa] !== input.rotateCa;
   return isAsked ? `annotation rheakv.io/rotate-ca is ${JSON.stringify(input.rotateCa)}` : undefined;
@@ -187,14 +187,14 @@ function begin(input: CertificateInput, given: Given): CaAction {
   const own = input.wanted.filter(({ alsoTrusts }) => alsoTrusts === undefined);
   const found = bundle(...own.map(({ name }) => readable(input.leaves.get(name)?.data["ca.crt"])));
   const [first, ...others] = found;
-  if (first === undefined) return { ...common, step: "create", reason: "there is none", ...bringIn("ca", given, {}) };
+  if (first === undefined) return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", given, {}) };
   const data = { "ca.crt": first, ...(others.length === 0 ? {} : { "old-ca.crt": others.join("") }) };
   const reason = `Secret ${input.caName} is gone, but certificates of its CA are in use`;
-  return { ...common, step: "distribute", reason, ...bringIn("next-ca", given, data) };
+  return { ...common, step: "distribute", reason, ...addNextCa("next-ca", given, data) };
 }
 
-/** Puts a new authority beside `data`: the user's where there is one, else one that is to be made. */
-function bringIn(as: "ca" | "next-ca", given: Given, data: CaAction["data"]): Pick<CaAction, "data" | "make"> {
+/** Adds a new CA to `data`: the user-provided one if any, or else one to generate. */
+function addNextCa(as: "ca" | "next-ca", given: Given, data: CaAction["data"]): Pick<CaAction, "data" | "make"> {
   if (given.kind !== "usable") return { data, make: as };
   return { data: { ...data, [`${as}.crt`]: given.authority.certificates.join("") }, make: undefined };
 }
@@ -202,7 +202,7 @@ function bringIn(as: "ca" | "next-ca", given: Given, data: CaAction["data"]): Pi
 function distribute(input: CertificateInput, given: Given, reason: string): CaAction {
   const { "next-ca.crt": _crt, "next-ca.key": _key, ...data } = input.ca?.data ?? {};
   const common = { kind: "write-ca", step: "distribute", name: input.caName, reason } as const;
-  return { ...common, annotations: fulfilled(input), ...bringIn("next-ca", given, data) };
+  return { ...common, annotations: fulfilled(input), ...addNextCa("next-ca", given, data) };
 }
 
 function activate(input: CertificateInput): CaAction {

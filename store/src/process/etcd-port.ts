@@ -1,4 +1,4 @@
-/** A store's port for etcd's clients, and its orderly end. */
+/** Opens a store's ports for etcd clients at startup, and drains them at shutdown. */
 import { RheaError, type Scheduler } from "@rhea/common";
 import { parseKeyspaceRoutes, type Authenticator, type KeyspaceRoutes, type Keyspaces } from "@rhea/etcd";
 import type { StoreConfig } from "./config.js";
@@ -13,22 +13,26 @@ export type OpenEtcdPort = (
 export interface ServedEtcd {
   /** Empty without a port. */
   readonly url: string;
-  /** `isOrderly`: lets calls finish, also those that other stores have handed over. */
+  /** `isOrderly` lets calls finish, including those that other stores have forwarded. */
   close(isOrderly: boolean): Promise<void>;
 }
 
-interface Means {
+interface Dependencies {
   readonly keyspaces: Keyspaces;
   readonly scheduler: Scheduler;
   readonly open: OpenEtcdPort | undefined;
 }
 
-/** As long as a write may take: that of a keyspace which is held back can need seconds. */
+/** The request timeout: a write to a throttled keyspace can take seconds. */
 const GRACE_MS = 7_000;
 
-/** `advertised`: where the store's own clients reach it. */
-export async function serveEtcd(config: StoreConfig, advertised: string, means: Means): Promise<ServedEtcd> {
-  const { keyspaces, scheduler, open } = means;
+/** `advertised` is the store's address for native clients. Its host also goes into the etcd URLs. */
+export async function serveEtcd(
+  config: StoreConfig,
+  advertised: string,
+  dependencies: Dependencies,
+): Promise<ServedEtcd> {
+  const { keyspaces, scheduler, open } = dependencies;
   const wanted = config["etcd.address"];
   if (wanted !== undefined && open === undefined)
     throw new RheaError("INVALID_CONFIG", "etcd.address is served by rhea-store alone");

@@ -10,7 +10,7 @@ import { describeCertificate, issue } from "../../certificates/index.js";
 import { RESOURCES } from "../../kube/index.js";
 import { record } from "../../plan/testing/plan-fixture.js";
 import { secretTexts, tlsSecretName } from "../../specs/index.js";
-import { keepCertificates } from "./certificates.js";
+import { syncCertificates } from "./certificates.js";
 import { CLUSTERS } from "./deps.js";
 import type { ReconcileContext } from "./reconcile-context.js";
 import { makeFixture } from "./testing/platform-fixture.js";
@@ -43,7 +43,7 @@ async function runningCluster() {
   const pass = async (advanceMs = 0, settings = {}) => {
     wallMs += advanceMs;
     fixture.writes.splice(0);
-    const { blocked } = await keepCertificates({
+    const { blocked } = await syncCertificates({
       deps: { ...fixture, settings, rng: nodeRng, logger: silentLogger },
       memory,
       times: { wallMs, nowMs: wallMs },

@@ -1,4 +1,4 @@
-/** Certificates of a cluster as Secrets: what the planner of ../../certificates decides, kept in the API server. */
+/** Reconciles a cluster's certificate Secrets: runs the planner of ../../certificates and writes the result to the API server. */
 import { RheaError } from "@rhea/common";
 import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates, trialGivenCa } from "../../certificates/index.js";
 import type {
@@ -27,7 +27,7 @@ import { pdTrustOf, trustElsewhere } from "./shared-pd.js";
 import { ensureObject } from "./sync-objects.js";
 import { attempt } from "./writer.js";
 
-/** What the status tells of certificates. */
+/** The certificates' part of the cluster's status. */
 export interface CertificatesState extends Expiries {
   /** What a change of the CA waits for. */
   readonly rotation: string | undefined;
@@ -38,31 +38,31 @@ export interface CertificatesOutcome {
   readonly blocked: readonly Blocked[];
 }
 
-/** create, issue, and once more to see that nothing is left; a rotation takes one step per pass. */
+/** Create the CA, issue, and check that nothing is left. A rotation takes one step per reconcile. */
 const ROUNDS = 3;
-/** The user's own CA is no object that is watched: it is looked at this often. */
+/** The poll interval for a user-provided CA, whose Secret is not watched. */
 const GIVEN_EVERY_MS = 30_000;
 
 /**
- * Keeps the Secrets of a cluster: its authority, one certificate per member, and what clients mount. Without TLS only the last, with the
- * addresses alone. In modes other than Reconcile nothing is written, only the state is told.
+ * Reconciles the Secrets of the CA, the members and the clients. Without TLS there is only the client Secret, with addresses. Modes other than Reconcile
+ * only report the state.
  */
-export async function keepCertificates(pass: ReconcileContext): Promise<CertificatesOutcome> {
-  const { deps, objects, writer } = pass;
+export async function syncCertificates(context: ReconcileContext): Promise<CertificatesOutcome> {
+  const { deps, objects, writer } = context;
   const pdTrust = objects.desired.tls.isEnabled ? pdTrustOf(deps.caches, objects) : undefined;
-  const { state, blocked } = await keepOwn(pass, pdTrust);
-  if (!pdTrust || pass.plan.mode !== "Reconcile") return { state, blocked };
+  const { state, blocked } = await syncOwnSecrets(context, pdTrust);
+  if (!pdTrust || context.plan.mode !== "Reconcile") return { state, blocked };
   const name = pdTrustSecretName(objects.identity);
   const wanted = buildSecret(objects.identity, name, { "ca.crt": pdTrust });
   const refused = await attempt(name, () => ensureObject(deps.caches.secrets.store, RESOURCES.secrets, wanted, writer));
   return { state, blocked: [...blocked, ...refused] };
 }
 
-/** `pdTrust`: of a guest, the CAs by which its clients know PD. */
-async function keepOwn(pass: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
-  const { deps, memory, times, objects, writer } = pass;
+/** `pdTrust` is set for a cluster that uses another cluster's PD: the CAs with which its clients verify that PD. */
+async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
+  const { deps, memory, times, objects, writer } = context;
   const { identity, desired } = objects;
-  const mayWrite = pass.plan.mode === "Reconcile";
+  const mayWrite = context.plan.mode === "Reconcile";
   if (!desired.tls.isEnabled) {
     if (!mayWrite) return { state: undefined, blocked: [] };
     const name = clientSecretName(identity);
@@ -72,15 +72,19 @@ async function keepOwn(pass: ReconcileContext, pdTrust: string | undefined): Pro
     );
     return { state: undefined, blocked };
   }
-  const given = await givenAuthority(pass);
-  const ofUsers = userSecretsOf(pass);
+  const given = await givenAuthority(context);
+  const ofUsers = userSecretsOf(context);
   const hasSecret = (name: string) => ofUsers.has(name);
-  const wanted = wantedLeaves(objects, pass.observed, pass.plan.actions, hasSecret, deps.settings.clusterDomain).map(
-    (leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf),
-  );
+  const wanted = wantedLeaves(
+    objects,
+    context.observed,
+    context.plan.actions,
+    hasSecret,
+    deps.settings.clusterDomain,
+  ).map((leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf));
   const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const caName = caSecretName(identity);
-  const live = secretsOf(pass, [caName, ...wanted.map(({ name }) => name)]);
+  const live = secretsOf(context, [caName, ...wanted.map(({ name }) => name)]);
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
   const elsewhere = [...trustElsewhere(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
@@ -106,11 +110,11 @@ async function keepOwn(pass: ReconcileContext, pdTrust: string | undefined): Pro
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
     for (const action of plan.actions) {
-      if (action.kind === "write-ca" && !live.has(action.name) && (await isHidden(pass, action.name)))
+      if (action.kind === "write-ca" && !live.has(action.name) && (await isHidden(context, action.name)))
         return outcome(plan, objects);
       const write = async () => {
         const made = await makeSecret(action, env);
-        await writeSecret(pass, made, live.get(action.name));
+        await writeSecret(context, made, live.get(action.name));
         contents.set(made.name, made);
         const { key: cluster } = objects;
         deps.logger.log("info", "certificate written", { cluster, secret: made.name, reason: action.reason });
@@ -120,7 +124,7 @@ async function keepOwn(pass: ReconcileContext, pdTrust: string | undefined): Pro
     plan = decide(trialError);
   }
   for (const { name } of wanted.filter(({ usages }) => usages === "client"))
-    refused.push(...(await attempt(name, () => keepClientFiles(pass, name, live.get(name), contents.get(name)))));
+    refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
   for (const [name, secret] of surplus)
     refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
   if (refused.length === 0) memory.certificates = { basis, plan };
@@ -163,7 +167,7 @@ async function writeSecret(
   const all = isClient ? { ...data, ...clientFiles(identity, true) } : data;
   const secret = buildSecret(identity, name, all, annotations);
   const resourceVersion = live?.metadata?.resourceVersion;
-  // The authority decides about everybody's trust: it is never written over what was not seen.
+  // All trust depends on the CA, so its write is conditional on the resourceVersion.
   const isAuthority = name === caSecretName(identity) && resourceVersion !== undefined;
   await writer.apply(
     RESOURCES.secrets,
@@ -172,7 +176,7 @@ async function writeSecret(
 }
 
 /** The addresses beside the certificate may have to change while the certificate stays. */
-async function keepClientFiles(
+async function syncClientFiles(
   { objects: { identity }, writer }: ReconcileContext,
   name: string,
   secret: Secret | undefined,
@@ -186,7 +190,7 @@ async function keepClientFiles(
   await ensureObject(new Map([[`${identity.namespace}/${name}`, secret]]), RESOURCES.secrets, wanted, writer);
 }
 
-/** An authority that lost its labels is not in the cache: making another one for it would be a costly mistake. */
+/** Relabels a CA Secret that lost its labels and so left the cache. It must not be mistaken for missing and replaced. */
 async function isHidden(
   { deps: { kube }, objects: { identity }, writer }: ReconcileContext,
   name: string,

@@ -8,6 +8,48 @@ import { syncObjects } from "./sync-objects.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
 describe("spec.etcd", () => {
+  it("carries keyspaces' ports and names to the pods, Service, policy and certificates", async () => {
+    const etcd = {
+      enabled: true,
+      keyspacePorts: [{ keyspace: "a", port: 2400 }],
+      serverNames: [{ keyspace: "b", host: "b.example" }],
+      keyspaceDomain: "etcd.example",
+    };
+    const fixture = makeFixture({ etcd });
+    const objects = fixture.objects();
+    const { identity: cluster, desired, intents } = objects;
+    await syncObjects(
+      fixture.caches,
+      objects,
+      { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } },
+      fixture.writer,
+    );
+    const store = buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", intent: intents.store }).spec
+      ?.containers[0];
+    assert.ok(store);
+    assert.deepEqual(store.args?.filter((flag) => flag.includes("etcd")).slice(1), [
+      "--etcd.keyspace-ports=a=2400",
+      "--etcd.server-names=b=b.example",
+      "--etcd.keyspace-domain=etcd.example",
+    ]);
+    const { port, targetPort } = fixture.get(RESOURCES.services, "demo-etcd")?.spec?.ports?.[1] ?? {};
+    assert.deepEqual([port, store.ports?.find(({ name }) => name === targetPort)?.containerPort], [2400, 2400]);
+    assert.deepEqual(
+      fixture
+        .get(RESOURCES.networkPolicies, "demo")
+        ?.spec?.ingress?.at(-1)
+        ?.ports?.map((one) => one.port),
+      [2379, 2400],
+    );
+    const seen = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
+    assert.deepEqual(wantedLeaves(objects, seen, [], () => false)[0]?.dnsNames.slice(-2), [
+      "b.example",
+      "*.etcd.example",
+    ]);
+    const without = makeFixture({ etcd: { enabled: true } }).objects().intents.store;
+    assert.match(describeDifference(intents.store, "i", without) ?? "", /etcd.keyspacePorts a=2400 -> default/);
+  });
+
   it("brings the flag, the names, the Service and the policy's port, and takes them away again", async () => {
     const fixture = makeFixture({ networkPolicy: { clientNamespaceSelector: { matchLabels: { a: "b" } } } });
     const turn = async (enabled: boolean) => {

@@ -5,7 +5,7 @@ import { describeStep, plan, type Action, type Blocked } from "../../plan/index.
 import { isReady } from "../conditions.js";
 import { isPdAction } from "../pd-actions.js";
 import { syncBackup, type BackupOutcome } from "./backups/sync-backup.js";
-import { keepCertificates, type CertificatesState } from "./certificates.js";
+import { syncCertificates, type CertificatesState } from "./certificates.js";
 import { gatherObjects, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, STORES, type Caches, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { recordActionEvents, recordBlockedEvents, recordRepairEvents } from "./events.js";
@@ -163,7 +163,7 @@ interface Outcome {
 async function act(context: ReconcileContext): Promise<Outcome> {
   const { deps, memory, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
-  const { state, blocked } = await keepCertificates(syncContext);
+  const { state, blocked } = await syncCertificates(syncContext);
   // The Plan and Paused modes write only the status from here on.
   if (planned.mode !== "Reconcile")
     return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };

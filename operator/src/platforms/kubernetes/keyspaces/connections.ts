@@ -6,7 +6,7 @@ import { canAnswer, pdCalls } from "../pd-connection.js";
 
 type Deps = Parameters<typeof pdCalls>[0];
 
-/** One connection to each cluster, for all its keyspaces. It is not that of the cluster's own passes, which drop theirs at every failure. */
+/** Caches one admin connection per cluster for all its keyspaces. The cluster reconciler has its own, which it drops at every failure. */
 export class Connections {
   readonly #deps: Deps;
   readonly #clusters = new Map<string, { readonly places: string; readonly memory: ReconcilerState }>();
@@ -15,7 +15,7 @@ export class Connections {
     this.#deps = deps;
   }
 
-  /** Undefined where nobody could answer: hundreds of keyspaces must not each wait to find that out. */
+  /** Undefined if the cluster is not running, so that hundreds of keyspaces do not each wait for a timeout. */
   to(objects: ClusterObjects): KeyspaceAdmin | undefined {
     const { key, identity, pods } = objects;
     const stores = [...pods.store.values()];

@@ -1,4 +1,4 @@
-/** Carries out one step of the plan. */
+/** Executes one planned step for a RheaKeyspace, against the API server or the Rhea cluster. */
 import type { KeyspaceAdmin, KeyspaceInfo } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { API_VERSION, KEYSPACE_KIND, keyspaceNameOf } from "../../../api/index.js";
@@ -20,17 +20,17 @@ import {
   KEYSPACES,
   REASONS,
   ownerText,
-  verdict,
+  readiness,
   type ObservedKeyspace,
   type SecretRole,
   type Step,
-  type Verdict,
+  type Readiness,
 } from "./observed.js";
 import { issuerBundle } from "./plan-secrets.js";
 import { keyspaceStatus } from "./status.js";
 
-/** What one pass works with. */
-export interface Means extends Pick<PlatformDeps, "kube" | "rng" | "logger" | "events" | "isLeader"> {
+/** The dependencies of one reconcile. */
+export interface StepContext extends Pick<PlatformDeps, "kube" | "rng" | "logger" | "events" | "isLeader"> {
   /** The calls to the keyspace's cluster. Throws UNAVAILABLE where it does not run. */
   readonly admin: () => KeyspaceAdmin;
   /** For the restore pod. Undefined without a cluster. */
@@ -39,35 +39,35 @@ export interface Means extends Pick<PlatformDeps, "kube" | "rng" | "logger" | "e
   readonly limits: { readonly timeoutMs: number; readonly signal: AbortSignal };
 }
 
-/** Does a step, and returns what is known after it. */
-export async function executeStep(means: Means, seen: ObservedKeyspace, step: Step): Promise<ObservedKeyspace> {
+/** Returns the observed state after the step. */
+export async function executeStep(context: StepContext, seen: ObservedKeyspace, step: Step): Promise<ObservedKeyspace> {
   const name = keyspaceNameOf(seen.object);
-  const { rng, limits } = means;
-  const answered = (info: KeyspaceInfo): ObservedKeyspace => ({ ...seen, answer: { kind: "found", info } });
+  const { rng, limits } = context;
+  const withInfo = (info: KeyspaceInfo): ObservedKeyspace => ({ ...seen, lookup: { kind: "found", info } });
   switch (step.kind) {
-    case "hold": {
+    case "addFinalizer": {
       const finalizers = [...new Set([...(seen.object.metadata?.finalizers ?? []), KEYSPACE_FINALIZER])];
       const annotations = step.id === undefined ? undefined : { [KEYSPACE_ID_ANNOTATION]: String(step.id) };
-      return patchMetadata(means, seen, { finalizers, ...defined({ annotations }) });
+      return patchMetadata(context, seen, { finalizers, ...defined({ annotations }) });
     }
     case "create":
-      return answered(
-        await leading(means)
+      return withInfo(
+        await requireLeader(context)
           .admin()
           .create(name, { settings: step.settings, owner: ownerText(seen.object) }, limits),
       );
     case "record": {
       const { id, owner, keys } = step.info;
-      const after = await writeStatus(means, seen, verdict("Preparing", "its certificates are being made"), id);
-      if (owner === ownerText(seen.object)) tell(means, seen, "Created", `created keyspace ${id}`);
-      else tell(means, seen, "Adopted", `adopted keyspace ${id} with ${keys} keys`);
+      const after = await writeStatus(context, seen, readiness("Preparing", "its certificates are being made"), id);
+      if (owner === ownerText(seen.object)) recordEvent(context, seen, "Created", `created keyspace ${id}`);
+      else recordEvent(context, seen, "Adopted", `adopted keyspace ${id} with ${keys} keys`);
       return after;
     }
     case "configure": {
-      const info = await leading(means).admin().configure(step.keyspace, step.change, limits);
+      const info = await requireLeader(context).admin().configure(step.keyspace, step.change, limits);
       if (step.change.clientCas?.certificates?.length === 0)
-        tell(means, seen, "LockedOut", "no earlier certificate opens the keyspace any more");
-      return answered(info);
+        recordEvent(context, seen, "LockedOut", "no earlier certificate opens the keyspace any more");
+      return withInfo(info);
     }
     case "makeCa": {
       const { certPem, keyPem } = await makeKeyspaceCa(name, seen.wallMs, rng);
@@ -76,65 +76,65 @@ export async function executeStep(means: Means, seen: ObservedKeyspace, step: St
         "ca.key": keyPem,
         ...defined({ "old-ca.crt": step.old }),
       };
-      const after = await writeSecret(means, seen, "issuer", texts);
-      tell(means, seen, "NewCa", `Secret ${keyspaceSecretNames(seen.object).issuer} has a new CA`);
+      const after = await writeSecret(context, seen, "issuer", texts);
+      recordEvent(context, seen, "NewCa", `Secret ${keyspaceSecretNames(seen.object).issuer} has a new CA`);
       return after;
     }
     case "issue": {
       const { url, trust, leafValidMs } = step.cluster;
       const { certPem, keyPem } = await issueForKeyspace(step.ca, leafValidMs, seen.wallMs, rng);
-      return writeSecret(means, seen, "client", clientFilesOfKeyspace(url, trust, certPem, keyPem));
+      return writeSecret(context, seen, "client", clientFilesOfKeyspace(url, trust, certPem, keyPem));
     }
     case "refresh":
-      return writeSecret(means, seen, step.role, step.texts);
+      return writeSecret(context, seen, step.role, step.texts);
     case "delete":
-      await leading(means).admin().delete(step.keyspace, limits);
-      tell(means, seen, "Deleted", `deleted keyspace ${step.keyspace.id} and its data`);
-      return { ...seen, answer: { kind: "absent" } };
-    case "release": {
+      await requireLeader(context).admin().delete(step.keyspace, limits);
+      recordEvent(context, seen, "Deleted", `deleted keyspace ${step.keyspace.id} and its data`);
+      return { ...seen, lookup: { kind: "absent" } };
+    case "removeFinalizer": {
       const finalizers = seen.object.metadata?.finalizers?.filter((each) => each !== KEYSPACE_FINALIZER);
-      const after = await patchMetadata(means, seen, { finalizers });
-      if (step.warning !== undefined) tell(means, seen, "LeftBehind", step.warning, "Warning");
+      const after = await patchMetadata(context, seen, { finalizers });
+      if (step.warning !== undefined) recordEvent(context, seen, "LeftBehind", step.warning, "Warning");
       return after;
     }
   }
 }
 
-/** Writes the status if it is worth it, and an event where the reason is new. KUBE_CONFLICT if the object has changed since it was seen. */
+/** Writes the status if needed, and records an event if the reason changed. Throws KUBE_CONFLICT if the object has changed since it was read. */
 export async function writeStatus(
-  means: Means,
+  context: StepContext,
   seen: ObservedKeyspace,
-  standing: Verdict,
+  condition: Readiness,
   id?: number,
 ): Promise<ObservedKeyspace> {
-  const status = keyspaceStatus(seen, standing, id);
+  const status = keyspaceStatus(seen, condition, id);
   if (status === undefined) return seen;
   const metadata = { ...keyOf(seen.object), resourceVersion: seen.object.metadata?.resourceVersion ?? "" };
-  const object = await leading(means).kube.applyStatus(KEYSPACES, { metadata, status }, means.limits);
-  const { reason, message } = standing;
+  const object = await requireLeader(context).kube.applyStatus(KEYSPACES, { metadata, status }, context.limits);
+  const { reason, message } = condition;
   const kind = REASONS[reason];
   const isNew = seen.object.status?.conditions?.find(({ type }) => type === "Ready")?.reason !== reason;
-  if (isNew && kind !== "waiting") tell(means, seen, reason, message, kind === "ready" ? "Normal" : "Warning");
+  if (isNew && kind !== "waiting") recordEvent(context, seen, reason, message, kind === "ready" ? "Normal" : "Warning");
   return { ...seen, object };
 }
 
-/** To be passed right before each write. */
-function leading(means: Means): Means {
-  if (means.isLeader()) return means;
+/** Throws unless this operator holds the leader lease. Call it right before each write. */
+function requireLeader(context: StepContext): StepContext {
+  if (context.isLeader()) return context;
   throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
 }
 
-async function patchMetadata(means: Means, seen: ObservedKeyspace, change: object): Promise<ObservedKeyspace> {
+async function patchMetadata(context: StepContext, seen: ObservedKeyspace, change: object): Promise<ObservedKeyspace> {
   const metadata = { ...change, resourceVersion: seen.object.metadata?.resourceVersion };
   return {
     ...seen,
-    object: await leading(means).kube.mergePatch(KEYSPACES, keyOf(seen.object), { metadata }, means.limits),
+    object: await requireLeader(context).kube.mergePatch(KEYSPACES, keyOf(seen.object), { metadata }, context.limits),
   };
 }
 
-/** Creates it, or changes the very version that was seen: a Secret of somebody else is never written over. What others have added stays. */
+/** Creates the Secret or patches the observed resourceVersion, so a foreign Secret is never overwritten. Entries that others added stay. */
 async function writeSecret(
-  means: Means,
+  context: StepContext,
   seen: ObservedKeyspace,
   role: SecretRole,
   texts: Readonly<Record<string, string>>,
@@ -151,15 +151,15 @@ async function writeSecret(
     ...defined({ resourceVersion: live?.resourceVersion }),
   };
   const data = secretData(texts);
-  const { kube, limits } = leading(means);
+  const { kube, limits } = requireLeader(context);
   const secret = await (live === undefined
     ? kube.create(RESOURCES.secrets, { apiVersion: "v1", kind: "Secret", type: "Opaque", metadata, data }, limits)
     : kube.mergePatch(RESOURCES.secrets, key, { metadata, data }, limits));
   return { ...seen, secrets: { ...secrets, [role]: secret } };
 }
 
-function tell(
-  { events, logger }: Means,
+function recordEvent(
+  { events, logger }: StepContext,
   { object }: ObservedKeyspace,
   reason: string,
   note: string,

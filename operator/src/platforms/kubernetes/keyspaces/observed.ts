@@ -1,4 +1,4 @@
-/** What is known of one RheaKeyspace, and what can be decided about it. */
+/** The input and output types of the RheaKeyspace planner: observed state, steps and readiness. */
 import type { KeyspaceChange, KeyspaceInfo, KeyspaceRef, KeyspaceSettingsInit } from "@rhea/client";
 import { KEYSPACE_KIND, type RheaKeyspaceSpec, type RheaKeyspaceStatus } from "../../../api/index.js";
 import { gateOf } from "../../../backup/index.js";
@@ -19,7 +19,7 @@ export interface RheaKeyspaceObject extends KubeObject {
 
 export const KEYSPACES = RESOURCES.rheaKeyspaces as Resource<RheaKeyspaceObject>;
 
-/** What matters of a keyspace's cluster. */
+/** The state of a keyspace's RheaCluster that planning needs. */
 export interface ClusterFacts {
   readonly isEtcdEnabled: boolean;
   readonly allowedNamespaces: readonly string[];
@@ -36,8 +36,8 @@ export interface ClusterFacts {
   readonly leafValidMs: number;
 }
 
-/** What the cluster says of the keyspace's name. `absent` is certain; `unknown` proves nothing. */
-export type Answer =
+/** The result of looking up the keyspace in its cluster. `absent` is certain; `unknown` proves nothing. */
+export type Lookup =
   | { readonly kind: "found"; readonly info: KeyspaceInfo }
   | { readonly kind: "absent" }
   | { readonly kind: "unknown"; readonly why: string };
@@ -50,16 +50,16 @@ export interface ObservedKeyspace {
   readonly isClusterWatched: boolean;
   /** Undefined: it does not exist, is being deleted, or is not watched. */
   readonly cluster: ClusterFacts | undefined;
-  readonly answer: Answer;
-  /** Whatever has their names, ours or not. */
+  readonly lookup: Lookup;
+  /** The Secrets with the expected names, whoever owns them. */
   readonly secrets: Readonly<Record<SecretRole, Secret | undefined>>;
   readonly wallMs: number;
 }
 
-/** One change. After it the plan is asked again. */
+/** One change, after which the planner runs again. */
 export type Step =
   /** Sets the finalizer, and the annotation where the id is given. */
-  | { readonly kind: "hold"; readonly id: number | undefined }
+  | { readonly kind: "addFinalizer"; readonly id: number | undefined }
   | { readonly kind: "create"; readonly settings: KeyspaceSettingsInit }
   /** Writes the id into the status: from then on the keyspace is this object's. */
   | { readonly kind: "record"; readonly info: KeyspaceInfo }
@@ -71,7 +71,7 @@ export type Step =
   | { readonly kind: "refresh"; readonly role: SecretRole; readonly texts: Readonly<Record<string, string>> }
   | { readonly kind: "delete"; readonly keyspace: KeyspaceRef }
   /** Takes the finalizer off. `warning`: what could not be done before. */
-  | { readonly kind: "release"; readonly warning?: string };
+  | { readonly kind: "removeFinalizer"; readonly warning?: string };
 
 /** The reasons of the condition Ready. `stalled`: only a person can help. docs/operating/troubleshooting.md explains each. */
 export const REASONS = {
@@ -101,17 +101,17 @@ export const REASONS = {
   RestoreFailed: "stalled",
 } as const;
 
-/** How things stand when there is no step to do. */
-export interface Verdict {
-  readonly kind: "verdict";
+/** The Ready condition to report when no step is left. */
+export interface Readiness {
+  readonly kind: "readiness";
   readonly reason: keyof typeof REASONS;
   readonly message: string;
   /** The message of the Restored condition, when a restore has just reported its result. */
   readonly restored?: string;
 }
 
-export function verdict(reason: Verdict["reason"], message: string): Verdict {
-  return { kind: "verdict", reason, message };
+export function readiness(reason: Readiness["reason"], message: string): Readiness {
+  return { kind: "readiness", reason, message };
 }
 
 /** How a keyspace names the object that has created or adopted it. */
@@ -119,12 +119,15 @@ export function ownerText(object: RheaKeyspaceObject): string {
   return `${KEYSPACE_KIND} ${objectKey(object)} ${object.metadata?.uid ?? ""}`;
 }
 
-/** Whose a Secret is. `leaving`: it is being deleted, or goes with an earlier object of the same name. `isMarked`: its labels and owner are right. */
+/**
+ * A Secret's ownership. `terminating`: it is being deleted, or belongs to an earlier object of the same name. `isMarked`: its labels and owner are
+ * right.
+ */
 export type SecretState =
-  | { readonly kind: "absent" | "leaving" | "foreign" }
+  | { readonly kind: "absent" | "terminating" | "foreign" }
   | { readonly kind: "ours"; readonly texts: Readonly<Record<string, string>>; readonly isMarked: boolean };
 
-/** One without an owner, as a backup restores it, is known by its labels. */
+/** A Secret without an owner, as a backup tool restores it, is recognized by its labels. */
 export function secretState({ object, secrets }: ObservedKeyspace, role: SecretRole): SecretState {
   const secret = secrets[role];
   if (secret === undefined) return { kind: "absent" };
@@ -135,7 +138,7 @@ export function secretState({ object, secrets }: ObservedKeyspace, role: SecretR
     owner === undefined ? hasLabels : owner.kind === KEYSPACE_KIND && owner.name === object.metadata?.name;
   if (!isOfName) return { kind: "foreign" };
   if (deletionTimestamp !== undefined || (owner !== undefined && owner.uid !== object.metadata?.uid))
-    return { kind: "leaving" };
+    return { kind: "terminating" };
   return { kind: "ours", texts: secretTexts(secret), isMarked: hasLabels && owner !== undefined };
 }
 

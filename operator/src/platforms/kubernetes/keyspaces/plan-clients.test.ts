@@ -20,22 +20,22 @@ const accessOf = ({ info }: KeyspaceFixture) => [
 describe("a RheaKeyspace's client settings", () => {
   it("are applied once, and revoked when the object is deleted", async () => {
     const fixture = await start(1);
-    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["Ready", [2, true]]);
+    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["Ready", [2, true]]);
     assert.deepEqual(clientSettingsOf(fixture.info?.settings), SETTINGS);
-    assert.deepEqual([await fixture.pass(), fixture.writes], ["Ready", []]);
+    assert.deepEqual([await fixture.reconcile(), fixture.writes], ["Ready", []]);
     fixture.api.edit(KEYSPACES, "a", { metadata: { deletionTimestamp: "2026-05-01T12:00:00Z" } });
-    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["released", [0, false]]);
+    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["released", [0, false]]);
   });
 
   it("leave only the operator's CA if clientCA is invalid", async () => {
     const fixture = await start(1);
-    await fixture.pass();
+    await fixture.reconcile();
     fixture.api.edit(KEYSPACES, "a", { spec: { clientCA: fixture.secret()["tls.crt"], passwordLogin: false } });
-    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["ClientCaInvalid", [1, false]]);
+    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["ClientCaInvalid", [1, false]]);
   });
 
   it("are reported on an older cluster, which still serves the keyspace", async () => {
     const fixture = await start();
-    assert.deepEqual([await fixture.pass(), accessOf(fixture)], ["SettingUnsupported", [1, false]]);
+    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["SettingUnsupported", [1, false]]);
   });
 });

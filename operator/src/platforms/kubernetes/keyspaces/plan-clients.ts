@@ -6,7 +6,7 @@ import type { RheaKeyspaceSpec } from "../../../api/index.js";
 import { readClientCas } from "../../../certificates/index.js";
 import { defined } from "../../../defined.js";
 import { changedLimits } from "../../keyspace-settings.js";
-import { verdict, type ObservedKeyspace, type Verdict } from "./observed.js";
+import { readiness, type ObservedKeyspace, type Readiness } from "./observed.js";
 import { wantedCas } from "./plan-secrets.js";
 
 const LEVEL_8_FIELDS = ["maxRequestBytes", "maxTxnOps", "passwordLogin", "clientCA", "clientNames"] as const;
@@ -35,12 +35,12 @@ export function clientChanges(seen: ObservedKeyspace, info: KeyspaceInfo): Keysp
 }
 
 /** Reports the fields that {@link clientChanges} could not apply. */
-export function checkClientFields(spec: RheaKeyspaceSpec, info: KeyspaceInfo): Verdict | undefined {
+export function checkClientFields(spec: RheaKeyspaceSpec, info: KeyspaceInfo): Readiness | undefined {
   const given = readClientCas(spec.clientCA);
-  if (typeof given === "string") return verdict("ClientCaInvalid", `spec.clientCA ${given}`);
+  if (typeof given === "string") return readiness("ClientCaInvalid", `spec.clientCA ${given}`);
   const fields = LEVEL_8_FIELDS.filter((field) => spec[field] !== undefined).join(", ");
   if (hasLevel8(info) || fields === "") return undefined;
-  return verdict(
+  return readiness(
     "SettingUnsupported",
     `the version of RheaCluster ${spec.clusterName} does not support ${fields}: upgrade it`,
   );

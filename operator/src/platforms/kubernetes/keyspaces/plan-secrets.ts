@@ -1,16 +1,16 @@
-/** The part of the plan that concerns a keyspace's two Secrets. Pure. */
+/** Plans a RheaKeyspace's two Secrets: its client CA, and the certificate that clients mount. Pure. */
 import { keyspaceNameOf } from "../../../api/index.js";
-import { judgeKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
+import { checkKeyspaceLeaf, readKeyspaceCa, type KeyspaceCa } from "../../../certificates/index.js";
 import { clientFilesOfKeyspace, keyspaceSecretNames } from "../../../specs/index.js";
 import { isSubset } from "../subset.js";
 import {
   secretState,
-  verdict,
+  readiness,
   type ClusterFacts,
   type ObservedKeyspace,
   type SecretRole,
   type Step,
-  type Verdict,
+  type Readiness,
 } from "./observed.js";
 
 /** A string says how its Secret is damaged. Undefined: no Secret of ours. */
@@ -31,22 +31,22 @@ function leafOf(seen: ObservedKeyspace) {
  */
 export function wantedCas(seen: ObservedKeyspace): readonly Uint8Array[] | undefined {
   const { kind } = secretState(seen, "issuer");
-  if (kind === "absent" || kind === "leaving") return [];
+  if (kind === "absent" || kind === "terminating") return [];
   const ca = caOf(seen);
   return typeof ca === "object" ? ca.trusted : undefined;
 }
 
 /** Says why one of these Secrets cannot be written; undefined if all can. */
-export function obstacleOf(
+export function secretConflictOf(
   seen: ObservedKeyspace,
   roles: readonly SecretRole[] = ["issuer", "client"],
-): Verdict | undefined {
+): Readiness | undefined {
   for (const role of roles) {
     const { kind } = secretState(seen, role);
     const secret = `Secret ${keyspaceSecretNames(seen.object)[role]}`;
-    if (kind === "leaving") return verdict("Preparing", `the earlier ${secret} is being deleted`);
+    if (kind === "terminating") return readiness("Preparing", `the earlier ${secret} is being deleted`);
     if (kind === "foreign")
-      return verdict(
+      return readiness(
         "SecretConflict",
         `${secret} already exists and does not belong to this keyspace: delete or rename it`,
       );
@@ -54,21 +54,21 @@ export function obstacleOf(
   return undefined;
 }
 
-/** Brings in a CA and its certificate. Only for a keyspace that trusts {@link wantedCas}: no client gets a certificate that does not work yet. */
-export function planSecrets(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Verdict | undefined {
+/** Plans a new CA or client certificate. Call it only once the keyspace trusts {@link wantedCas}, so that no client gets a certificate too early. */
+export function planSecrets(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Readiness | undefined {
   const ca = caOf(seen);
-  if (ca === undefined) return obstacleOf(seen, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
+  if (ca === undefined) return secretConflictOf(seen, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
   if (typeof ca === "string") {
     const { issuer } = keyspaceSecretNames(seen.object);
-    return verdict("IssuerDamaged", `Secret ${issuer}: ${ca}: restore it, or delete it to get a new CA`);
+    return readiness("IssuerDamaged", `Secret ${issuer}: ${ca}: restore it, or delete it to get a new CA`);
   }
   if (ca.isDue) return { kind: "makeCa", old: ca.certPem, cluster };
-  const isGood = judgeKeyspaceLeaf(leafOf(seen), ca, seen.wallMs) === "good";
-  return obstacleOf(seen, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
+  const isGood = checkKeyspaceLeaf(leafOf(seen), ca, seen.wallMs) === "good";
+  return secretConflictOf(seen, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
 }
 
 /** Keeps the Secrets that are there up to date. Nothing here changes which CA is in use, so the keyspace need not answer. */
-export function planUpkeep(seen: ObservedKeyspace, cluster: ClusterFacts): Step | undefined {
+export function planRenewals(seen: ObservedKeyspace, cluster: ClusterFacts): Step | undefined {
   const refresh = (role: SecretRole, texts: Readonly<Record<string, string>>): Step | undefined => {
     const state = secretState(seen, role);
     if (state.kind !== "ours" || (state.isMarked && isSubset(texts, state.texts))) return undefined;
@@ -77,8 +77,8 @@ export function planUpkeep(seen: ObservedKeyspace, cluster: ClusterFacts): Step 
   const [ca, leaf] = [caOf(seen), leafOf(seen)];
   const ofClient = refresh("client", clientFilesOfKeyspace(cluster.url, cluster.trust, leaf.certPem, leaf.keyPem));
   if (typeof ca !== "object") return ofClient;
-  if (judgeKeyspaceLeaf(leaf, ca, seen.wallMs) === "due") return { kind: "issue", ca, cluster };
-  // The cluster takes the clients' Secret for proof that both know its next CA, so that one comes last.
+  if (checkKeyspaceLeaf(leaf, ca, seen.wallMs) === "due") return { kind: "issue", ca, cluster };
+  // A CA rotation of the cluster takes the client Secret as proof that both Secrets have the next CA, so it is written last.
   return refresh("issuer", { "ca.crt": issuerBundle(ca.certPem, cluster) }) ?? ofClient;
 }
 

@@ -1,4 +1,4 @@
-/** One pass over one RheaKeyspace: look, then plan and do one step after the other, then tell. */
+/** Reconciles one RheaKeyspace: observes it, plans and executes steps one at a time, and writes the status. */
 import { RheaError } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf } from "../../../api/index.js";
 import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/index.js";
@@ -8,26 +8,26 @@ import { CLUSTERS, type Caches, type PlatformDeps, type RheaClusterObject } from
 import { describeError } from "../pd-connection.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "../writer.js";
 import type { Connections } from "./connections.js";
-import { executeStep, writeStatus, type Means } from "./execute.js";
+import { executeStep, writeStatus, type StepContext } from "./execute.js";
 import {
   KEYSPACES,
   REASONS,
   clusterFacts,
-  verdict,
-  type Answer,
+  readiness,
+  type Lookup,
   type ObservedKeyspace,
   type RheaKeyspaceObject,
-  type Verdict,
+  type Readiness,
 } from "./observed.js";
 import { planKeyspace } from "./plan.js";
 import { hasRestorePod, stopRestore, syncRestore } from "./restore.js";
 
-/** Time to the next look: a keyspace tells nobody when it changes. */
+/** Requeue intervals. Keyspaces cannot be watched, so they are polled. */
 const WAITING_MS = 3_000;
 const UNKNOWN_MS = 10_000;
 const SETTLED_MS = 60_000;
 const CALL_TIMEOUT_MS = 10_000;
-/** More than any plan takes: beyond it, a step does not have its effect. */
+/** More than any plan needs. Reaching it context that a step has no effect. */
 const MAX_STEPS = 20;
 
 /** The caches of a namespace's clusters, and the connections to them. */
@@ -36,7 +36,7 @@ export interface ClusterSource {
   readonly connections: Connections;
 }
 
-/** Everything that the passes over keyspaces use. */
+/** The dependencies of the RheaKeyspace reconciler. */
 export interface KeyspaceDeps extends Pick<
   PlatformDeps,
   "kube" | "caches" | "clock" | "rng" | "logger" | "events" | "isLeader" | "settings"
@@ -47,13 +47,7 @@ export interface KeyspaceDeps extends Pick<
   readonly clustersIn: (namespace: string) => ClusterSource | undefined;
 }
 
-/**
- * Brings a keyspace to what its object says.
- *
- * @param key `namespace/name` of the RheaKeyspace
- * @returns when to look again if nothing changes; absent: never
- * @throws {RheaError} what a step failed with, after the status has told it
- */
+/** Reconciles the RheaKeyspace `namespace/name`, and returns when to requeue it, if at all. A failed step is reported in the status and rethrown. */
 export async function reconcileKeyspace(
   deps: KeyspaceDeps,
   key: string,
@@ -81,17 +75,17 @@ export async function reconcileKeyspace(
   // A cancelled restore must have ended before its keyspace is created or deleted.
   const isCancelled = object.spec.restoreFrom === undefined || object.metadata?.deletionTimestamp !== undefined;
   if (isCancelled && jobs !== undefined && (await stopRestore(jobs, object))) return { requeueAfterMs: WAITING_MS };
-  const means: Means = { ...deps, admin, jobs, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
-  const answer = await ask(means, keyspaceNameOf(object));
+  const context: StepContext = { ...deps, admin, jobs, limits: { timeoutMs: CALL_TIMEOUT_MS, signal } };
+  const lookup = await lookUp(context, keyspaceNameOf(object));
   const names = keyspaceSecretNames(object);
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
   const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
-  const seen = observe(deps, cluster, { object, answer, secrets });
+  const seen = observe(deps, cluster, { object, lookup, secrets });
   const next = planKeyspace(seen);
   try {
-    if (next.kind === "verdict") return await conclude(means, seen, next);
-    const fresh = await lookAgain(deps, means, seen, cluster);
-    return fresh === undefined ? { requeueAfterMs: WAITING_MS } : await act(means, fresh);
+    if (next.kind === "readiness") return await reportStatus(context, seen, next);
+    const fresh = await observeUncached(deps, context, seen, cluster);
+    return fresh === undefined ? { requeueAfterMs: WAITING_MS } : await runSteps(context, fresh);
   } catch (error) {
     if (isNamespaceTerminating(error)) return { requeueAfterMs: UNKNOWN_MS }; // the object is about to be deleted
     throw error;
@@ -115,7 +109,7 @@ function gather(
 function observe(
   { clustersIn, clock }: KeyspaceDeps,
   cluster: ClusterObjects | undefined,
-  rest: Pick<ObservedKeyspace, "object" | "answer" | "secrets">,
+  rest: Pick<ObservedKeyspace, "object" | "lookup" | "secrets">,
 ): ObservedKeyspace {
   const wallMs = clock.wallMs();
   const source = clustersIn(clusterNamespaceOf(rest.object));
@@ -127,7 +121,7 @@ function observe(
   };
 }
 
-async function ask({ admin, limits }: Means, name: string): Promise<Answer> {
+async function lookUp({ admin, limits }: StepContext, name: string): Promise<Lookup> {
   try {
     const info = await admin().describe(name, limits);
     return info === undefined ? { kind: "absent" } : { kind: "found", info };
@@ -141,9 +135,9 @@ async function ask({ admin, limits }: Means, name: string): Promise<Answer> {
  * Reads from the API server all that a step rests on. The caches may show an earlier `deletionPolicy`, or a CA that was deleted to lock somebody
  * out, and they lack Secrets without our labels. Undefined: the answer was about another object or cluster.
  */
-async function lookAgain(
+async function observeUncached(
   deps: KeyspaceDeps,
-  { kube, limits }: Means,
+  { kube, limits }: StepContext,
   seen: ObservedKeyspace,
   asked: ClusterObjects | undefined,
 ): Promise<ObservedKeyspace | undefined> {
@@ -160,11 +154,11 @@ async function lookAgain(
   if (object === undefined || object.metadata?.uid !== seen.object.metadata?.uid) return undefined;
   const cluster = gather(deps, live);
   if (cluster !== undefined && cluster.identity.uid !== asked?.identity.uid) return undefined;
-  return observe(deps, cluster, { object, answer: seen.answer, secrets: { client, issuer } });
+  return observe(deps, cluster, { object, lookup: seen.lookup, secrets: { client, issuer } });
 }
 
 async function findCluster(
-  { kube, limits }: Pick<Means, "kube" | "limits">,
+  { kube, limits }: Pick<StepContext, "kube" | "limits">,
   { object, cluster, isClusterWatched }: ObservedKeyspace,
 ): Promise<RheaClusterObject | undefined> {
   if (!isClusterWatched) return undefined;
@@ -178,41 +172,42 @@ async function findCluster(
   }
 }
 
-async function act(means: Means, first: ObservedKeyspace): Promise<{ readonly requeueAfterMs?: number }> {
+async function runSteps(context: StepContext, first: ObservedKeyspace): Promise<{ readonly requeueAfterMs?: number }> {
   let seen = first;
   for (let steps = 0; !isReleased(seen.object); steps++) {
     const next = planKeyspace(seen);
-    if (next.kind === "verdict") return conclude(means, seen, next);
+    if (next.kind === "readiness") return reportStatus(context, seen, next);
     try {
       if (steps === MAX_STEPS) throw new RheaError("INTERNAL", `still wanted after ${MAX_STEPS} steps`);
-      seen = await executeStep(means, seen, next);
+      seen = await executeStep(context, seen, next);
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      // Somebody was faster, which the next look shows.
+      // Another writer was faster, and the next reconcile sees its change.
       const isRace = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS";
       if (!isRace && !abortsReconcile(error))
-        await writeStatus(means, seen, verdict("ChangeFailed", `${next.kind}: ${describeError(error)}`));
+        await writeStatus(context, seen, readiness("ChangeFailed", `${next.kind}: ${describeError(error)}`));
       throw error;
     }
   }
   return {};
 }
 
-async function conclude(
-  means: Means,
+async function reportStatus(
+  context: StepContext,
   seen: ObservedKeyspace,
-  planned: Verdict,
+  planned: Readiness,
 ): Promise<{ readonly requeueAfterMs: number }> {
-  const standing = means.jobs === undefined ? planned : await syncRestore(means.jobs, seen, planned, means.logger);
-  await writeStatus(means, seen, standing);
+  const condition =
+    context.jobs === undefined ? planned : await syncRestore(context.jobs, seen, planned, context.logger);
+  await writeStatus(context, seen, condition);
   // The kubelet retries a failed restore, and no watch reports a restore pod's result.
-  if (standing.reason === "RestoreFailed" || standing.reason === "RestoreNotAllowed")
+  if (condition.reason === "RestoreFailed" || condition.reason === "RestoreNotAllowed")
     return { requeueAfterMs: UNKNOWN_MS };
-  if (standing.reason === "Ready" && means.jobs !== undefined && hasRestorePod(means.jobs, seen.object))
+  if (condition.reason === "Ready" && context.jobs !== undefined && hasRestorePod(context.jobs, seen.object))
     return { requeueAfterMs: WAITING_MS };
-  const kind = REASONS[standing.reason];
-  // A new cluster or mode is told by its watch.
-  if (standing.reason === "ClusterNotFound" || standing.reason === "ClusterPaused")
+  const kind = REASONS[condition.reason];
+  // The RheaCluster watch reports a new cluster or mode.
+  if (condition.reason === "ClusterNotFound" || condition.reason === "ClusterPaused")
     return { requeueAfterMs: SETTLED_MS };
   return { requeueAfterMs: kind === "waiting" ? WAITING_MS : kind === "unknown" ? UNKNOWN_MS : SETTLED_MS };
 }

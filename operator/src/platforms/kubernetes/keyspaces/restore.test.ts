@@ -29,7 +29,7 @@ describe("a RheaKeyspace of a restored cluster", () => {
   it("waits, then adopts the keyspace and replaces its CA", async () => {
     const f = await setUp();
     f.api.edit(CLUSTERS, "demo", { spec: RESTORED.spec });
-    assert.equal(await f.pass(), "ClusterRestoring");
+    assert.equal(await f.reconcile(), "ClusterRestoring");
     assert.equal(f.infos.size, 0);
     f.info = infoOf({
       id: 7,
@@ -37,7 +37,7 @@ describe("a RheaKeyspace of a restored cluster", () => {
       settings: { clientCas: { certificates: [Buffer.from("old")] } },
     });
     f.api.edit(CLUSTERS, "demo", RESTORED);
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
     assert.deepEqual([f.info.id, f.info.owner], [7, OWNER]);
     const issuer = f.secret("a-etcd-issuer")["ca.crt"]?.replaceAll("\n", "");
     assert.deepEqual(
@@ -48,21 +48,21 @@ describe("a RheaKeyspace of a restored cluster", () => {
 
   it("follows its keyspace after a manual restore, but not that of an earlier object", async () => {
     const f = await setUp();
-    await f.pass();
+    await f.reconcile();
     f.info = infoOf({ id: 7, owner: "RheaKeyspace ns/a earlier" });
-    assert.equal(await f.pass(), "KeyspaceReplaced");
+    assert.equal(await f.reconcile(), "KeyspaceReplaced");
     f.info = infoOf({ id: 7, owner: OWNER });
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
   });
 
   it("follows its own keyspace to a new ID, and no other", async () => {
     const f = await setUp();
-    await f.pass();
+    await f.reconcile();
     f.api.edit(CLUSTERS, "demo", RESTORED);
     f.info = infoOf({ id: 7, owner: "RheaKeyspace ns/ab x" });
-    assert.equal(await f.pass(), "KeyspaceReplaced");
+    assert.equal(await f.reconcile(), "KeyspaceReplaced");
     f.info = infoOf({ id: 7, owner: OWNER });
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
     assert.equal(f.object()?.status?.id, 7);
   });
 });
@@ -70,16 +70,16 @@ describe("a RheaKeyspace of a restored cluster", () => {
 describe("restoreFrom of a RheaKeyspace", () => {
   it("gives out no Secret before the data is there, and never restores twice", async () => {
     const f = await setUp({ restoreFrom: { keyspace: "old" } });
-    assert.equal(await f.pass(), "Restoring");
+    assert.equal(await f.reconcile(), "Restoring");
     assert.equal(f.infos.size, 0);
     f.info = infoOf({ id: 7, owner: OWNER, state: KeyspaceState.KEYSPACE_LOADING });
     f.api.edit(RESOURCES.pods, POD, jobPodStatus(4, "error UNAVAILABLE: no bucket"));
-    assert.equal(await f.pass(), "RestoreFailed");
+    assert.equal(await f.reconcile(), "RestoreFailed");
     assert.deepEqual(f.secret(), {});
     f.info = infoOf({ id: 8, owner: OWNER });
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
     f.info = undefined;
-    assert.equal(await f.pass(), "KeyspaceMissing");
+    assert.equal(await f.reconcile(), "KeyspaceMissing");
     assert.equal(f.api.get(RESOURCES.pods, POD), undefined);
   });
 
@@ -91,35 +91,35 @@ describe("restoreFrom of a RheaKeyspace", () => {
   ] as const)
     it(`stops its pod and starts no other with ${what}`, async () => {
       const f = await setUp({ restoreFrom });
-      assert.equal(await f.pass(), "Restoring");
+      assert.equal(await f.reconcile(), "Restoring");
       f.api.edit(CLUSTERS, "demo", { spec: { backup: { allowedRestores } } });
-      await f.pass();
-      assert.equal(await f.pass(), "RestoreNotAllowed");
+      await f.reconcile();
+      assert.equal(await f.reconcile(), "RestoreNotAllowed");
       assert.deepEqual([f.api.get(RESOURCES.pods, POD), f.infos.size, f.secret()], [undefined, 0, {}]);
     });
 
   it("waits for the warnings, and keeps them after the pod and the permission are gone", async () => {
     const f = await setUp({ restoreFrom: {} });
-    await f.pass();
+    await f.reconcile();
     f.api.edit(RESOURCES.pods, POD, jobPodStatus());
     f.info = infoOf({ id: 7, owner: OWNER });
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
     f.api.edit(RESOURCES.pods, POD, succeeded("the point is old"));
-    await f.pass();
+    await f.reconcile();
     f.api.edit(CLUSTERS, "demo", { spec: { backup: { allowedRestores: null } } });
-    assert.equal(await f.pass(), "Ready");
+    assert.equal(await f.reconcile(), "Ready");
     assert.deepEqual(f.writes, [`delete pods ${POD}`]);
     assert.match(f.object()?.status?.conditions?.at(-1)?.message ?? "", /point p1 .*warning: the point is old/);
   });
 
   it("leaves neither its pod nor a half-loaded keyspace when the object is deleted", async () => {
     const f = await setUp({ restoreFrom: {} });
-    await f.pass();
+    await f.reconcile();
     f.info = infoOf({ id: 7, owner: OWNER, state: KeyspaceState.KEYSPACE_LOADING });
     await f.remove(KEYSPACES, "a");
-    await f.pass();
+    await f.reconcile();
     assert.deepEqual(f.writes, [`delete pods ${POD}`]);
-    assert.equal(await f.pass(), "released");
+    assert.equal(await f.reconcile(), "released");
     assert.equal(f.infos.size, 0);
   });
 
@@ -130,22 +130,22 @@ describe("restoreFrom of a RheaKeyspace", () => {
       spec: { clusterName: "demo", clusterNamespace: "ns", restoreFrom },
     });
     f.api.put(KEYSPACES, tenant({ keyspace: "a" }));
-    assert.equal(await f.pass("t", "tenant"), "RestoreFailed");
+    assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");
     assert.equal(f.api.get(RESOURCES.pods, POD), undefined);
     f.api.put(KEYSPACES, tenant({ id: "$(HOME)" }));
-    assert.equal(await f.pass("t", "tenant"), "Restoring");
+    assert.equal(await f.reconcile("t", "tenant"), "Restoring");
     const args = f.api.get(RESOURCES.pods, POD, "ns")?.spec?.containers[0]?.args ?? [];
     assert.deepEqual(
       args.filter((arg) => /^--(keyspace|id)=/.test(arg)),
       [`--keyspace=${keyspaceNameOf(tenant({}))}`, "--id=$$(HOME)"],
     );
     f.api.edit(RESOURCES.pods, POD, jobPodStatus(1, "error NOT_FOUND: s3://private has only a"));
-    assert.equal(await f.pass("t", "tenant"), "RestoreFailed");
+    assert.equal(await f.reconcile("t", "tenant"), "RestoreFailed");
     assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
     const name = keyspaceNameOf(tenant({}));
     f.infos.set(name, infoOf({ name, id: 7, owner: "RheaKeyspace tenant/t a-1" }));
     f.api.edit(RESOURCES.pods, POD, succeeded(`keyspace ${name} was replaced`, "s3://private is damaged"));
-    assert.equal(await f.pass("t", "tenant"), "Ready");
+    assert.equal(await f.reconcile("t", "tenant"), "Ready");
     assert.match(JSON.stringify(f.object("t", "tenant")), /was replaced; warning: the cluster's administrator/);
     assert.doesNotMatch(JSON.stringify(f.object("t", "tenant")), /private/);
   });

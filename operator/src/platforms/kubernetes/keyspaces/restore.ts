@@ -4,47 +4,47 @@ import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterS
 import { describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
 import { findJobPod, jobPodName, jobStateOf, keepJobPod, type JobContext } from "../backups/job-pod.js";
-import { ownerText, verdict, type ObservedKeyspace, type RheaKeyspaceObject, type Verdict } from "./observed.js";
+import { ownerText, readiness, type ObservedKeyspace, type RheaKeyspaceObject, type Readiness } from "./observed.js";
 
-/** Keeps the pod while the verdict is Restoring, and returns the verdict with the pod's failure, if any. */
+/** Keeps the pod while the Ready reason is Restoring, and adds the pod's failure, if any, to that condition. */
 export async function syncRestore(
   context: JobContext,
   { object, cluster }: ObservedKeyspace,
-  standing: Verdict,
+  condition: Readiness,
   logger: Logger,
-): Promise<Verdict> {
+): Promise<Readiness> {
   if (cluster?.isPaused === true)
-    return standing.reason === "Restoring"
-      ? verdict(
+    return condition.reason === "Restoring"
+      ? readiness(
           "ClusterPaused",
           `the restore waits until the mode of RheaCluster ${object.spec.clusterName} is Reconcile`,
         )
-      : standing;
-  if (["Ready", "NoEndpoints", "OutOfSpace"].includes(standing.reason))
-    return { ...standing, ...(await collectResult(context, object, logger)) };
-  if (standing.reason !== "Restoring") {
-    if (standing.reason !== "NoAnswer" && standing.reason !== "Preparing") await stopRestore(context, object);
-    return standing;
+      : condition;
+  if (["Ready", "NoEndpoints", "OutOfSpace"].includes(condition.reason))
+    return { ...condition, ...(await collectResult(context, object, logger)) };
+  if (condition.reason !== "Restoring") {
+    if (condition.reason !== "NoAnswer" && condition.reason !== "Preparing") await stopRestore(context, object);
+    return condition;
   }
   const job = keyspaceRestoreJob(object, context.objects.object.spec, ownerText(object));
   if (typeof job === "string") {
     await stopRestore(context, object);
-    return verdict("RestoreFailed", job);
+    return readiness("RestoreFailed", job);
   }
   const refusal = permissionProblem(object, context.objects.object.spec);
   if (refusal !== undefined) {
     await stopRestore(context, object);
-    return verdict("RestoreNotAllowed", refusal);
+    return readiness("RestoreNotAllowed", refusal);
   }
   const state = await keepJobPod(context, podName(object), job);
   const why = problemOf(state);
-  if (why === undefined) return standing;
-  if (!isCrossNamespace(object)) return verdict("RestoreFailed", why);
+  if (why === undefined) return condition;
+  if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
   // The full error can name the bucket, the cluster's Secrets and other tenants' keyspaces.
   const cause = /\bNOT_FOUND\b/.test(why)
     ? "no backup has this keyspace at the requested point"
     : "the restore has failed";
-  return verdict(
+  return readiness(
     "RestoreFailed",
     `${cause}: the cluster's administrator finds details in its BackupHealthy condition or the log of pod ${podName(object)}`,
   );
@@ -69,7 +69,7 @@ async function collectResult(
   context: JobContext,
   object: RheaKeyspaceObject,
   logger: Logger,
-): Promise<Pick<Verdict, "restored">> {
+): Promise<Pick<Readiness, "restored">> {
   const state = jobStateOf(findJobPod(context, podName(object)));
   if (state.kind === "running") return {};
   const isRecorded = object.status?.conditions?.some(({ type }) => type === "Restored") === true;

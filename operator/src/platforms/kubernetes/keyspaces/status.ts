@@ -7,10 +7,10 @@ import { withTimes } from "../../conditions.js";
 import { isSubset } from "../subset.js";
 import { formatTime } from "../times.js";
 import { withoutNumbers } from "../without-numbers.js";
-import { REASONS, type ObservedKeyspace, type Verdict } from "./observed.js";
+import { REASONS, type ObservedKeyspace, type Readiness } from "./observed.js";
 
-/** Figures alone are worth a write no more often than this: a kube-apiserver changes the revision all the time. */
-const FIGURES_EVERY_MS = 300_000;
+/** The minimum interval between writes that change only statistics. A kube-apiserver changes the revision all the time. */
+const STATS_INTERVAL_MS = 300_000;
 const UNITS = [
   ["Gi", 2 ** 30],
   ["Mi", 2 ** 20],
@@ -24,16 +24,16 @@ const UNITS = [
  */
 export function keyspaceStatus(
   seen: ObservedKeyspace,
-  standing: Verdict,
+  condition: Readiness,
   id = seen.object.status?.id,
 ): RheaKeyspaceStatus | undefined {
-  const { object, cluster, answer, wallMs } = seen;
+  const { object, cluster, lookup, wallMs } = seen;
   const live = object.status ?? {};
-  const info = answer.kind === "found" && answer.info.id === id ? answer.info : undefined;
+  const info = lookup.kind === "found" && lookup.info.id === id ? lookup.info : undefined;
   const { client, issuer } = keyspaceSecretNames(object);
   const state = defined({
     observedGeneration: object.metadata?.generation,
-    conditions: conditionsOf(seen, standing),
+    conditions: conditionsOf(seen, condition),
     id,
     // An older CRD would reject this field, but has no clusterNamespace either.
     keyspaceName: isCrossNamespace(object) ? keyspaceNameOf(object) : undefined,
@@ -46,17 +46,17 @@ export function keyspaceStatus(
   const { revision, keys, size, measuredAt } = live;
   if (info === undefined)
     return isSubset(state, live) ? undefined : { ...state, ...defined({ revision, keys, size, measuredAt }) };
-  const figures = figuresOf(info);
-  const isRecent = Math.abs(wallMs - Date.parse(measuredAt ?? "")) < FIGURES_EVERY_MS;
-  if (isSubset(state, live) && (isRecent || isSubset(figures, live))) return undefined;
-  return { ...state, ...figures, measuredAt: formatTime(wallMs) };
+  const stats = statsOf(info);
+  const isRecent = Math.abs(wallMs - Date.parse(measuredAt ?? "")) < STATS_INTERVAL_MS;
+  if (isSubset(state, live) && (isRecent || isSubset(stats, live))) return undefined;
+  return { ...state, ...stats, measuredAt: formatTime(wallMs) };
 }
 
-function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh, restored }: Verdict) {
+function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh, restored }: Readiness) {
   const before = object.status?.conditions ?? [];
   const told = before.find(({ type }) => type === "Ready")?.message ?? "";
   const kind = REASONS[reason];
-  // An error names the store that happened to be asked, and times.
+  // Error texts vary in store IDs and times, which are not worth a write.
   const isError = kind === "unknown" || kind === "failing";
   const message = isError && withoutNumbers(told) === withoutNumbers(fresh) ? told : fresh;
   const common = { reason, observedGeneration: object.metadata?.generation ?? 0 };
@@ -80,7 +80,7 @@ function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: f
   );
 }
 
-function figuresOf({ revision, keys, bytes }: KeyspaceInfo) {
+function statsOf({ revision, keys, bytes }: KeyspaceInfo) {
   const [suffix, unit] = UNITS.find(([, each]) => bytes >= 10 * each) ?? ["", 1];
   return { revision, keys, size: `${Math.ceil(bytes / unit)}${suffix}` };
 }

@@ -5,8 +5,8 @@ import type { ClusterObjects } from "../cluster-objects.js";
 import type { Caches } from "../deps.js";
 
 /**
- * The CAs by which the clients of keyspaces know a cluster's stores: a new CA is used only once they have it. Of equal ones, the first.
- * Secrets in other namespaces do not count: a tenant could otherwise block the rotation until the CA expires.
+ * Lists the distinct CA bundles with which keyspaces' clients verify the stores. A CA rotation waits until all have the new CA. Secrets in other
+ * namespaces do not count, because a tenant could otherwise block the rotation.
  */
 export function trustOfKeyspaces(
   { secrets }: Pick<Caches, "secrets">,

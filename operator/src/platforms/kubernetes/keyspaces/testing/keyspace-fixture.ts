@@ -90,8 +90,8 @@ export class KeyspaceFixture {
     await this.api.kube.delete(resource, { namespace, name });
   }
 
-  /** Makes one pass; returns the reason of Ready, or `released`. `writes` has those of this pass alone. */
-  async pass(name = "a", namespace = "ns"): Promise<string | undefined> {
+  /** Makes one reconcile; returns the reason of Ready, or `released`. `writes` has those of this reconcile alone. */
+  async reconcile(name = "a", namespace = "ns"): Promise<string | undefined> {
     this.writes.splice(0);
     await reconcileKeyspace(this.#deps, `${namespace}/${name}`, new AbortController().signal);
     const { metadata, status } = this.object(name, namespace) ?? {};

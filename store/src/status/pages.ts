@@ -5,7 +5,7 @@ import { partnerOf } from "../region/merge/rules.js";
 import type { RunningStore } from "../process/start-store.js";
 import { createStoreMetrics, type ProcessStats } from "./metrics.js";
 
-/** A page, as the status server of common takes it. */
+/** A page, as the status server of rpc takes it. */
 export interface Page {
   readonly status: number;
   readonly contentType?: string;

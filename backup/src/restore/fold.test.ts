@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { encodeRowBlock, type RowChange } from "@rhea/common";
+import { TxnIntent, TxnOp, TxnRecord, toBytes, type TxnIntentInit } from "@rhea/proto";
 import { memoryObjectStore } from "../objects/memory-store.js";
 import { objectCodec } from "../objects/object-codec.js";
 import { objectRef } from "../repository/read-blocks.js";
@@ -112,5 +113,49 @@ describe("foldPoint", () => {
       message: /data\/4 is missing/,
     });
     assert.deepEqual([peak, open.size], [32, 0]);
+  });
+});
+
+describe("folding a point with transactions in flight", () => {
+  const row = (at: string, value: Uint8Array): Put => ({
+    kind: "put",
+    key: at,
+    value: Buffer.from(value),
+    expiresAtMs: Infinity,
+  });
+  const write = { ops: TxnOp.TXN_PUT, value: Buffer.from("new"), ttlMs: 7 };
+  const intent = (at: string, fields: TxnIntentInit = {}) =>
+    row(`t${at}`, toBytes(TxnIntent, { id: "t", primaryKey: Buffer.from("z"), token: 1, write, ...fields }));
+  const intents = [
+    intent("a-aborted", { id: "other" }),
+    intent("a-computed", { write: null }),
+    intent("a-deleted", { write: { ops: TxnOp.TXN_DELETE } }),
+    intent("a-late", { token: 2 }),
+    intent("a-put"),
+    intent("a-read", { write: null }),
+  ];
+  const keys = intents.map((each) => each.key.slice(1));
+  const entries = keys.map((each) => ({ key: Buffer.from(each), ...(each === "a-computed" && write) }));
+  const record = row("xz", toBytes(TxnRecord, { id: "t", entries, tokens: keys.map(() => 1) }));
+  const copy = keys.map((each) => row(`d${each}`, Buffer.from("old")));
+  const inFlight = () => archive({ copy, shared: [], left: [intents], right: [[record]] });
+
+  for (const prefix of ["", "a"])
+    it(`applies exactly the committed intents under the prefix "${prefix}"`, async () => {
+      const { repository, point } = await inFlight();
+      const found: string[] = [];
+      for await (const batch of (await foldPoint(repository, point, { range: prefixRange(prefix) })).rows("d"))
+        found.push(...batch.map((each) => `${each.key} ${each.value.toString()} ${each.ttlMs ?? "-"}`));
+      assert.deepEqual(found, ["a-aborted old -", "a-computed new 7", "a-late old -", "a-put new 7", "a-read old -"]);
+    });
+
+  it("refuses a point that lacks the primary key's region", async () => {
+    const { repository, point } = await inFlight();
+    const partial = {
+      ...point,
+      ranges: point.ranges.slice(0, 1),
+      gaps: [{ start: "b", end: "", reason: "no leader" }],
+    };
+    await assert.rejects(foldPoint(repository, partial, { range: prefixRange("a") }), { message: /complete point/ });
   });
 });

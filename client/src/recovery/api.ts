@@ -65,7 +65,7 @@ export interface RecoveryAdmin {
    */
   planRecovery(options?: RecoveryOptions): Promise<RecoveryPlan>;
   /**
-   * Bans the lost stores and resets regions without a quorum to their best surviving replica. **This can lose acknowledged writes.** No store
+   * Bans the lost stores and resets regions without a quorum to their best surviving replica. **This can lose acknowledged writes, or parts of transactions.** No store
    * serves meanwhile, so call it again after a failure, and never twice at once. Resolves when the stores have restarted; PD then adds replicas.
    */
   recover(options?: RecoveryOptions): Promise<RecoveryPlan>;

@@ -8,6 +8,7 @@ import { sealedJson } from "../../format/region-record.js";
 import { expiryOf } from "../../format/value-envelope.js";
 import type { KvEntry } from "../../kv/engine.js";
 import type { Region } from "../region.js";
+import { IntentIndex } from "../transactions/intent-index.js";
 import { shiftedRows } from "./shift-expiry.js";
 import { isInAttempt, mergedDescriptor } from "./rules.js";
 
@@ -85,6 +86,9 @@ function endSource(target: Region, source: Region): void {
   const { regionId } = source;
   const tombstone: MergeTombstone = { source: source.descriptor, into: target.regionId };
   source.state = "destroyed";
+  // Its blocked requests fail now, and are retried at the target.
+  source.intents = new IntentIndex();
+  source.intentWaits.wake();
   ranges.delete(source);
   overlay.forget(source);
   overlay.put(regionKey(regionId), undefined);

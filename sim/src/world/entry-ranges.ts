@@ -6,6 +6,10 @@ import { InvariantError, isInRange, toLatin1 } from "@rhea/common";
 import { Command, EntryPayload } from "@rhea/proto";
 import type { RegionDescriptor } from "@rhea/store";
 
+/** The commit step of a transaction also lists the lower keys, which other regions have prepared. */
+const ownEntries = ({ entries, txn }: Command) =>
+  entries.filter(({ key }) => txn === null || Buffer.compare(key, txn.startKey) >= 0);
+
 /** Throws InvariantError for a key outside of `region` in a committed entry of its version. */
 export function checkEntryRanges(
   { regionId, start, end, epoch }: RegionDescriptor,
@@ -15,7 +19,9 @@ export function checkEntryRanges(
     if (type !== "normal" || data.length === 0) continue;
     const { version, commands } = EntryPayload.decode(data.subarray(1));
     if (version !== epoch.version) continue;
-    const keyed = commands.map((bytes) => Command.decode(bytes)).flatMap((command) => [command, ...command.entries]);
+    const keyed = commands
+      .map((bytes) => Command.decode(bytes))
+      .flatMap((command) => [command, ...ownEntries(command)]);
     const stray = keyed.map(({ key }) => toLatin1(key)).find((key) => key !== "" && !isInRange(key, start, end));
     if (stray !== undefined)
       throw new InvariantError(

@@ -7,12 +7,12 @@ import type { ReplicaCall } from "./replica-call.js";
 const SMALL_REQUEST_BYTES = 1 << 10;
 
 /** Where a new call waits to start. Administrators must be able to manage an overloaded keyspace. */
-export function firstLane(call: Pick<ReplicaCall, "path" | "caller">, requestBytes: number): QueueName {
+export function firstQueue(call: Pick<ReplicaCall, "path" | "caller">, requestBytes: number): QueueName {
   if (requestBytes > SMALL_REQUEST_BYTES) return "large";
-  return call.path === KEEP_ALIVE_PATH || call.caller === null ? laterLane(call) : "calls";
+  return call.path === KEEP_ALIVE_PATH || call.caller === null ? laterQueue(call) : "calls";
 }
 
 /** The queue in which a call continues once it has started. */
-export function laterLane({ path }: Pick<ReplicaCall, "path">): QueueName {
+export function laterQueue({ path }: Pick<ReplicaCall, "path">): QueueName {
   return path === KEEP_ALIVE_PATH ? "leases" : "started";
 }

@@ -138,7 +138,7 @@ describe("a hostile tenant @slow", function () {
     await rig.at(1).must("RoleGrantPermission", { name: names[1], perm: { key: "x" } });
   });
 
-  it("cannot pile up the responses of writes behind a lane that it has clogged", async () => {
+  it("cannot pile up the responses of writes behind a queue that it has clogged", async () => {
     const rig = await Rig.start();
     const { tenant } = rig.peer(1).replica;
     await rig.at(1).fill(keysUpTo(1_000));

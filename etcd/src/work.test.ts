@@ -19,9 +19,9 @@ describe("work", () => {
     }
     let isWanted = true;
     const failure = new Error("failed");
-    perform(tenant, work(Promise.resolve()), assert.ifError, { lane: "calls", isWanted: () => isWanted });
+    perform(tenant, work(Promise.resolve()), assert.ifError, { queue: "calls", isWanted: () => isWanted });
     isWanted = false;
-    perform(tenant, work(Promise.reject(failure)), (error) => said.push(error), { lane: "calls" });
+    perform(tenant, work(Promise.reject(failure)), (error) => said.push(error), { queue: "calls" });
     await time.settle();
     assert.deepEqual(said, ["finally", "finally", failure]);
   });

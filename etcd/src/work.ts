@@ -61,9 +61,9 @@ export function* sortInSteps<T>(
 }
 
 interface PerformOptions {
-  readonly lane: QueueName;
-  /** Where the work continues after waiting for a promise. Default: `lane`. */
-  readonly laterLane?: QueueName;
+  readonly queue: QueueName;
+  /** Where the work continues after waiting for a promise. Default: `queue`. */
+  readonly laterQueue?: QueueName;
   /** Checked before each step. Once it is false, only the work's `finally` blocks run. */
   readonly isWanted?: () => boolean;
 }
@@ -75,13 +75,13 @@ export function perform(
   onError: (error: unknown) => void,
   options: PerformOptions,
 ): void {
-  const { lane, laterLane = lane, isWanted } = options;
+  const { queue, laterQueue = queue, isWanted } = options;
   let given: unknown;
   let hasFailed = false;
   const resume = (value: unknown, isError = false): void => {
     given = value;
     hasFailed = isError;
-    tenant.run(step, laterLane);
+    tenant.run(step, laterQueue);
   };
   const step = (): boolean => {
     try {
@@ -95,5 +95,5 @@ export function perform(
       return false;
     }
   };
-  tenant.run(step, lane);
+  tenant.run(step, queue);
 }

@@ -147,7 +147,10 @@ describe("rheactl keyspace", () => {
       keyspaces.load(to, { ...rows, keys: rows.keys?.slice(1) ?? [] });
     assert.match((await run(line, {}, { load: losing })).err, /do not add up.*never served and is removed/);
     assert.equal(held.size, 0);
-    assert.match((await run(line, {}, { load: away, delete: away })).err, /begin anew after rheactl keyspace delete a/);
+    assert.match(
+      (await run(line, {}, { load: away, delete: away })).err,
+      /start again after rheactl keyspace delete a/,
+    );
     assert.equal(held.get("a")?.info.state, KeyspaceState.KEYSPACE_LOADING);
     assert.match((await run(line)).err, /is loading: .* rheactl keyspace delete a/);
   });

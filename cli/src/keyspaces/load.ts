@@ -50,7 +50,7 @@ function refuseTaken(info: KeyspaceInfo | undefined): void {
   const { name, state } = info;
   const advice =
     state === KeyspaceState.KEYSPACE_LOADING
-      ? `is loading: unless another run is at work, begin anew after rheactl keyspace delete ${name}`
+      ? `is loading: unless another run is at work, start again after rheactl keyspace delete ${name}`
       : state === KeyspaceState.KEYSPACE_DELETING
         ? "is still being deleted: retry in a moment"
         : "exists, and was not changed: choose another name, or delete it first";

@@ -72,10 +72,10 @@ export class BoltWriter {
   /** Keys must be added in ascending order. */
   add(row: Row): void {
     const bytes = ELEMENT_BYTES + row.key.length + row.value.length;
-    const room = pagesFor(this.#leafBytes) * PAGE_BYTES;
-    const free = room - this.#leafBytes;
+    const capacity = pagesFor(this.#leafBytes) * PAGE_BYTES;
+    const free = capacity - this.#leafBytes;
     // A leaf grows by pages until little of it is wasted: the file's size counts against etcd's quota.
-    if (bytes > free && free <= room / 8) this.#endLeaf();
+    if (bytes > free && free <= capacity / 8) this.#endLeaf();
     this.#rows.push(row);
     this.#leafBytes += bytes;
   }

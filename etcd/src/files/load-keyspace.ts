@@ -86,10 +86,10 @@ export async function loadKeyspace(
     const { code, message } = RheaError.from(cause);
     // An opening whose answer was lost may have happened, and clients may have written since.
     const left = isOpening
-      ? `all is loaded, and rheactl keyspace list shows whether ${name} serves; if not, delete it and begin anew`
+      ? `all is loaded, and rheactl keyspace list shows whether ${name} serves; if not, delete it and start again`
       : await keyspaces.delete(made).then(
           () => `keyspace ${name} never served and is removed: once the cause is gone, run the command again`,
-          () => `keyspace ${name} serves nobody: begin anew after rheactl keyspace delete ${name}`,
+          () => `keyspace ${name} serves nobody: start again after rheactl keyspace delete ${name}`,
         );
     throw new RheaError(code, `${message}; ${left}`, { cause });
   }

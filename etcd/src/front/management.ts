@@ -1,4 +1,4 @@
-/** What administrators ask of keyspaces at this store, and what it has to know of a keyspace before it lets a certificate in. */
+/** Administrative keyspace operations at this store, and the cached lookups that authenticating a TLS client needs. */
 import { RheaError, randomClusterId, sleep, type ErrorCode } from "@rhea/common";
 import {
   DEFAULT_KEYSPACE,
@@ -16,7 +16,7 @@ import { CODE, ERRORS, EtcdError } from "../status.js";
 import { callUnary, type Route } from "./internal-calls.js";
 
 const PLACING = { limitMs: 20_000, pauseMs: 50 } as const;
-/** Strangers can name any keyspace. So many are looked up at a time, each once in that time. */
+/** Unauthenticated peers can name any keyspace, so lookups are limited in number and cached. */
 const LOOKUPS = { atOnce: 1_024, keptMs: 500 } as const;
 
 const RHEA_CODES: Readonly<Record<number, ErrorCode>> = {

@@ -2,7 +2,7 @@
 import { Queue, type Tenant } from "@rhea/common/admission";
 import type { Status } from "../call.js";
 import { SUCCESS, outcomeOf, type ReplicaCall } from "../replica-call.js";
-import { laterLane } from "../call-queues.js";
+import { laterQueue } from "../call-queues.js";
 import type { Version } from "../state/key-index.js";
 import { ERRORS } from "../status.js";
 import { unpooled } from "../unpooled.js";
@@ -167,7 +167,7 @@ export class Outbox implements Waiting {
   pump(): void {
     if (this.#isPumping || this.#isBlocked || this.#weight === 0) return;
     this.#isPumping = true;
-    this.#sender.tenant.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterLane(this.call));
+    this.#sender.tenant.run(this.#step, this.#isOfWatch || this.#bytes > SHORT_BYTES ? "bulk" : laterQueue(this.call));
   }
 
   readonly #step = (): boolean => {

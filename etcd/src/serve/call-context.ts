@@ -6,7 +6,7 @@ import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, messageTooLarge, type CallListener } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
 import type { ReplicaCall } from "../replica-call.js";
-import { firstLane, laterLane } from "../call-queues.js";
+import { firstQueue, laterQueue } from "../call-queues.js";
 import { Outbox } from "../replies/outbox.js";
 import { Reply } from "../replies/reply.js";
 import { numberOf, type Action } from "../state/commands.js";
@@ -49,7 +49,7 @@ export class CallContext implements CallListener {
       outbox.fail(messageTooLarge(request.length, maxBytes));
       return;
     }
-    const lane = firstLane(outbox.call, request.length);
+    const queue = firstQueue(outbox.call, request.length);
     const work = this.#serve(this.#service, request);
     this.#service = undefined;
     const fail = (error: unknown) => outbox.fail(replica.statusOf(error));
@@ -60,7 +60,7 @@ export class CallContext implements CallListener {
       fail(error);
       return;
     }
-    perform(replica.tenant, work, fail, { lane, laterLane: laterLane(outbox.call), isWanted: this.isWanted });
+    perform(replica.tenant, work, fail, { queue, laterQueue: laterQueue(outbox.call), isWanted: this.isWanted });
   }
 
   /** Ends the call if its deadline has passed, and says whether it goes on. */

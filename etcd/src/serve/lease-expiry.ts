@@ -61,7 +61,7 @@ export class LeaseExpiry {
   /** After a failure, the next tick retries. */
   #run(work: Work<void>): void {
     this.#isRunning = true;
-    perform(this.#deps.tenant, work, () => (this.#isRunning = false), { lane: "leases" });
+    perform(this.#deps.tenant, work, () => (this.#isRunning = false), { queue: "leases" });
   }
 
   *#renewAll(): Work<void> {

@@ -166,7 +166,7 @@ export class Replica implements Watched {
       outcome.waited?.reject(outcome.failure);
       this.close();
     };
-    perform(this.tenant, this.#applyEntry(commands, timestamp, publish, finish), fail, { lane: "apply" });
+    perform(this.tenant, this.#applyEntry(commands, timestamp, publish, finish), fail, { queue: "apply" });
     if (outcome.failure !== undefined) throw outcome.failure;
     return outcome.isDone ? undefined : (outcome.waited = deferred()).promise;
   }
@@ -213,19 +213,19 @@ export class Replica implements Watched {
   }
 
   /** Resolves at the keyspace's next time slice, for async work that is not a generator. */
-  nextSlice(lane: QueueName = "long"): Promise<void> {
-    this.tenant.charge(SCAN_COST_MS.slice, lane);
-    return new Promise((resolve) => this.tenant.run(() => (resolve(), false), lane));
+  nextSlice(queue: QueueName = "long"): Promise<void> {
+    this.tenant.charge(SCAN_COST_MS.slice, queue);
+    return new Promise((resolve) => this.tenant.run(() => (resolve(), false), queue));
   }
 
   /** Reads the next rows of a scan, and charges them to the keyspace. */
-  async nextRows(iterator: RowIterator, lane?: QueueName): Promise<readonly Row[]> {
+  async nextRows(iterator: RowIterator, queue?: QueueName): Promise<readonly Row[]> {
     const rows = await iterator.next();
     this.tenant.charge(
       rows.reduce((sum, { value }) => sum + SCAN_COST_MS.row + value.length * SCAN_COST_MS.byte, 0),
-      lane,
+      queue,
     );
-    await this.nextSlice(lane);
+    await this.nextSlice(queue);
     if (!this.#isClosed) return rows;
     const error = new RheaError("SHUTTING_DOWN", `keyspace ${this.name}: its replica here is stopping`);
     // Raft keeps a failed group's error, and until its stack is read that holds this replica with its index.

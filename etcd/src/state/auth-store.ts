@@ -90,8 +90,8 @@ export class AuthStore {
     const but = (type: PermissionType) => join(granted.filter(({ permType }) => permType !== type).map(spanOf));
     const reach = { readable: but(PermissionType.WRITE), writable: but(PermissionType.READ) };
     const bytes = user.roles.reduce((sum, role) => sum + (this.#sizes.get(nameKey(ROW.role, role)) ?? 0), 0);
-    let room = this.#bytes + KEPT_REACHES.spareBytes - bytes;
-    const others = this.#reach.slice(0, KEPT_REACHES.count - 1).filter((one) => (room -= one.bytes) >= 0);
+    let freeBytes = this.#bytes + KEPT_REACHES.spareBytes - bytes;
+    const others = this.#reach.slice(0, KEPT_REACHES.count - 1).filter((one) => (freeBytes -= one.bytes) >= 0);
     this.#reach = [{ user, reach, bytes }, ...others];
     return reach;
   }

@@ -162,7 +162,7 @@ describe("a keyspace that is loaded", () => {
     return rig;
   }
 
-  it("serves nobody until it is opened, then its keys as they were, with leases that begin anew", async () => {
+  it("serves nobody until it is opened, then its keys as they were, with leases that start again", async () => {
     const rig = await loading();
     const keys = [key("b", { lease: 3n }), key("a"), key("c", { modRevision: 6 })];
     for (let times = 0; times < 2; times++) await rig.manage({ action: LOAD, leases, keys });

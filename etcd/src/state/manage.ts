@@ -143,7 +143,7 @@ function* load(state: KeyspaceState, request: ManageKeyspaceRequest, stamp: numb
   }
   const growth = keys.reduce((sum, { key, value }) => sum + 2 * key.length + value.length + ROW_OVERHEAD, 0);
   if (state.bytes + growth + leases.length * ROW_OVERHEAD > state.quotaBytes)
-    throw refused(request, `the data exceed its quota of ${state.quotaBytes} bytes: begin anew with a larger one`);
+    throw refused(request, `the data exceed its quota of ${state.quotaBytes} bytes: start again with a larger one`);
   for (const { id, ttl } of leases)
     if (!state.leases.has(id)) startLease(state, id, Math.max(ttl, LEASE_TTL.min), stamp);
   for (const kv of keys) {

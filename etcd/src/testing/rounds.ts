@@ -48,7 +48,7 @@ export class Rounds {
     const [open, excused] = [new Map<Ask, unknown>(), new Set<Ask>()];
     for (const { ask, call } of calls) {
       const answer = await call.answer();
-      // A read is not begun anew once it has a part of its answer.
+      // A read is not restarted once it has a part of its answer.
       const mayBeCut = call.receivedBytes > 0 && peers.some(({ isServing }) => !isServing);
       if (mayBeCut && answer.error?.endsWith(ERRORS.replicaGone.message) === true) continue;
       // The form of a request is for a real etcd to judge.

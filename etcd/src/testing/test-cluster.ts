@@ -72,7 +72,7 @@ export class Rig {
     return new Caller(this.store(storeId).enter(keyspace), this.time);
   }
 
-  /** Makes a replica anew from its rows. */
+  /** Recreates a replica from its rows. */
   rebuild(storeId: number): MemoryPeer {
     return new MemoryPeer(this.log, this.store(storeId));
   }

@@ -19,7 +19,7 @@ function countWalks({ index }: KeyspaceState): { walks: number } {
   return counts;
 }
 
-describe("the trail of a watcher that is behind", function () {
+describe("the history of an unsynced watcher", function () {
   this.timeout(60_000);
 
   it("has each change once, in bounded strides of one walk, whatever is applied meanwhile @slow", () => {
@@ -107,7 +107,7 @@ describe("the trail of a watcher that is behind", function () {
     ["the same range", () => "k", 5],
     ["different ranges", (n: number) => `j${n}`, 20],
   ] as const) {
-    it(`brings watchers of ${whose} into step while writes go on`, async () => {
+    it(`brings watchers of ${whose} up to date while writes go on`, async () => {
       const [rig, keys] = [await Rig.start(), keysUpTo(4_000)];
       await rig.at(1).fill(keys);
       const { state, streams } = rig.peer(2).replica;

@@ -172,7 +172,7 @@ export class WatchHub {
     feed.history?.follow(changes);
     if (feed.isRunning) return;
     feed.isRunning = true;
-    perform(tenant, this.#rounds(feed), onError, { lane: "bulk", isWanted: () => this.#feed === feed });
+    perform(tenant, this.#rounds(feed), onError, { queue: "bulk", isWanted: () => this.#feed === feed });
   }
 
   /** Frees the catch-up cache, whose memory is unaccounted for. */
@@ -185,7 +185,7 @@ export class WatchHub {
     if (listener !== undefined && listener.unsynced.size > 0) this.#lagging.add(listener);
     if (this.#isCatchingUp || this.#lagging.size === 0) return;
     this.#isCatchingUp = true;
-    perform(this.#deps.tenant, this.#catchUp(), this.#deps.onError, { lane: "bulk" });
+    perform(this.#deps.tenant, this.#catchUp(), this.#deps.onError, { queue: "bulk" });
   }
 
   /** An exception here ends all watchers, and with them the feed. */

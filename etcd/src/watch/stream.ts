@@ -259,7 +259,7 @@ export class WatchStream implements CallListener, Listener {
   #beginReading(): void {
     this.#isReading = true;
     const fail = (error: unknown) => this.outbox.fail(this.#replica.statusOf(error));
-    perform(this.#replica.tenant, this.#readRequests(), fail, { lane: "long", isWanted: () => !this.outbox.isOver });
+    perform(this.#replica.tenant, this.#readRequests(), fail, { queue: "long", isWanted: () => !this.outbox.isOver });
   }
 
   *#readRequests(): Work<void> {

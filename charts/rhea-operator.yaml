@@ -560,6 +560,31 @@ spec:
                         type: integer
                     type: object
                 type: object
+              dataGrants:
+                description: Native keys that RheaData objects in other namespaces
+                  may manage. Those in the cluster's own namespace may manage all
+                  keys.
+                items:
+                  description: DataGrant lets the RheaData objects of one namespace
+                    write under one prefix.
+                  properties:
+                    namespace:
+                      description: Namespace of the objects.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    prefix:
+                      description: Their spec.prefix must start with this, such as
+                        team-a/. An empty prefix matches all keys.
+                      maxLength: 256
+                      type: string
+                  required:
+                  - namespace
+                  - prefix
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-type: atomic
               deletionPolicy:
                 description: What happens to the volumes when the RheaCluster is deleted.
                   Retain keeps them for a new cluster of the same name to adopt; Delete
@@ -2634,6 +2659,281 @@ metadata:
     app.kubernetes.io/name: rhea-operator
     app.kubernetes.io/part-of: rhea
     app.kubernetes.io/version: 0.1.0
+  name: rheadata.rheakv.io
+spec:
+  group: rheakv.io
+  names:
+    categories:
+    - rhea
+    kind: RheaData
+    listKind: RheaDataList
+    plural: rheadata
+    shortNames:
+    - rhd
+    singular: rheadata
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterName
+      name: Cluster
+      type: string
+    - jsonPath: .spec.keyspaceName
+      name: Keyspace
+      priority: 1
+      type: string
+    - jsonPath: .spec.prefix
+      name: Prefix
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.keys
+      name: Keys
+      type: integer
+    - jsonPath: .status.lastDrift.time
+      name: Last drift
+      type: date
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: RheaData declares keys under a prefix, in a cluster's native
+          store or in a keyspace. Each change is applied in one transaction.
+        properties:
+          apiVersion:
+            description: API version of this schema.
+            type: string
+          kind:
+            description: Always RheaData.
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: RheaDataSpec lists the keys and says where they are stored.
+              A key that is removed from it is deleted.
+            properties:
+              adoptionPolicy:
+                description: What happens when a newly declared key already exists
+                  and no RheaData owns it. IfEqual adopts it if it has the declared
+                  value, and otherwise blocks the change. Overwrite always adopts
+                  it. Defaults to IfEqual.
+                enum:
+                - IfEqual
+                - Overwrite
+                type: string
+              clusterName:
+                description: Name of the RheaCluster. Immutable.
+                maxLength: 40
+                pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                type: string
+              clusterNamespace:
+                description: Namespace of the RheaCluster. For its native store, a
+                  cluster in another namespace must grant the prefix in dataGrants.
+                  Immutable. Defaults to this object's namespace.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
+              data:
+                additionalProperties:
+                  type: string
+                description: Keys and their text values.
+                type: object
+              deletionPolicy:
+                description: What happens to the keys when this object is deleted.
+                  Retain keeps them, without an owner. Delete removes them. Defaults
+                  to Retain.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              driftPolicy:
+                description: What happens when a client changes or deletes a declared
+                  key. Correct restores it. Report leaves it until this object or
+                  a source changes. Defaults to Correct.
+                enum:
+                - Correct
+                - Report
+                type: string
+              keyspaceName:
+                description: Name of a RheaKeyspace of that cluster, in this object's
+                  namespace. Immutable. If unset, the keys go to the native store.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
+              prefix:
+                description: Prepended to every key, such as billing/config/. Other
+                  keys under it are left alone. Immutable.
+                maxLength: 256
+                minLength: 1
+                type: string
+              sources:
+                description: ConfigMaps and Secrets in this object's namespace whose
+                  entries become keys. While one is missing, nothing is changed.
+                items:
+                  description: DataSource is one ConfigMap or Secret.
+                  properties:
+                    configMapRef:
+                      description: SourceRef names a ConfigMap, whose data and binaryData
+                        are used.
+                      properties:
+                        name:
+                          description: Name of the object.
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    prefix:
+                      description: Inserted between spec.prefix and the name of each
+                        entry, such as db/.
+                      maxLength: 256
+                      type: string
+                    secretRef:
+                      description: SourceRef names a Secret. Its values appear in
+                        no status, event, log or diff.
+                      properties:
+                        name:
+                          description: Name of the object.
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: each source needs exactly one of configMapRef and secretRef
+                  rule: self.all(source, has(source.configMapRef) != has(source.secretRef))
+            required:
+            - clusterName
+            - prefix
+            type: object
+            x-kubernetes-validations:
+            - message: 'clusterName, clusterNamespace, keyspaceName and prefix are
+                immutable: create another RheaData'
+              rule: 'self.clusterName == oldSelf.clusterName && self.prefix == oldSelf.prefix
+                && (has(self.clusterNamespace) ? self.clusterNamespace : '''') ==
+                (has(oldSelf.clusterNamespace) ? oldSelf.clusterNamespace : '''')
+                && (has(self.keyspaceName) ? self.keyspaceName : '''') == (has(oldSelf.keyspaceName)
+                ? oldSelf.keyspaceName : '''')'
+          status:
+            default:
+              observedGeneration: -1
+            description: RheaDataStatus is the most recently observed state of the
+              keys. Read-only.
+            properties:
+              appliedGeneration:
+                description: The last metadata.generation that was written to the
+                  store.
+                format: int64
+                type: integer
+              conditions:
+                description: Current conditions, Ready, Reconciling and Stalled. They
+                  follow kstatus.
+                items:
+                  description: DataCondition describes one aspect of the object's
+                    state and when it last changed.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed (RFC 3339).
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details, and what to do.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that this condition reflects.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, in CamelCase.
+                      type: string
+                    status:
+                      description: Whether the condition holds.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              keys:
+                description: Number of keys that this object owns.
+                type: integer
+              lastDrift:
+                description: DataDrift is the last difference found between the store
+                  and the applied keys.
+                properties:
+                  corrected:
+                    description: Whether the operator restored them.
+                    type: boolean
+                  count:
+                    description: Number of keys that differed.
+                    type: integer
+                  keys:
+                    description: The first ten of them.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  time:
+                    description: When it was found (RFC 3339).
+                    format: date-time
+                    type: string
+                required:
+                - time
+                - count
+                - keys
+                - corrected
+                type: object
+              observedGeneration:
+                description: The metadata.generation that this status reflects; -1
+                  until the operator has seen the object.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: rhea/templates/crds.yaml
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
+  labels:
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/instance: rhea
+    app.kubernetes.io/name: rhea-operator
+    app.kubernetes.io/part-of: rhea
+    app.kubernetes.io/version: 0.1.0
   name: rheakeyspaces.rheakv.io
 spec:
   group: rheakv.io
@@ -3137,7 +3437,7 @@ rules:
     resources: [storageclasses]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheakeyspaces]
+    resources: [rheaclusters, rheakeyspaces, rheadata]
     verbs: [get, list, watch, patch]
   - apiGroups: [rheakv.io]
     resources: [rheabackups]
@@ -3146,11 +3446,14 @@ rules:
     resources: [rheastores]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheadata/status]
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods, persistentvolumeclaims, services, secrets]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get]
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     verbs: [get, list, watch, create, patch, delete]
@@ -3176,7 +3479,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheakeyspaces, rheabackups]
+    resources: [rheaclusters, rheakeyspaces, rheabackups, rheadata]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -3202,10 +3505,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups]
+    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups, rheadata]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheadata/status, rheaclusters/scale]
     verbs: [get]
 ---
 # Source: rhea/templates/rbac.yaml
@@ -3400,4 +3703,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 4fce12ddb9ff55cba9438cba37811f81708ba8f515218f46e5fafb6f188a3e20
+# checksum: 79d95dd247a56ba6cafc08e97c05413acb24b7b8ce387707adb9928e9e708787

@@ -90,7 +90,7 @@ function parseJson(text: string, path: string): ClusterFile {
   }
 }
 
-function toCluster({ pd, stores = [], clusterId, tls }: ClusterFile, path: string): FoundCluster {
+function toCluster({ pd, stores = [], clusterId, name, tls }: ClusterFile, path: string): FoundCluster {
   if (!isAddressList(pd) || pd.length === 0) {
     throw new RheaError(
       "INVALID_CONFIG",
@@ -101,6 +101,7 @@ function toCluster({ pd, stores = [], clusterId, tls }: ClusterFile, path: strin
     pd,
     stores: isAddressList(stores) ? stores : [],
     ...(typeof clusterId === "number" ? { clusterId } : {}),
+    ...(typeof name === "string" ? { name } : {}),
     ...readTls(tls, path),
     source: path,
   };

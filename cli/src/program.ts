@@ -14,11 +14,13 @@ import { lock } from "./commands/lock.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
 import { rebuild } from "./commands/rebuild.js";
 import { timestamp } from "./commands/timestamp.js";
+import { TXN_OPERATIONS, txn } from "./commands/txn.js";
 import { verify } from "./commands/verify.js";
 import { watch } from "./commands/watch.js";
 import { COMPLETION_SCRIPTS } from "./completion/scripts.js";
 import type { CliEnvironment, Target } from "./environment.js";
 import { checkConnectionFlags } from "./flag-rules.js";
+import { addApplyCommands } from "./apply-program.js";
 import { addBackupCommands } from "./backup-program.js";
 import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
@@ -105,6 +107,8 @@ export function buildProgram(cli: CliEnvironment): Command {
     (...args) =>
       runCommand(cli, program.opts(), (context) => command(context, ...args));
   addDataCommands(program, run);
+  addTxnCommand(program, run);
+  addApplyCommands(program, run);
   addWatchCommand(program, run);
   addTimestampCommand(program, run);
   addClusterCommands(program, run);
@@ -170,7 +174,7 @@ function addDataCommands(program: Command, run: Runner): void {
     .action(run(seq));
   program
     .command("execute <name@version> <keys...>")
-    .description("run a procedure of the stores on keys of one region, and print what it returns")
+    .description("run a procedure of the stores on keys, and print what it returns")
     .option("--args <text>", "its arguments")
     .action(run(execute));
   addImportExportCommands(program, run);
@@ -181,6 +185,15 @@ function addDataCommands(program: Command, run: Runner): void {
     .option("--wait <time>", "how long to wait for the lock, such as 30s, 0: not at all; default: no limit")
     .option("--context <text>", "shown to those who find the lock taken; default: host and pid")
     .action(run(lock));
+}
+
+function addTxnCommand(program: Command, run: Runner): void {
+  program
+    .command("txn <operations...>")
+    .description(`run operations atomically: ${TXN_OPERATIONS}; exit code 1 if a check fails`)
+    .option("--base64", "values are given and printed in base64; keys are not")
+    .option("--ttl <time>", "the keys that it puts expire after this time; default: never")
+    .action(run(txn));
 }
 
 function addWatchCommand(program: Command, run: Runner): void {

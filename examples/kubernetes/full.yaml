@@ -135,6 +135,8 @@ spec:
       grants:
         - { prefix: billing/, access: write }
         - { prefix: prices/, access: read }
+  dataGrants:
+    - { namespace: billing, prefix: billing/config/ }
   etcd:
     enabled: true # defaults to false
     allowedNamespaces: [team-a]

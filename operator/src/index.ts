@@ -1,6 +1,6 @@
 /**
  * operator: keeps Rhea clusters as their RheaCluster objects describe them. Here is what tools, the simulator and the end-to-end tests share with it:
- * the objects' types, the cases of their rules, certificates. `@rhea/operator/env-node` runs clusters of local processes.
+ * the objects' types, the cases of their rules, certificates, the RheaData planner. `@rhea/operator/env-node` runs clusters of local processes.
  */
 export { RULE_CASES } from "./api/index.js";
 export type {
@@ -12,3 +12,6 @@ export type {
   StoreStatus,
 } from "./api/index.js";
 export { createCa, describeCertificate, issue, type KeyPair } from "./certificates/index.js";
+export { dataDocuments, readManifests, type DataDocument, type RheaDataStatus } from "./api/index.js";
+export { CLI_MANAGER, declarationOf, describePlan, nativeStore, previewData, syncData } from "./data/index.js";
+export type { Change, DataPlan, DataStore, Intent, Refusal } from "./data/index.js";

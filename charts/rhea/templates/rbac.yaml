@@ -89,7 +89,7 @@ metadata:
   {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheakeyspaces, rheabackups]
+    resources: [rheaclusters, rheakeyspaces, rheabackups, rheadata]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [rheakv.io]
     resources: [rheaclusters/scale]
@@ -106,10 +106,10 @@ metadata:
   {{- include "rhea.metadata" (list $ (dict "labels" (dict "rbac.authorization.k8s.io/aggregate-to-admin" "true" "rbac.authorization.k8s.io/aggregate-to-edit" "true" "rbac.authorization.k8s.io/aggregate-to-view" "true"))) | nindent 2 }}
 rules:
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups]
+    resources: [rheaclusters, rheastores, rheakeyspaces, rheabackups, rheadata]
     verbs: [get, list, watch]
   - apiGroups: [rheakv.io]
-    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheaclusters/scale]
+    resources: [rheaclusters/status, rheastores/status, rheakeyspaces/status, rheabackups/status, rheadata/status, rheaclusters/scale]
     verbs: [get]
 {{- end }}
 {{- end }}

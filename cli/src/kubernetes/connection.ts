@@ -44,6 +44,7 @@ export async function connectCluster(
     },
   );
   const target: Target = {
+    name,
     pd,
     stores,
     clusterId: cluster.status.clusterId,

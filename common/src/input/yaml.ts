@@ -19,6 +19,8 @@ export interface YamlDocument {
   readonly value: unknown;
   /** Gives an issue its position, for `fileError`. A path that the document lacks gets the position of its nearest parent. */
   locate(issue: YamlIssue): FileIssue;
+  /** Throws INVALID_CONFIG where `value` differs from what was written: a tag such as `!vault` was dropped, or a key such as `1.10` became a number. */
+  requireLiteral(): void;
 }
 
 let library: typeof Yaml | undefined;
@@ -59,6 +61,7 @@ export function parseYaml(
   return documents
     .map((document): YamlDocument => ({
       value: valueOf(document, refuse),
+      requireLiteral: () => requireLiteral(document, refuse),
       locate: (issue) => issueAt(text, offsetOf(document, issue), issue.message),
     }))
     .filter(({ value }) => value !== null);
@@ -131,6 +134,24 @@ function valueOf(document: Yaml.Document.Parsed, refuse: (offset: number, messag
     // Aliases that multiply without bounds, or a merge key whose value is no map.
     throw refuse(document.range[0], `the document cannot be read: ${RheaError.from(cause).message}`);
   }
+}
+
+function requireLiteral(document: Yaml.Document.Parsed, refuse: (offset: number, message: string) => RheaError): void {
+  const { visit, isScalar } = yaml();
+  visit(document, {
+    Node: (role, node) => {
+      const offset = node.range?.[0] ?? 0;
+      if (node.tag !== undefined && node.tag !== "tag:yaml.org,2002:str")
+        throw refuse(offset, "YAML tags are not supported: if the value starts with !, put it in quotes");
+      if (role !== "key") return;
+      const isLiteral =
+        isScalar(node) &&
+        (node.source === "<<" ||
+          typeof node.value === "string" ||
+          (node.value !== null && JSON.stringify(node.value) === node.source));
+      if (!isLiteral) throw refuse(offset, "this key is not text: put it in quotes");
+    },
+  });
 }
 
 function offsetOf(document: Yaml.Document.Parsed, { path, atKey }: YamlIssue): number {

@@ -26,6 +26,7 @@ export {
   stopNode,
 } from "./nodes.js";
 export {
+  crashOperator,
   installOperator,
   killOperator,
   operatorPods,
@@ -36,7 +37,7 @@ export {
 export { brokenImage, image, previousChart, previousImage } from "./images.js";
 export { enforcePlatformAdmission, FIRST_UID, SIDECAR } from "./admission.js";
 export { note } from "./notes.js";
-export { connectEtcd, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
+export { connectEtcd, etcdEnableAuth, etcdGet, etcdPut, keyspaceFiles } from "./keyspace.js";
 export type { KeyspaceFiles } from "./keyspace.js";
 export { startNumberedWrites } from "./numbered-writes.js";
 export type { NumberedWrites } from "./numbered-writes.js";

@@ -1,6 +1,6 @@
 /** A RheaKeyspace as its tenant uses it: through the files of its Secret. */
 import { Client, credentials } from "@grpc/grpc-js";
-import { PutRequest, RangeRequest, RangeResponse } from "@rhea/proto/etcd";
+import { AuthUserAddRequest, AuthUserRoleRequest, PutRequest, RangeRequest, RangeResponse } from "@rhea/proto/etcd";
 import type { Secret } from "./kinds.js";
 import type { Lane } from "./lane.js";
 import { conditionOf, type RheaClusterObject } from "./rhea-cluster.js";
@@ -32,22 +32,32 @@ export function connectEtcd(files: KeyspaceFiles): Client {
 }
 
 export async function etcdPut(files: KeyspaceFiles, key: string, value: string): Promise<void> {
-  await call(files, "Put", PutRequest.encode({ key: Buffer.from(key), value: Buffer.from(value) }).finish());
+  await call(files, "KV/Put", PutRequest.encode({ key: Buffer.from(key), value: Buffer.from(value) }).finish());
 }
 
 /** Returns the key's value, or an empty list. */
 export async function etcdGet(files: KeyspaceFiles, key: string): Promise<string[]> {
   const { kvs } = RangeResponse.decode(
-    await call(files, "Range", RangeRequest.encode({ key: Buffer.from(key) }).finish()),
+    await call(files, "KV/Range", RangeRequest.encode({ key: Buffer.from(key) }).finish()),
   );
   return kvs.map(({ value }) => Buffer.from(value).toString());
+}
+
+export async function etcdEnableAuth(files: KeyspaceFiles): Promise<void> {
+  await call(
+    files,
+    "Auth/UserAdd",
+    AuthUserAddRequest.encode({ name: "root", options: { noPassword: true } }).finish(),
+  );
+  await call(files, "Auth/UserGrantRole", AuthUserRoleRequest.encode({ user: "root", role: "root" }).finish());
+  await call(files, "Auth/AuthEnable", new Uint8Array());
 }
 
 function call(files: KeyspaceFiles, method: string, request: Uint8Array): Promise<Buffer> {
   const client = connectEtcd(files);
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
-      `/etcdserverpb.KV/${method}`,
+      `/etcdserverpb.${method}`,
       (bytes: Uint8Array) => Buffer.from(bytes),
       (answer) => answer,
       request,

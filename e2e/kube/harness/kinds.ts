@@ -96,6 +96,7 @@ const KINDS = {
   CustomResourceDefinition: group("apiextensions.k8s.io/v1", "customresourcedefinitions", false),
   RheaBackup: group("rheakv.io/v1alpha1", "rheabackups"),
   RheaCluster: group("rheakv.io/v1alpha1", "rheaclusters"),
+  RheaData: group("rheakv.io/v1alpha1", "rheadata"),
   RheaKeyspace: group("rheakv.io/v1alpha1", "rheakeyspaces"),
   RheaStore: group("rheakv.io/v1alpha1", "rheastores"),
 } satisfies Record<string, KindInfo>;

@@ -5,6 +5,7 @@ import { deleteObject, listObjects } from "./api.js";
 import { CommandError, mustRun, runProgram } from "./command.js";
 import { image } from "./images.js";
 import type { Pod } from "./kinds.js";
+import { hasNodeControl, killContainer } from "./nodes.js";
 import { sleep, until } from "./wait.js";
 
 /** Where the operator runs. */
@@ -56,6 +57,13 @@ export async function scaleOperator(replicas: number): Promise<void> {
 /** Takes the operator's pods away without a grace period. Resolves at once. */
 export async function killOperator(): Promise<void> {
   for (const { metadata } of await operatorPods()) await deleteObject("Pod", OPERATOR_NAMESPACE, metadata.name, 0);
+}
+
+/** As {@link killOperator}, with SIGKILL where the nodes can be reached. Also deletes the Lease, so that the successor need not wait for it. */
+export async function crashOperator(): Promise<void> {
+  if (hasNodeControl) for (const pod of await operatorPods()) await killContainer(pod, "SIGKILL");
+  await killOperator();
+  await deleteObject("Lease", OPERATOR_NAMESPACE, "rhea-operator");
 }
 
 /** Resolves when an operator pod is ready. */

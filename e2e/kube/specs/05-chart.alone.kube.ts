@@ -6,7 +6,13 @@ import { image, installOperator, mustRun, runProgram, useLane, type KubeObject }
 
 const CHARTS = fileURLToPath(new URL("../../../charts/", import.meta.url));
 const CHART = `${CHARTS}rhea`;
-const CRDS = ["rheaclusters.rheakv.io", "rheastores.rheakv.io", "rheakeyspaces.rheakv.io", "rheabackups.rheakv.io"];
+const CRDS = [
+  "rheaclusters.rheakv.io",
+  "rheastores.rheakv.io",
+  "rheakeyspaces.rheakv.io",
+  "rheabackups.rheakv.io",
+  "rheadata.rheakv.io",
+];
 const NAMESPACE = "rhea-system";
 
 interface Container {

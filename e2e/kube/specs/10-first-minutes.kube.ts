@@ -148,7 +148,10 @@ describe("first minutes", () => {
   it("the API accepts and refuses what the table of rules says", async () => {
     let tried = 0;
     for (const { name, old, object, outcome } of RULE_CASES) {
-      const kind = object.kind === "RheaStore" || object.kind === "RheaKeyspace" ? object.kind : "RheaCluster";
+      const kind =
+        object.kind === "RheaStore" || object.kind === "RheaKeyspace" || object.kind === "RheaData"
+          ? object.kind
+          : "RheaCluster";
       const objectName = object.metadata?.name ?? "";
       const put = async (value: object, dryRun: boolean) =>
         lane.apply(value as Parameters<typeof lane.apply>[0], { dryRun, force: true });

@@ -1,4 +1,4 @@
-# Two Applications: the operator chart and a directory of clusters. Substitute your own repository and registry.
+# Three Applications: the operator chart, a directory of clusters and a team. Substitute your own repository and registry.
 apiVersion: argoproj.io/v1alpha1
 kind: Application
 metadata:
@@ -40,3 +40,21 @@ spec:
   syncPolicy:
     automated: { selfHeal: true } # no prune: removing a file by mistake deletes no cluster
     syncOptions: [CreateNamespace=true]
+---
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata:
+  name: billing
+  namespace: argocd
+spec:
+  project: default
+  source:
+    repoURL: https://git.example/teams/billing.git
+    targetRevision: main
+    path: examples/gitops/billing
+  destination:
+    server: https://kubernetes.default.svc
+    namespace: billing
+  syncPolicy:
+    automated: { prune: true, selfHeal: true } # removes old ConfigMaps; a pruned RheaData keeps its keys
+    syncOptions: [CreateNamespace=true, PruneLast=true]

@@ -10,3 +10,17 @@ metadata:
 spec:
   stores:
     replicas: 3
+  # Create the Secret demo-bucket outside git, or encrypt it. See docs/operating/backup.md.
+  backup:
+    destination:
+      s3:
+        url: s3://backups/demo
+        endpoint: https://s3.example.com
+        credentialsSecret: demo-bucket
+  # The billing team declares its configuration from its own namespace. Its application can only read it.
+  dataGrants:
+    - { namespace: billing, prefix: billing/config/ }
+  users:
+    - name: billing
+      grants:
+        - { prefix: billing/config/, access: read }

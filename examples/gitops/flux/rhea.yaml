@@ -1,4 +1,4 @@
-# A HelmRelease for the operator and a Kustomization for a directory of clusters. Substitute your own repository and registry.
+# A HelmRelease for the operator, and Kustomizations for the clusters and a team. Substitute your own repository and registry.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata:
@@ -37,7 +37,7 @@ spec:
   interval: 10m
   path: examples/gitops/clusters
   sourceRef: { kind: GitRepository, name: rhea }
-  targetNamespace: default
+  targetNamespace: rhea
   prune: false # removing a file by mistake deletes no cluster
   wait: true
   timeout: 10m
@@ -64,3 +64,23 @@ spec:
       inProgress: "!has(status.state)"
       failed: "status.state in ['Down', 'Dead']"
       current: "status.state == 'Up' && has(status.ready) && status.ready"
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata:
+  name: billing
+  namespace: flux-system
+spec:
+  interval: 10m
+  path: examples/gitops/billing
+  sourceRef: { kind: GitRepository, name: rhea }
+  dependsOn: [{ name: rhea-clusters }]
+  prune: true # removes old ConfigMaps; a pruned RheaData keeps its keys
+  wait: true
+  timeout: 2m
+  healthCheckExprs:
+    - apiVersion: rheakv.io/v1alpha1
+      kind: RheaData
+      inProgress: "!has(status.conditions) || status.observedGeneration != metadata.generation"
+      failed: "status.conditions.exists(c, c.type == 'Stalled' && c.status == 'True')"
+      current: "status.conditions.exists(c, c.type == 'Ready' && c.status == 'True')"

@@ -87,7 +87,13 @@ describe("values of the chart", () => {
 
 describe("the operator in one file", () => {
   it("has the CRDs as they are", () => {
-    for (const file of ["rheacluster.yaml", "rheastore.yaml", "rheakeyspace.yaml", "rheabackup.yaml"]) {
+    for (const file of [
+      "rheacluster.yaml",
+      "rheastore.yaml",
+      "rheakeyspace.yaml",
+      "rheabackup.yaml",
+      "rheadata.yaml",
+    ]) {
       const crd = parse(read(`crds/${file}`)) as Manifest & { readonly spec: unknown };
       assert.deepEqual((named("CustomResourceDefinition", crd.metadata.name) as typeof crd).spec, crd.spec);
     }
@@ -128,6 +134,7 @@ describe("the operator in one file", () => {
     const READ = "get list watch";
     const WRITE = `${READ} create patch delete`;
     assert.deepEqual(rights("rhea-system-rhea-operator").sort(), [
+      "/configmaps: get",
       `/nodes: ${READ}`,
       `/persistentvolumeclaims: ${WRITE}`,
       `/persistentvolumes: ${READ}`,
@@ -141,6 +148,8 @@ describe("the operator in one file", () => {
       `rheakv.io/rheabackups: ${READ}`,
       "rheakv.io/rheaclusters/status: patch",
       `rheakv.io/rheaclusters: ${READ} patch`,
+      "rheakv.io/rheadata/status: patch",
+      `rheakv.io/rheadata: ${READ} patch`,
       "rheakv.io/rheakeyspaces/status: patch",
       `rheakv.io/rheakeyspaces: ${READ} patch`,
       "rheakv.io/rheastores/status: patch",

@@ -1,13 +1,14 @@
-/** Reads a cluster file: Kubernetes manifests as `kubectl apply` takes them and `kubectl get -o yaml` prints them. */
-import { fileError, parseYaml, type YamlDocument, type YamlIssue } from "@rhea/common";
+/** Reads a cluster file: one RheaCluster and the objects that belong to it. */
+import { fileError, type YamlIssue } from "@rhea/common";
 import { secretsOf, type SecretTexts } from "./backup-secrets.js";
+import { dataDocuments, isData, type DataDocument } from "./data-documents.js";
 import { BACKUP_KIND, type RheaBackup } from "./gen/rhea-backup.js";
-import { CEL_RULES, KIND, type CelRule, type RheaCluster } from "./gen/rhea-cluster.js";
+import { CEL_RULES, KIND, type RheaCluster } from "./gen/rhea-cluster.js";
+import type { RheaData } from "./gen/rhea-data.js";
 import { KEYSPACE_CEL_RULES, KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
-import { STORE_KIND } from "./gen/rhea-store.js";
-import { keyspaceNameOf, namespaceProblem, reservedNameProblem } from "./keyspace-name.js";
-import { brokenRules, valueAt } from "./rules.js";
-import { backupSchemaIssues, keyspaceSchemaIssues, manifestSchemaIssues, schemaIssues } from "./schema-check.js";
+import { clusterNamespaceOf, keyspaceNameOf, namespaceProblem, reservedNameProblem } from "./keyspace-name.js";
+import { isMap, issueAt, labelOf, readManifests, ruleIssues, textAt } from "./manifests.js";
+import { valueAt } from "./rules.js";
 
 /** The objects of a cluster file, without their status and the metadata that Kubernetes maintains. */
 export interface ClusterManifests {
@@ -16,25 +17,13 @@ export interface ClusterManifests {
   readonly keyspaces: readonly RheaKeyspace[];
   /** Absent if there are none. All belong to `cluster`. */
   readonly backups?: readonly RheaBackup[];
+  /** Absent if there are none. All belong to `cluster`. */
+  readonly data?: readonly DataDocument[];
   /** The file's Secrets that a backup location names. Absent if there are none. */
   readonly secrets?: SecretTexts;
   /** All other objects, as `Kind/name`. The caller tells the user that they have no effect. */
   readonly unused: readonly string[];
 }
-
-const SERVER_METADATA = new Set([
-  "creationTimestamp",
-  "deletionGracePeriodSeconds",
-  "deletionTimestamp",
-  "finalizers",
-  "generateName",
-  "generation",
-  "managedFields",
-  "ownerReferences",
-  "resourceVersion",
-  "selfLink",
-  "uid",
-]);
 
 /**
  * Reads one RheaCluster and any RheaKeyspaces, and checks them against their CRDs: the schema, with unknown keys refused, and the CEL rules.
@@ -45,17 +34,12 @@ const SERVER_METADATA = new Set([
  *   order of the file; its details carry the first position
  */
 export function parseManifests(file: string, content: string | Uint8Array, previous?: RheaCluster): ClusterManifests {
-  const documents = parseYaml(file, content);
+  const objects = readManifests(file, content);
   const refuse = (message: string) => fileError(file, [{ line: 1, column: 1, message }]);
-  if (documents.length === 0) throw refuse("the file has no YAML document");
-  const objects = documents
-    .flatMap(flattenList)
-    .map((object) => ({ ...object, value: withoutServerFields(object.value) }));
   const check = (issuesOf: (value: unknown) => readonly YamlIssue[]): void => {
     const issues = objects.flatMap((object) => issuesOf(object.value).map((issue) => object.locate(issue)));
     if (issues.length > 0) throw fileError(file, issues);
   };
-  check(formIssues);
 
   const values = objects.map(({ value }) => value);
   const cluster = values.find(isCluster);
@@ -66,6 +50,7 @@ export function parseManifests(file: string, content: string | Uint8Array, previ
     if (value === cluster) return ruleIssues(CEL_RULES, cluster, previous);
     if (isCluster(value))
       return [issueAt("kind", `a second ${KIND}: a file describes one cluster; give each its own file`)];
+    if (isData(value)) return dataIssues(value, cluster);
     if (isBackup(value)) return clusterNameIssues(value, cluster);
     return isKeyspace(value) ? keyspaceIssues(value, cluster, keyspaces) : [];
   });
@@ -73,11 +58,20 @@ export function parseManifests(file: string, content: string | Uint8Array, previ
   const locations = [cluster.spec.backup?.destination, cluster.spec.restoreFrom?.source];
   const named = locations.flatMap((location) => secretsOf(location)).map(({ name }) => `Secret/${name}`);
   const secrets = values.filter((value) => named.includes(labelOf(value)));
-  const used = new Set<unknown>([cluster, ...keyspaces, ...backups, ...secrets]);
+  const data = dataDocuments(objects);
+  const used = new Set<unknown>([
+    cluster,
+    ...keyspaces,
+    ...backups,
+    ...secrets,
+    ...values.filter(isData),
+    ...data.flatMap(({ sources }) => sources),
+  ]);
   return {
     cluster,
     keyspaces,
     ...(backups.length === 0 ? {} : { backups }),
+    ...(data.length === 0 ? {} : { data }),
     ...(secrets.length === 0
       ? {}
       : { secrets: new Map(secrets.map((each) => [textAt(each, "metadata.name"), entriesOf(each)])) }),
@@ -101,35 +95,6 @@ export function parseClusterFile(file: string, text: string, previous?: RheaClus
   return parseManifests(file, text, previous).cluster;
 }
 
-/** Replaces a `List`, or a typed list such as `RheaClusterList`, with its items. */
-function flattenList(document: YamlDocument): YamlDocument[] {
-  const items = valueAt(document.value, "items");
-  if (!textAt(document.value, "kind").endsWith("List") || !Array.isArray(items)) return [document];
-  return items.flatMap((value: unknown, index) =>
-    flattenList({ value, locate: (issue) => document.locate({ ...issue, path: ["items", index, ...issue.path] }) }),
-  );
-}
-
-function withoutServerFields(value: unknown): unknown {
-  if (!isMap(value) || !isMap(value["metadata"])) return value;
-  const { status: _status, ...object } = value;
-  const metadata = Object.entries(value["metadata"]).filter(([key]) => !SERVER_METADATA.has(key));
-  return { ...object, metadata: Object.fromEntries(metadata) };
-}
-
-function formIssues(value: unknown): readonly YamlIssue[] {
-  if (isCluster(value)) return schemaIssues(value);
-  if (isKeyspace(value)) return keyspaceSchemaIssues(value);
-  if (isBackup(value)) return backupSchemaIssues(value);
-  const kind = textAt(value, "kind");
-  const looksLikeOurs = /^rhea/i.test(kind) || /^rhea/i.test(textAt(value, "apiVersion"));
-  // `kubectl get rhea` also prints the RheaStores that the operator has created.
-  if (!looksLikeOurs || kind === "" || kind === STORE_KIND) return manifestSchemaIssues(value);
-  return [
-    issueAt("kind", `kind is ${JSON.stringify(kind)}: allowed values: ${KIND}, ${KEYSPACE_KIND}, ${BACKUP_KIND}`),
-  ];
-}
-
 function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: readonly RheaKeyspace[]): YamlIssue[] {
   const issues = ruleIssues(KEYSPACE_CEL_RULES, keyspace, undefined);
   const { clusterNamespace } = keyspace.spec;
@@ -148,21 +113,25 @@ function keyspaceIssues(keyspace: RheaKeyspace, cluster: RheaCluster, all: reado
   return issues;
 }
 
-function clusterNameIssues({ spec: { clusterName } }: RheaKeyspace | RheaBackup, cluster: RheaCluster): YamlIssue[] {
+function dataIssues(data: RheaData, cluster: RheaCluster): YamlIssue[] {
+  const [wanted, actual] = [clusterNamespaceOf(data), textAt(cluster, "metadata.namespace")];
+  if (wanted === "" || actual === "" || wanted === actual) return clusterNameIssues(data, cluster);
+  return [
+    issueAt(
+      "spec.clusterNamespace",
+      `${labelOf(data)} is for a cluster in namespace ${wanted}, but ${labelOf(cluster)} is in ${actual}`,
+    ),
+  ];
+}
+
+function clusterNameIssues(
+  { spec: { clusterName } }: RheaKeyspace | RheaBackup | RheaData,
+  cluster: RheaCluster,
+): YamlIssue[] {
   if (clusterName === cluster.metadata?.name) return [];
   return [
     issueAt("spec.clusterName", `spec.clusterName is "${clusterName}", but this file describes ${labelOf(cluster)}`),
   ];
-}
-
-function ruleIssues(rules: readonly CelRule[], object: unknown, previous: unknown): YamlIssue[] {
-  return brokenRules(rules, object, previous).map(({ path, fieldPath = "", message }) =>
-    issueAt(path === "" ? fieldPath.slice(1) || "metadata.name" : `${path}${fieldPath}`, message),
-  );
-}
-
-function issueAt(path: string, message: string): YamlIssue {
-  return { path: path.split("."), atKey: false, message };
 }
 
 function isCluster(value: unknown): value is RheaCluster {
@@ -175,17 +144,4 @@ function isKeyspace(value: unknown): value is RheaKeyspace {
 
 function isBackup(value: unknown): value is RheaBackup {
   return textAt(value, "kind") === BACKUP_KIND;
-}
-
-function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function labelOf(value: unknown): string {
-  return [textAt(value, "kind"), textAt(value, "metadata.name")].filter(Boolean).join("/");
-}
-
-function textAt(root: unknown, path: string): string {
-  const value = valueAt(root, path);
-  return typeof value === "string" ? value : "";
 }

@@ -152,10 +152,11 @@ type FluxCheck = Readonly<Record<"kind" | "inProgress" | "failed" | "current", s
 
 /** Evaluates the expressions in Flux's order, with the object's top-level fields as variables. */
 function fluxHealth(kind: string, object: unknown): string {
-  const { spec } = parseAllDocuments(read("flux/rhea.yaml")).at(-1)?.toJS() as {
-    spec: { healthCheckExprs: FluxCheck[] };
-  };
-  const check = spec.healthCheckExprs.find((each) => each.kind === kind);
+  const check = parseAllDocuments(read("flux/rhea.yaml"))
+    .flatMap(
+      (document) => (document.toJS() as { spec: { healthCheckExprs?: FluxCheck[] } }).spec.healthCheckExprs ?? [],
+    )
+    .find((each) => each.kind === kind);
   assert.ok(check, kind);
   const cel = new Environment({ unlistedVariablesAreDyn: true });
   const results = ["inProgress", "failed", "current"] as const;
@@ -188,6 +189,10 @@ describe("health in both Argo CD and Flux", () => {
     ["RheaKeyspace", "unreachable", object("Unknown", "False", "NoAnswer"), "Progressing", "inProgress"],
     ["RheaKeyspace", "paused", object("False", "False", "ClusterPaused"), "Suspended", "inProgress"],
     ["RheaKeyspace", "full", object("False", "True", "OutOfSpace"), "Degraded: OutOfSpace", "failed"],
+    ["RheaData", "applied", object("True", "False", "Applied"), "Healthy", "current"],
+    ["RheaData", "changed", object("True", "False", "Applied", 1), "Progressing", "inProgress"],
+    ["RheaData", "without its source", object("False", "False", "SourceMissing"), "Progressing", "inProgress"],
+    ["RheaData", "blocked", object("False", "True", "Blocked"), "Degraded: Blocked", "failed"],
     ["RheaBackup", "running", { status: { phase: "Running" } }, "Progressing", "inProgress"],
     ["RheaBackup", "completed", { status: { phase: "Completed", id: "p1" } }, "Healthy: p1", "current"],
     ["RheaBackup", "failed", { status: { phase: "Failed", error: "denied" } }, "Degraded: denied", "failed"],

@@ -51,3 +51,6 @@ export { BACKUP_KIND } from "./gen/rhea-backup.js";
 export type { RheaBackupSpec, RheaBackupStatus } from "./gen/rhea-backup.js";
 export { secretsOf, type SecretTexts } from "./backup-secrets.js";
 export { routeDnsNames, routeSettings } from "./keyspace-routes.js";
+export { dataDocuments, sourceRefOf, type DataDocument, type SourceObject, type SourceRef } from "./data-documents.js";
+export type { RheaDataSpec, RheaDataStatus } from "./gen/rhea-data.js";
+export { readManifests } from "./manifests.js";

@@ -30,6 +30,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "deletionPolicy",
   "tls",
   "users",
+  "dataGrants",
   "etcd.allowedNamespaces",
   "etcd.service",
   "etcd.dnsNames",

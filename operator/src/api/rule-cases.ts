@@ -1,4 +1,5 @@
 import { API_VERSION, KIND, type RheaCluster, type RheaClusterSpec } from "./gen/rhea-cluster.js";
+import { DATA_KIND, type RheaData } from "./gen/rhea-data.js";
 import { KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
 import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "./gen/rhea-store.js";
 
@@ -10,8 +11,8 @@ export interface RuleCase {
   /** What the row shows, unique. */
   readonly name: string;
   /** The object as it was accepted before; absent for a new one. */
-  readonly old?: RheaCluster | RheaStore | RheaKeyspace;
-  readonly object: RheaCluster | RheaStore | RheaKeyspace;
+  readonly old?: RheaCluster | RheaStore | RheaKeyspace | RheaData;
+  readonly object: RheaCluster | RheaStore | RheaKeyspace | RheaData;
   /** `accepted`; or `schema`, refused by type, range or form; or part of the message of the CEL rule that refuses it. */
   readonly outcome: string;
 }
@@ -40,6 +41,13 @@ const store = (spec: RheaStoreSpec, name = `${NAME}-store-0`): RheaStore => ({
   kind: STORE_KIND,
   metadata: { name },
   spec,
+});
+
+const data = (spec: object): RheaData => ({
+  apiVersion: API_VERSION,
+  kind: DATA_KIND,
+  metadata: { name: NAME },
+  spec: { clusterName: "absent", prefix: "a/", ...spec },
 });
 
 const keyspace = (spec: object, name = NAME): RheaKeyspace => ({
@@ -428,6 +436,19 @@ export const RULE_CASES: readonly RuleCase[] = [
     outcome: "metadata.name must be 1 to 63",
   },
   { name: "a keyspace with a dot", object: keyspace({}, "a.b"), outcome: "metadata.name must be 1 to 63" },
+  {
+    name: "data with a new source",
+    old: data({}),
+    object: data({ sources: [{ secretRef: { name: "a" } }] }),
+    outcome: ACCEPTED,
+  },
+  { name: "data with an empty source", object: data({ sources: [{}] }), outcome: "exactly one of configMapRef" },
+  ...["clusterName", "clusterNamespace", "keyspaceName", "prefix"].map((field) => ({
+    name: `data with another ${field}`,
+    old: data({}),
+    object: data({ [field]: "b" }),
+    outcome: "are immutable",
+  })),
   { name: "a store", object: store({ clusterName: NAME, ordinal: 0 }), outcome: ACCEPTED },
   {
     name: "a store of another name",

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { CEL_RULES, type CelRule } from "./gen/rhea-cluster.js";
+import { DATA_CEL_RULES, DATA_KIND } from "./gen/rhea-data.js";
 import { KEYSPACE_CEL_RULES, KEYSPACE_KIND } from "./gen/rhea-keyspace.js";
 import { STORE_CEL_RULES, STORE_KIND } from "./gen/rhea-store.js";
 import { RULE_CASES, type RuleCase } from "./rule-cases.js";
 import { brokenRules } from "./rules.js";
-import { keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./schema-check.js";
+import { dataSchemaIssues, keyspaceSchemaIssues, schemaIssues, storeSchemaIssues } from "./schema-check.js";
 
 const named = ({ path, rule }: { path: string; rule: string }) => `${path || "."}: ${rule}`;
 
 function checksOf({ kind }: RuleCase["object"]) {
+  if (kind === DATA_KIND) return { rules: DATA_CEL_RULES, issues: dataSchemaIssues };
   if (kind === STORE_KIND) return { rules: STORE_CEL_RULES, issues: storeSchemaIssues };
   if (kind === KEYSPACE_KIND) return { rules: KEYSPACE_CEL_RULES, issues: keyspaceSchemaIssues };
   return { rules: CEL_RULES, issues: schemaIssues };
@@ -73,7 +75,9 @@ describe("table of rules", () => {
   it("has rows that break each rule", () => {
     const seen = new Set(RULE_CASES.flatMap(broken).map(named));
     assert.deepEqual(
-      [...CEL_RULES, ...STORE_CEL_RULES, ...KEYSPACE_CEL_RULES].map(named).filter((rule) => !seen.has(rule)),
+      [...CEL_RULES, ...STORE_CEL_RULES, ...DATA_CEL_RULES, ...KEYSPACE_CEL_RULES]
+        .map(named)
+        .filter((rule) => !seen.has(rule)),
       [],
     );
   });

@@ -3,6 +3,7 @@ import type { YamlIssue } from "@rhea/common";
 import { Ajv, type ErrorObject, type KeywordDefinition, type ValidateFunction } from "ajv";
 import { BACKUP_KIND, RHEA_BACKUP_SCHEMA } from "./gen/rhea-backup.js";
 import { API_VERSION, KIND, RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
+import { DATA_KIND, RHEA_DATA_SCHEMA } from "./gen/rhea-data.js";
 import { KEYSPACE_KIND, RHEA_KEYSPACE_SCHEMA } from "./gen/rhea-keyspace.js";
 import { RHEA_STORE_SCHEMA, STORE_KIND } from "./gen/rhea-store.js";
 import { inUnitOfField, unitProblem } from "./unit-hints.js";
@@ -26,6 +27,7 @@ const UNIQUE_KEYS: KeywordDefinition = {
     new Set(items.map((item) => JSON.stringify(keys.map((key) => item?.[key])))).size === items.length,
 };
 
+const SUBDOMAIN = { maxLength: 253, pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$" };
 const NAME_PATTERN = "^[a-z]([-a-z0-9]*[a-z0-9])?$";
 
 const metadata = (name: Schema): Schema => ({
@@ -85,9 +87,7 @@ function checkOf(schema: Schema): (object: unknown) => readonly YamlIssue[] {
 }
 
 /** Returns everything that the schema finds wrong in a parsed RheaBackup. */
-export const backupSchemaIssues = checkOf(
-  strictSchema(RHEA_BACKUP_SCHEMA, BACKUP_KIND, { maxLength: 253, pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$" }),
-);
+export const backupSchemaIssues = checkOf(strictSchema(RHEA_BACKUP_SCHEMA, BACKUP_KIND, SUBDOMAIN));
 
 /** Returns everything that the schema finds wrong in a parsed RheaCluster; empty if it is well formed. */
 export const schemaIssues = checkOf(strictSchema(RHEA_CLUSTER_SCHEMA, KIND, { pattern: NAME_PATTERN, maxLength: 40 }));
@@ -95,6 +95,7 @@ export const storeSchemaIssues = checkOf(
   strictSchema(RHEA_STORE_SCHEMA, STORE_KIND, { pattern: NAME_PATTERN, maxLength: 63 }),
 );
 export const keyspaceSchemaIssues = checkOf(strictSchema(RHEA_KEYSPACE_SCHEMA, KEYSPACE_KIND, { maxLength: 63 }));
+export const dataSchemaIssues = checkOf(strictSchema(RHEA_DATA_SCHEMA, DATA_KIND, SUBDOMAIN));
 /** Checks only what every Kubernetes object has. */
 export const manifestSchemaIssues = checkOf({
   type: "object",

@@ -4,7 +4,8 @@ import { RheaError, type LogLevel } from "@rhea/common";
 import { createLogger, nodeClock, nodeRng, nodeScheduler, runMain, type MainContext } from "@rhea/common/env-node";
 import { CommanderError } from "commander";
 import { readAgentStatus } from "../env-node/agent-status.js";
-import { connectPd } from "../env-node/pd-connector.js";
+import { connectKeyspaceStore } from "../env-node/keyspace-store.js";
+import { connectNativeStore, connectPd } from "../env-node/pd-connector.js";
 import { createKubeClient, loadKubeConfig } from "../kube/index.js";
 import { createPlatformMetrics, startOperator } from "../platforms/kubernetes/index.js";
 import { createRuntimeMetrics, startHealthServer } from "../runtime/index.js";
@@ -51,6 +52,7 @@ async function run(options: Options, { shutdown }: MainContext): Promise<void> {
     client,
     logger,
     connectPd,
+    connectData: { native: connectNativeStore, keyspace: connectKeyspaceStore },
     readAgentStatus,
     settings: { defaultImage: options.defaultImage, clusterDomain: options.clusterDomain },
     namespaces: options.watchNamespaces,

@@ -1,33 +1,53 @@
-/** Connects the operator to a placement driver (PD) with credentials from a Secret. */
+/** Connects the operator to a cluster through its placement driver (PD), with credentials from a Secret. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Admin } from "@rhea/client";
+import { createClient, type Admin } from "@rhea/client";
 import { connectAdmin } from "@rhea/client/env-node";
 import type { TlsFiles } from "@rhea/common";
+import { nodeClock, nodeRng, nodeScheduler } from "@rhea/common/env-node";
+import { grpcNet } from "@rhea/rpc";
+import { nativeStore, type DataStore } from "../data/index.js";
 import type { PdTarget } from "../platforms/kubernetes/index.js";
 
 const TIMEOUT_MS = 3_000;
 
-/** Creates an admin client. The transport takes only files, so the PEM texts go into a private temporary directory until `close()`. */
+/** Creates an admin client. */
 export function connectPd({ addresses, clusterId, dial, tls }: PdTarget): Admin {
-  const directory = tls === undefined ? undefined : mkdtempSync(join(tmpdir(), "rhea-pd-"));
-  const write = (name: string, text: string): string => {
-    const path = join(directory ?? "", name);
-    writeFileSync(path, text, { mode: 0o600 });
-    return path;
-  };
-  const files: TlsFiles | undefined = tls && {
-    caFile: write("ca.crt", tls.ca),
-    certFile: write("tls.crt", tls.cert),
-    keyFile: write("tls.key", tls.key),
-  };
-  const admin = connectAdmin({ pd: [...addresses], clusterId, timeoutMs: TIMEOUT_MS, dial, tls: files });
+  const credentials = tls && writeCredentials(tls);
+  const admin = connectAdmin({ pd: [...addresses], clusterId, timeoutMs: TIMEOUT_MS, dial, tls: credentials?.files });
   return {
     ...admin,
     close() {
       admin.close();
-      if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
+      credentials?.remove();
     },
+  };
+}
+
+/** Creates a client of the native store, which connects at its first call. */
+export function connectNativeStore({ addresses, clusterId, dial, tls }: PdTarget): DataStore {
+  const credentials = tls && writeCredentials(tls);
+  const net = grpcNet({ dial, tls: credentials?.files });
+  const environment = { clock: nodeClock, scheduler: nodeScheduler, rng: nodeRng, net };
+  const store = nativeStore(createClient({ pd: [...addresses], clusterId }, environment));
+  return { ...store, close: () => store.close().finally(credentials?.remove) };
+}
+
+/** The transport takes only files, so the PEM texts go into a private temporary directory. */
+function writeCredentials(tls: NonNullable<PdTarget["tls"]>): { files: TlsFiles; remove: () => void } {
+  const directory = mkdtempSync(join(tmpdir(), "rhea-pd-"));
+  const write = (name: string, text: string): string => {
+    const path = join(directory, name);
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  };
+  return {
+    files: {
+      caFile: write("ca.crt", tls.ca),
+      certFile: write("tls.crt", tls.cert),
+      keyFile: write("tls.key", tls.key),
+    },
+    remove: () => rmSync(directory, { recursive: true, force: true }),
   };
 }

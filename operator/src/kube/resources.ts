@@ -49,6 +49,7 @@ export const RESOURCES = {
   pods: namespaced<Kube.Pod>("", "v1", "pods", "Pod"),
   rheaBackups: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheabackups", "RheaBackup"),
   rheaClusters: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheaclusters", "RheaCluster"),
+  rheaData: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheadata", "RheaData"),
   rheaKeyspaces: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheakeyspaces", "RheaKeyspace"),
   rheaStores: namespaced<Kube.CustomObject>("rheakv.io", "v1alpha1", "rheastores", "RheaStore"),
   secrets: namespaced<Kube.Secret>("", "v1", "secrets", "Secret"),

@@ -36,7 +36,13 @@ export function buildNetworkPolicy(
   });
   // Clients of a load balancer or node port are in no namespace. An empty list admits every source.
   const isEtcdOpen = (etcd?.service?.type ?? "ClusterIP") !== "ClusterIP" && etcd?.clientNamespaceLabels === undefined;
-  const etcdClients = isEtcdOpen ? [] : [namespaces(etcd?.clientNamespaceLabels), ...tenantPeers(etcd)];
+  const etcdClients = isEtcdOpen
+    ? []
+    : [
+        namespaces(etcd?.clientNamespaceLabels),
+        ...tenantPeers(etcd),
+        ...(etcd?.clientNamespaceLabels === undefined ? [] : [operator]),
+      ];
   const { pdCluster } = cluster;
   return {
     apiVersion: "networking.k8s.io/v1",

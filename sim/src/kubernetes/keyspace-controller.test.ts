@@ -9,7 +9,7 @@ import { refusal } from "./api-server/requests.js";
 import { createSimulatedClient } from "./api-server/simulated-client.js";
 import { timestampOf } from "./timestamp.js";
 
-describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
+describe("an operator without the CRDs of RheaKeyspace, RheaData and RheaBackup", () => {
   it("serves clusters, says once what to do, and serves keyspaces when the CRD is there", async () => {
     const [time, random, user] = [new VirtualTime(), createRandom(1), { manager: "kubectl" }];
     const { clock, scheduler } = time;
@@ -19,7 +19,7 @@ describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
     const real = createSimulatedClient({ server, queue: time, random, ...connection });
     let hasCrd = false;
     const list: KubeClient["list"] = (resource, options) =>
-      resource.kind !== "RheaBackup" && (hasCrd || resource.kind !== "RheaKeyspace")
+      !["RheaBackup", "RheaData"].includes(resource.kind) && (hasCrd || resource.kind !== "RheaKeyspace")
         ? real.list(resource, options)
         : Promise.reject(refusal("list", 404, "NotFound", "none"));
     const said: string[] = [];
@@ -33,6 +33,7 @@ describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
       connectPd: () => assert.fail("no PD runs"),
       settings: { defaultImage: "rhea:1" },
       leaderElection: { namespace: "ns", name: "operator" },
+      connectData: { native: () => assert.fail("no store runs"), keyspace: () => assert.fail("no store runs") },
       hasKeyspaces: true,
     });
     const key = { namespace: "ns", name: "demo" };
@@ -45,7 +46,7 @@ describe("an operator without the CRDs of RheaKeyspace and RheaBackup", () => {
     assert.ok(server.find(RESOURCES.services, { ...key, name: "demo-pd" }));
     assert.equal(operator.readinessProblem(), undefined);
     const advice = said.filter((line) => line.includes("CRD is not installed: kubectl apply"));
-    assert.deepEqual(advice.map((line) => line.split(" ")[0]).sort(), ["RheaBackups", "RheaKeyspaces"]);
+    assert.deepEqual(advice.map((line) => line.split(" ")[0]).sort(), ["RheaBackups", "RheaDatas", "RheaKeyspaces"]);
 
     hasCrd = true;
     server.create(RESOURCES.rheaKeyspaces, { metadata: key, spec: { clusterName: "demo" } }, user);

@@ -973,6 +973,25 @@ spec:
                               description: Either read or write. Write access includes read access.
                               type: string
                               enum: [read, write]
+                dataGrants:
+                  description: Native keys that RheaData objects in other namespaces may manage. Those in the cluster's own namespace may manage all keys.
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  maxItems: 1000
+                  items:
+                    description: DataGrant lets the RheaData objects of one namespace write under one prefix.
+                    type: object
+                    required: [namespace, prefix]
+                    properties:
+                      namespace:
+                        description: Namespace of the objects.
+                        type: string
+                        maxLength: 63
+                        pattern: "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+                      prefix:
+                        description: Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys.
+                        type: string
+                        maxLength: 256
                 etcd:
                   description: EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces.
                   type: object

@@ -315,6 +315,14 @@ export interface UserSpec {
   readonly grants: readonly GrantSpec[];
 }
 
+/** DataGrant lets the RheaData objects of one namespace write under one prefix. */
+export interface DataGrant {
+  /** Namespace of the objects. */
+  readonly namespace: string;
+  /** Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys. */
+  readonly prefix: string;
+}
+
 /** EtcdServiceSpec configures the Service NAME-etcd. */
 export interface EtcdServiceSpec {
   /** Type of the Service. With NodePort or LoadBalancer, the NetworkPolicy opens port 2379 to all addresses unless a clientNamespaceSelector applies. Defaults to ClusterIP. */
@@ -503,6 +511,8 @@ export interface RheaClusterSpec {
   readonly tls?: TlsSpec;
   /** Applications with access to only some keys. Each gets a Secret named NAME-user-USER. Changes apply within seconds, without a restart. */
   readonly users?: readonly UserSpec[];
+  /** Native keys that RheaData objects in other namespaces may manage. Those in the cluster's own namespace may manage all keys. */
+  readonly dataGrants?: readonly DataGrant[];
   /** EtcdSpec configures etcd's API, by which the stores serve RheaKeyspaces. */
   readonly etcd?: EtcdSpec;
   /** PluginsSpec names modules with your own handlers, checkers and schedulers for the placement driver. Its members load them when they start, and on Kubernetes a change here restarts them one at a time. */
@@ -2432,6 +2442,33 @@ export const RHEA_CLUSTER_SCHEMA: Readonly<Record<string, unknown>> = {
                     }
                   }
                 }
+              }
+            }
+          }
+        },
+        "dataGrants": {
+          "description": "Native keys that RheaData objects in other namespaces may manage. Those in the cluster's own namespace may manage all keys.",
+          "type": "array",
+          "x-kubernetes-list-type": "atomic",
+          "maxItems": 1000,
+          "items": {
+            "description": "DataGrant lets the RheaData objects of one namespace write under one prefix.",
+            "type": "object",
+            "required": [
+              "namespace",
+              "prefix"
+            ],
+            "properties": {
+              "namespace": {
+                "description": "Namespace of the objects.",
+                "type": "string",
+                "maxLength": 63,
+                "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"
+              },
+              "prefix": {
+                "description": "Their spec.prefix must start with this, such as team-a/. An empty prefix matches all keys.",
+                "type": "string",
+                "maxLength": 256
               }
             }
           }

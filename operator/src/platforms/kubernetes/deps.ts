@@ -2,6 +2,7 @@
 import type { Admin } from "@rhea/client";
 import type { Environment } from "@rhea/common";
 import type { RheaClusterSpec, RheaClusterStatus, RheaStoreSpec, RheaStoreStatus } from "../../api/index.js";
+import type { DataStore, KeyspaceTarget } from "../../data/index.js";
 import { RESOURCES, type InformerView, type KubeClient, type KubeObject, type Resource } from "../../kube/index.js";
 import type { EventRecorder, Expectations } from "../../runtime/index.js";
 import type { ReconcilerState } from "./reconciler-state.js";
@@ -49,6 +50,12 @@ export interface PdTarget {
   readonly dial: (address: string) => string;
   /** The client credentials, as PEM. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
+}
+
+/** Create the clients that apply RheaData objects. Both connect lazily. */
+export interface DataConnectors {
+  native(target: PdTarget): DataStore;
+  keyspace(target: KeyspaceTarget): DataStore;
 }
 
 export interface OperatorSettings {

@@ -4,6 +4,8 @@ import type { KubeClient } from "../../kube/index.js";
 import { EventRecorder, LeaderElection } from "../../runtime/index.js";
 import { withBackups } from "./backups/controller.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "./controller.js";
+import { withData } from "./data/controller.js";
+import type { DataConnectors } from "./deps.js";
 import { withKeyspaces, type WatchedNamespaces } from "./keyspaces/controller.js";
 import { createSharedCaches, type SharedCaches } from "./shared-caches.js";
 
@@ -19,6 +21,8 @@ export interface OperatorOptions extends Omit<
   readonly identity: string;
   /** Whether it also reconciles RheaKeyspaces and RheaBackups. Default false. */
   readonly hasKeyspaces?: boolean;
+  /** With this and `hasKeyspaces`, it also reconciles RheaData. */
+  readonly connectData?: DataConnectors;
   /** The Lease. */
   readonly leaderElection: { readonly namespace: string; readonly name: string };
 }
@@ -53,8 +57,7 @@ export function startOperator(options: OperatorOptions): Operator {
     const watched: WatchedNamespaces = new Map();
     controllers = (namespaces.length === 0 ? [undefined] : namespaces).map((namespace) => {
       const own = { ...options, kube: client, events, namespace, shared, isLeader: (): boolean => election.isLeader() };
-      if (options.hasKeyspaces !== true) return createClusterController(own);
-      return withBackups(own, withKeyspaces(own, watched));
+      return createNamespaceController(own, watched);
     });
     for (const controller of controllers) {
       controller.start().catch((error: unknown) => {
@@ -99,4 +102,15 @@ export function startOperator(options: OperatorOptions): Operator {
       return closing;
     },
   };
+}
+
+function createNamespaceController(
+  options: ClusterControllerOptions & Pick<OperatorOptions, "hasKeyspaces" | "connectData">,
+  watched: WatchedNamespaces,
+): ClusterController {
+  const { hasKeyspaces = false, connectData } = options;
+  if (!hasKeyspaces) return createClusterController(options);
+  const controller = withBackups(options, withKeyspaces(options, watched));
+  const cachesOf = (namespace: string) => (watched.get(namespace) ?? watched.get(undefined))?.caches;
+  return connectData === undefined ? controller : withData({ ...options, connectData, cachesOf }, controller);
 }

@@ -18,6 +18,7 @@ const TIMEOUT_MS = 1_500;
 const ERROR_HOLD_MS = 15_000;
 const MAX_ERROR_LENGTH = 200;
 
+type PollHistory = Pick<ReconcilerState, "view" | "pdFailures">;
 type Deps = Pick<PlatformDeps, "caches" | "clock" | "connectPd" | "logger">;
 
 /** Polls PD if any member is running. Never fails: after an error it returns the previous view, with its age. */
@@ -91,13 +92,14 @@ export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ReconcilerS
 }
 
 /** Whether PD can be polled: a member is running, and the client certificate exists. */
-export function canAnswer(deps: Deps, objects: ClusterObjects): boolean {
+export function canAnswer(deps: Pick<Deps, "caches">, objects: ClusterObjects): boolean {
   const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
   return [...pdPods.values()].some((pod) => rheaContainerStatus(pod)?.state?.running !== undefined);
 }
 
-function targetOf(deps: Deps, objects: ClusterObjects, memory: ReconcilerState): PdTarget {
+/** Returns the addresses and credentials of a cluster's PD. */
+export function targetOf(deps: Pick<Deps, "caches">, objects: ClusterObjects, memory: PollHistory): PdTarget {
   const { identity, desired } = objects;
   const members = membersByPreference(objects, memory).map((name) => memberAddress(identity, "pd", name));
   const addresses = members.length > 0 ? members : [serviceAddress(identity, "pd")];
@@ -115,7 +117,7 @@ function targetOf(deps: Deps, objects: ClusterObjects, memory: ReconcilerState):
 }
 
 /** Orders members with the ready ones first, starting with the last leader. Each failure rotates the list. */
-function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: ReconcilerState): readonly string[] {
+function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: PollHistory): readonly string[] {
   const leader = view?.value.members.find(({ isLeader }) => isLeader)?.name;
   const rank = (name: string) => (isRheaReady(pdPods.get(name)) ? 0 : 2) + (name === leader ? 0 : 1);
   const names = [...pdPods.keys()].sort().sort((a, b) => rank(a) - rank(b));
@@ -123,7 +125,7 @@ function membersByPreference({ pdPods }: ClusterObjects, { view, pdFailures }: R
   return [...names.slice(first), ...names.slice(0, first)];
 }
 
-function credentialsOf({ caches }: Deps, { identity }: ClusterObjects): PdTarget["tls"] {
+function credentialsOf({ caches }: Pick<Deps, "caches">, { identity }: ClusterObjects): PdTarget["tls"] {
   const secret = caches.secrets.store.get(`${identity.namespace}/${clientSecretName(identity)}`);
   const text = (name: string) => Buffer.from(secret?.data?.[name] ?? "", "base64").toString("utf8");
   const [ca, cert, key] = [text("ca.crt"), text("tls.crt"), text("tls.key")];

@@ -15,6 +15,7 @@ import { LocalBackups } from "./backups/local-backups.js";
 import { LocalJobs } from "./backups/local-jobs.js";
 import { createSourceReader, type SourceReader } from "./cluster-source.js";
 import { requireCluster, requireUsablePath } from "./data-dir.js";
+import { LocalData } from "./data.js";
 import { firstReading, initialState, isSame, refusalOfName } from "./initial-state.js";
 import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
@@ -88,6 +89,7 @@ class Operator implements LocalCluster {
   readonly #reader: SourceReader;
   readonly #platform: Platform;
   readonly #keyspaces: LocalKeyspaces;
+  readonly #data: LocalData;
   readonly #jobs: LocalJobs;
   readonly #backups: LocalBackups;
   readonly #wakeup = createWakeup();
@@ -100,6 +102,7 @@ class Operator implements LocalCluster {
   #iterations = 0;
   #looping = Promise.resolve();
   #isClosing = false;
+  #hasBeenReady = false;
   #ending: Promise<void> | undefined;
 
   constructor(
@@ -132,6 +135,7 @@ class Operator implements LocalCluster {
       onEnd: () => this.#wakeup.notify(),
     });
     this.#backups = new LocalBackups(this.#platform, this.#jobs, (line) => this.#emit(line));
+    this.#data = new LocalData(this.#platform, (line) => this.#emit(line));
     this.#keyspaces = new LocalKeyspaces(this.#platform, layout, this.#jobs, (line) => this.#emit(line));
   }
 
@@ -203,6 +207,7 @@ class Operator implements LocalCluster {
     try {
       await this.#looping;
     } finally {
+      await this.#data.close();
       await this.#jobs.stopAll();
       if (!stopProcesses && this.#platform.state.accepted.spec.backup !== undefined)
         this.#emit("warning: no backups are taken without an operator: attach one, or run rheactl backup run");
@@ -246,6 +251,9 @@ class Operator implements LocalCluster {
     }
     if (decided.mode === "Reconcile" && isReady(decided.status) && (await this.#keyspaces.applyNext()))
       this.#wakeup.notify();
+    // Unlike keyspaces, data are also synced while the cluster is degraded or scaling.
+    this.#hasBeenReady ||= isReady(decided.status);
+    await this.#data.update(decided.mode === "Reconcile" && this.#hasBeenReady && !this.#desired.suspend);
     return decided;
   }
 
@@ -275,6 +283,7 @@ class Operator implements LocalCluster {
     await this.#backups.accept(manifests);
     if (unused.length > 0) this.#emit(`not used by a local cluster: ${unused.join(", ")}`);
     await this.#keyspaces.accept(keyspaces);
+    this.#data.accept(manifests.data ?? []);
   }
 
   async #executeAll({ actions }: Plan): Promise<void> {
@@ -296,8 +305,9 @@ class Operator implements LocalCluster {
   }
 
   #publish(decided: Plan, iteration: number): void {
-    const pending = this.#keyspaces.problems;
-    const reason = pending.length > 0 ? "KeyspacesPending" : this.#backups.isBusy ? "BackupRunning" : undefined;
+    const pending = [...this.#keyspaces.problems, ...this.#data.problems];
+    const pendingReason = this.#keyspaces.problems.length > 0 ? "KeyspacesPending" : "DataPending";
+    const reason = pending.length > 0 ? pendingReason : this.#backups.isBusy ? "BackupRunning" : undefined;
     const shown = reason === undefined ? decided : withPending(decided, reason);
     const problems = [...this.#failures.values(), ...pending, ...this.#backups.problems];
     const status = describeCluster(this.#platform, this.#layout, shown, this.#status, problems);

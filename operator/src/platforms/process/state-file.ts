@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { RheaError, replaceFile } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import type { RheaBackupStatus, RheaCluster } from "../../api/index.js";
+import type { DataRef } from "../../data/index.js";
 import { startCommand } from "./command-names.js";
 import type { Layout } from "./layout.js";
 import type { ProcessIdentity } from "./process-identity.js";
@@ -40,6 +41,11 @@ export interface StoreEntry extends ProcessEntry {
   readonly drainedByOperator: boolean;
 }
 
+export interface DataEntry extends DataRef {
+  /** Absent for the native store. */
+  readonly keyspace?: string | undefined;
+}
+
 /** The local operator's durable state, in state.json. Everything else is observed from PD and the processes. */
 export interface OperatorState {
   readonly format: number;
@@ -59,6 +65,8 @@ export interface OperatorState {
   readonly refusedFile?: string | undefined;
   /** The names of the RheaKeyspaces in the cluster file that was accepted last. */
   readonly keyspaces?: readonly string[];
+  /** The RheaData documents that may own keys. */
+  readonly data?: readonly DataEntry[];
   /** The RheaBackups that have ended. None of these names runs again. */
   readonly backups?: readonly (RheaBackupStatus & { readonly name: string })[];
   /** The port base that was given last; absent: the default ports. */

@@ -51,6 +51,7 @@ const WITH_GENERATION = new Set([
   "rheaclusters",
   "rheastores",
   "rheakeyspaces",
+  "rheadata",
   "poddisruptionbudgets",
   "networkpolicies",
 ]);

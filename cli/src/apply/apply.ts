@@ -1,0 +1,160 @@
+/** `diff -f` and `apply -f`: compare RheaData documents with the cluster, or write each in one transaction. */
+import { resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { RheaError } from "@rhea/common";
+import { nodeRng, readUserFile } from "@rhea/common/env-node";
+import {
+  CLI_MANAGER,
+  dataDocuments,
+  declarationOf,
+  describePlan,
+  previewData,
+  readManifests,
+  syncData,
+  type Change,
+  type DataDocument,
+  type DataPlan,
+  type DataStore,
+  type Intent,
+  type Refusal,
+} from "@rhea/operator";
+import { ExitStatus } from "../command-line.js";
+import { printText, type CommandContext } from "../commands/context.js";
+import { warn } from "../notes.js";
+import { jsonBytes, keyText } from "../output.js";
+import { openStore, type StoreOptions } from "./stores.js";
+
+interface Options extends StoreOptions {
+  readonly file: readonly string[];
+  readonly delete?: boolean;
+  readonly force?: boolean;
+  readonly exitCode?: boolean;
+}
+
+interface Job {
+  readonly document: DataDocument;
+  readonly intent: Intent;
+  readonly store: DataStore;
+  result?: DataPlan | Refusal;
+}
+
+export async function diff(context: CommandContext, options: Options): Promise<void> {
+  const render = (name: string, { changes }: DataPlan) =>
+    changes.length === 0 ? [] : [`RheaData ${name}`, ...changes.flatMap(diffLines)];
+  const jobs = await runJobs(context, options, render, async (all) => {
+    // Forced, so that it also previews an object that the operator manages.
+    for (const job of all) job.result = await previewData(syncOptions(job, true));
+  });
+  const differs = jobs.some(({ result }) => result?.kind === "planned" && result.changes.length > 0);
+  if (differs && options.exitCode === true) throw new ExitStatus(1);
+}
+
+export async function apply(context: CommandContext, options: Options): Promise<void> {
+  const render = (name: string, plan: DataPlan) => [`RheaData ${name}: ${describePlan(plan)}`];
+  await runJobs(context, options, render, async (all) => {
+    // A document may wait for a key that a later one gives up.
+    for (let pending = all, before = Infinity; pending.length < before;) {
+      for (const job of pending) job.result = await syncData(syncOptions(job, options.force));
+      before = pending.length;
+      pending = pending.filter(({ result }) => result?.kind === "refused");
+    }
+  });
+}
+
+function syncOptions({ document: { name, spec }, intent, store }: Job, isForced: boolean | undefined) {
+  return {
+    store,
+    rng: nodeRng,
+    applier: { name, prefix: spec.prefix, manager: CLI_MANAGER, isForced },
+    loadIntent: () => intent,
+  };
+}
+
+/** Validates every document before `work` starts. Prints what was done even if it fails midway. */
+async function runJobs(
+  context: CommandContext,
+  options: Options,
+  render: (name: string, plan: DataPlan) => readonly string[],
+  work: (jobs: readonly Job[]) => Promise<void>,
+): Promise<readonly Job[]> {
+  const jobs: Job[] = [];
+  try {
+    for (const document of await readDocuments(context, options))
+      jobs.push({ document, intent: intentOf(document, options), store: await openStore(context, document, options) });
+    await work(jobs);
+  } finally {
+    for (const { store } of jobs) await store.close();
+    const done = jobs.flatMap(({ document, result }) =>
+      result?.kind === "planned" ? [{ document, plan: result }] : [],
+    );
+    const lines = done.flatMap(({ document, plan }) => render(document.name, plan));
+    if (done.length > 0)
+      await printText(
+        context,
+        done.map(({ document, plan }) => recordOf(document, plan)),
+        lines.map((line) => `${line}\n`).join(""),
+      );
+  }
+  const refusals = jobs.flatMap(({ document, result }) =>
+    result?.kind === "refused" ? [describeRefusal(document, result)] : [],
+  );
+  if (refusals.length > 0) throw new RheaError("OPERATION_REFUSED", refusals.join("\n"));
+  return jobs;
+}
+
+async function readDocuments(context: CommandContext, options: Options): Promise<readonly DataDocument[]> {
+  const { stdin, cwd } = context.cli;
+  const files = options.file.map(async (file) =>
+    file === "-"
+      ? readManifests("standard input", await buffer(stdin))
+      : readManifests(file, readUserFile(resolve(cwd, file))),
+  );
+  const manifests = (await Promise.all(files)).flat();
+  const documents = dataDocuments(manifests);
+  if (documents.length === 0)
+    throw new RheaError("INVALID_ARGUMENT", `no RheaData found in ${options.file.join(", ")}`);
+  const skipped =
+    manifests.length - documents.length - new Set(documents.flatMap(({ sources }) => sources).filter(Boolean)).size;
+  if (skipped > 0)
+    warn(context, `skipped ${skipped} of ${manifests.length} objects: only RheaData and their sources are used`);
+  if (options.keyspaceDir !== undefined && documents.every(({ keyspace }) => keyspace === undefined))
+    throw new RheaError("INVALID_ARGUMENT", "--keyspace-dir is given, but no RheaData has a keyspaceName");
+  return documents;
+}
+
+function intentOf(document: DataDocument, options: Options): Intent {
+  if (options.delete === true) return { kind: "release", deletesKeys: document.spec.deletionPolicy === "Delete" };
+  const intent = declarationOf(document.spec, document.sources);
+  if (intent.kind === "apply") return intent;
+  const advice = intent.reason === "SourceMissing" ? ": pass it with -f, in the same namespace" : "";
+  throw new RheaError("INVALID_CONFIG", describeRefusal(document, intent) + advice);
+}
+
+function describeRefusal({ name }: DataDocument, { reason, message }: Refusal): string {
+  return `RheaData ${name}: ${reason}: ${message}`;
+}
+
+function diffLines({ key, action, before, after }: Change): string[] {
+  const name = keyText(Buffer.from(key));
+  if (action === "adopt" || action === "release") return [`  ${name} (${action})`];
+  const line = (sign: string, value: Buffer | undefined) =>
+    `${sign} ${name}${value === undefined ? " (value hidden)" : `: ${keyText(value)}`}`;
+  return [...(action === "create" ? [] : [line("-", before)]), ...(action === "delete" ? [] : [line("+", after)])];
+}
+
+function recordOf({ name, keyspace, spec }: DataDocument, plan: DataPlan) {
+  const changes = plan.changes.map(({ key, action, before, after }) => ({
+    key,
+    action,
+    ...(before && jsonBytes("before", before, false)),
+    ...(after && jsonBytes("after", after, false)),
+  }));
+  return {
+    name,
+    keyspace,
+    prefix: spec.prefix,
+    keys: plan.keyCount,
+    reportOnly: plan.isDrift && plan.transaction === undefined,
+    changes,
+  };
+}

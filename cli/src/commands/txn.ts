@@ -1,0 +1,74 @@
+/** `txn OPERATION...`: checks, reads and writes keys of any regions atomically. */
+import { RheaError } from "@rhea/common";
+import { jsonBytes, keyText } from "../output.js";
+import { decodeBase64, printText, type CommandContext } from "./context.js";
+import type { BytesOptions } from "./data.js";
+import { durationMs } from "./duration.js";
+
+export const TXN_OPERATIONS = "check KEY VALUE, absent KEY, get KEY, put KEY VALUE, del KEY";
+
+type Operation =
+  | { readonly verb: "check" | "put"; readonly key: string; readonly value: Buffer }
+  | { readonly verb: "absent" | "get" | "del"; readonly key: string };
+
+function parseOperations(words: readonly string[], isBase64: boolean): Operation[] {
+  const rest = [...words];
+  const invalid = (why: string) => new RheaError("INVALID_ARGUMENT", `txn: ${why}: expected ${TXN_OPERATIONS}`);
+  const take = (what: string): string => {
+    const word = rest.shift();
+    if (word === undefined) throw invalid(`the last operation has no ${what}`);
+    return word;
+  };
+  const operations: Operation[] = [];
+  for (let verb = rest.shift(); verb !== undefined; verb = rest.shift()) {
+    if (verb === "check" || verb === "put") {
+      const [key, text] = [take("key"), take("value")];
+      operations.push({
+        verb,
+        key,
+        value: isBase64 ? decodeBase64(text, `txn: the value of ${key}`) : Buffer.from(text),
+      });
+    } else if (verb === "absent" || verb === "get" || verb === "del") operations.push({ verb, key: take("key") });
+    else throw invalid(`${JSON.stringify(verb)} is not an operation`);
+  }
+  return operations;
+}
+
+/** Prints `key TAB value` for each get, or only the key if it is absent. Throws OPERATION_REFUSED if a check fails. */
+export async function txn(
+  context: CommandContext,
+  words: readonly string[],
+  options: BytesOptions & { readonly ttl?: string },
+): Promise<void> {
+  const isBase64 = options.base64 === true;
+  const operations = parseOperations(words, isBase64);
+  const ttlMs = options.ttl === undefined ? undefined : durationMs(options.ttl, "--ttl");
+  if (ttlMs !== undefined && !operations.some(({ verb }) => verb === "put"))
+    throw new RheaError("INVALID_ARGUMENT", "txn: --ttl is given, but there is no put");
+  const transaction = (await context.client()).atomic();
+  for (const operation of operations) {
+    const { verb, key } = operation;
+    if (verb === "put") transaction.put(key, operation.value, { ttlMs });
+    else if (verb === "del") transaction.delete(key);
+    else if (verb === "get") transaction.get(key);
+    else transaction.check(key, verb === "check" ? operation.value : undefined);
+  }
+  const result = await transaction.commit();
+  if (!result.ok) throw new RheaError("OPERATION_REFUSED", "txn: a check failed, so nothing was written");
+  const read = operations
+    .filter(({ verb }) => verb === "get")
+    .map(({ key }, index) => ({ key, value: result.values[index] }));
+  const show = (value: Buffer) => (isBase64 ? value.toString("base64") : keyText(value));
+  await printText(
+    context,
+    {
+      values: read.map(({ key, value }) => ({
+        key,
+        ...(value === undefined ? { value: null } : jsonBytes("value", value, isBase64)),
+      })),
+    },
+    read
+      .map(({ key, value }) => `${keyText(Buffer.from(key))}${value === undefined ? "" : `\t${show(value)}`}\n`)
+      .join(""),
+  );
+}

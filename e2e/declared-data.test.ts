@@ -1,0 +1,156 @@
+/** RheaData in the file of a local cluster and through `rheactl`, for the native store and a keyspace. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { RheaClient } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
+import { Connection } from "./harness/etcd-connection.js";
+
+const WAIT_MS = 60_000;
+const RHEACTL = fileURLToPath(new URL("../cli/bin/rheactl.mjs", import.meta.url));
+
+const object = (kind: string, name: string, spec: object) => ({
+  apiVersion: "rheakv.io/v1alpha1",
+  kind,
+  metadata: { name },
+  spec,
+});
+const data = (name: string, spec: object) =>
+  object("RheaData", name, { clusterName: "demo", prefix: `${name}/`, ...spec });
+const yaml = (objects: readonly object[]) => objects.map((each) => JSON.stringify(each)).join("\n---\n");
+const manyKeys = (length: number) => Object.fromEntries(Array.from({ length }, (_, index) => [`k${index}`, ""]));
+const BASE = [
+  object("RheaCluster", "demo", { pd: { replicas: 1 }, stores: { replicas: 1 }, regions: { replicas: 1 } }),
+  ...["open", "locked"].map((name) => object("RheaKeyspace", name, { clusterName: "demo" })),
+];
+
+describe("declared data", function () {
+  this.timeout(2 * WAIT_MS);
+  let folder: string, cluster: LocalCluster, kv: RheaClient, open: Connection, locked: Connection;
+  const events: string[] = [];
+  const save = (...objects: object[]) => writeFileSync(join(folder, "cluster.yaml"), yaml([...BASE, ...objects]));
+  const stored = async (prefix: string) => (await kv.scan({ prefix })).map(({ key, value }) => [key, value].join("="));
+  /** Returns the exit code and both outputs. */
+  const rheactl = (line: string, input: readonly object[] = [], env = {}) =>
+    new Promise<string>((resolve) => {
+      const target = line.includes("--pd") ? [] : ["--data-dir", cluster.dataDir];
+      const options = { env: { ...process.env, RHEA_CACHE_DIR: "", ...env } };
+      execFile(process.execPath, [RHEACTL, ...target, ...line.split(" ")], options, (error, out, err) =>
+        resolve(`${error?.code ?? 0} ${out}${err}`),
+      ).stdin?.end(yaml(input));
+    });
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-data-"));
+    save();
+    const source = { file: join(folder, "cluster.yaml") };
+    cluster = await startLocalCluster({
+      dataDir: join(folder, "data"),
+      source,
+      ports: "free",
+      onEvent: (line) => events.push(line),
+    });
+    const { pd, processes } = await cluster.ready(WAIT_MS);
+    kv = await connect({ pd });
+    const address = processes.at(-1)!.etcdAddress!;
+    [open, locked] = [new Connection(address, "open"), new Connection(address, "locked")];
+  });
+  after(async () => {
+    await cluster.stop();
+    await kv.close();
+    for (const each of [open, locked]) each.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it("a local cluster follows its file, corrects drift, and keeps the keys of a removed document", async () => {
+    const both = (values: object) => [
+      data("app", { data: values, deletionPolicy: "Delete" }),
+      data("etcd", { data: values, keyspaceName: "open" }),
+    ];
+    for (const values of [{ a: "1", b: "1" }, { a: "2" }]) {
+      save(...both(values));
+      await cluster.ready(WAIT_MS);
+    }
+    await Promise.all([kv.delete("app/a"), open.put("etcd/a", Buffer.from("x"))]);
+    await cluster.until(
+      "drift is corrected",
+      WAIT_MS,
+      () => events.filter((line) => line.includes("corrected drift")).length === 2,
+    );
+    assert.match(await rheactl("apply -f -", both({})), /^1 .*managed by the local cluster's file/);
+    save(data("gone", { keyspaceName: "absent" }));
+    await cluster.until("the keyspace is missed", WAIT_MS, ({ problems }) => /gone: .*absent/.test(problems.join()));
+    save();
+    await cluster.ready(WAIT_MS);
+    assert.deepEqual(
+      [await stored("app/"), await open.get("etcd/a"), await open.get("etcd/b")],
+      [["app/a=2"], "2", undefined],
+    );
+    assert.equal(
+      await rheactl("apply -f -", both({ a: "2" })),
+      "0 RheaData app: 1 adopted\nRheaData etcd: 1 adopted\n",
+    );
+  });
+
+  it("rheactl shows, applies and deletes a document without printing its Secret", async () => {
+    const documents = (mode: string) => [
+      data("ci", { data: { mode }, sources: [{ secretRef: { name: "db" }, prefix: "db/" }], deletionPolicy: "Delete" }),
+      { apiVersion: "v1", kind: "Secret", metadata: { name: "db" }, stringData: { password: `hunter-${mode}` } },
+    ];
+    assert.doesNotMatch(await rheactl("apply -o json -f -", documents("a")), /hunter/);
+    assert.equal(
+      await rheactl("diff --exit-code -f -", documents("b")),
+      "1 RheaData ci\n- ci/db/password (value hidden)\n+ ci/db/password (value hidden)\n- ci/mode: a\n+ ci/mode: b\n",
+    );
+    assert.deepEqual(await stored("ci/"), ["ci/db/password=hunter-a", "ci/mode=a"]);
+    assert.equal(await rheactl("apply --delete -f -", documents("a")), "0 RheaData ci: 2 deleted\n");
+    assert.deepEqual(await stored("ci/"), []);
+  });
+
+  it("rheactl writes nothing if a document may be for another cluster", async () => {
+    const right = data("right", { data: { a: "1" } });
+    assert.match(
+      await rheactl("apply -f -", [right, data("wrong", { clusterName: "prod" })]),
+      /CLUSTER_MISMATCH.*prod, but this is demo/,
+    );
+    assert.match(await rheactl(`--pd ${cluster.status().pd.join()} apply -f -`, [right]), /pass --cluster-name/);
+    assert.deepEqual(await stored("right/"), []);
+  });
+
+  it("an object may fill a transaction, and no more", async () => {
+    const sized = (extra: number) => [
+      data("big", { data: manyKeys(1_022 + extra) }),
+      data("big", { data: manyKeys(126 + extra), keyspaceName: "open" }),
+    ];
+    assert.equal(await rheactl("apply -f -", sized(0)), "0 RheaData big: 1022 created\nRheaData big: 126 created\n");
+    assert.match(
+      await rheactl("apply -f -", sized(1)),
+      /^1 .*TooLarge.*1025 keys.*1024.*TooLarge.*129 keys.*maxTxnOps/,
+    );
+  });
+
+  it("rheactl logs in to a keyspace with auth on", async () => {
+    await locked.send("UserAdd", { name: "root", password: "secret" });
+    await locked.send("UserGrantRole", { user: "root", role: "root" });
+    await locked.send("AuthEnable", {});
+    const documents = [data("auth", { keyspaceName: "locked", data: { a: "1" } })];
+    assert.match(await rheactl("apply -f -", documents), /has auth on: set RHEA_ETCD_USER/);
+    assert.equal(
+      await rheactl("apply -f -", documents, { RHEA_ETCD_USER: "root:secret" }),
+      "0 RheaData auth: 1 created\n",
+    );
+  });
+
+  it("rheactl txn writes only if every check passes", async () => {
+    await kv.put("txn/a", "1");
+    const line = "txn check txn/a 1 absent txn/b get txn/a get txn/b del txn/a put txn/b";
+    assert.match(await rheactl(line), /^2 .*the last operation has no value/);
+    assert.equal(await rheactl(`${line} 2`), "0 txn/a\t1\ntxn/b\n");
+    assert.match(await rheactl(`${line} 3`), /^1 .*a check failed/);
+    assert.deepEqual(await stored("txn/"), ["txn/b=2"]);
+  });
+});

@@ -1,0 +1,10 @@
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: billing
+resources: [config.yaml, app.yaml]
+configurations: [name-references.yaml]
+configMapGenerator:
+  - name: prices
+    envs: [prices.properties]
+  - name: app
+    files: [app.mjs]

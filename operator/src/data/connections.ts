@@ -1,0 +1,63 @@
+import { RheaError, type Logger } from "@rhea/common";
+import { DriftWatch } from "./drift-watch.js";
+import type { DataStore } from "./store.js";
+
+/** Collects the events of one transaction, and limits the rate of corrections against a client that keeps writing. */
+const DRIFT_DELAY_MS = 200;
+
+export interface StoreAddress {
+  /** Equal for objects that can share a connection. It changes when addresses or credentials do. */
+  readonly id: string;
+  readonly connect: () => DataStore;
+}
+
+interface Queue {
+  addAfter(key: string, delayMs: number): void;
+}
+
+interface Connection {
+  readonly id: string;
+  readonly store: DataStore;
+  readonly watch: DriftWatch;
+}
+
+/** A controller's connections, by the queue key of each RheaData. Every object has its own watch, and a store is closed with its last user. */
+export class DataConnections {
+  readonly #queue: Queue;
+  readonly #logger: Logger;
+  readonly #byObject = new Map<string, Connection>();
+
+  constructor(queue: Queue, logger: Logger) {
+    this.#queue = queue;
+    this.#logger = logger;
+  }
+
+  open(key: string, { id, connect }: StoreAddress): Connection {
+    const current = this.#byObject.get(key);
+    if (current?.id === id) return current;
+    this.release(key);
+    const watch = new DriftWatch(() => this.#queue.addAfter(key, DRIFT_DELAY_MS));
+    const connection = { id, store: this.#find(id) ?? connect(), watch };
+    this.#byObject.set(key, connection);
+    return connection;
+  }
+
+  release(key: string): void {
+    const connection = this.#byObject.get(key);
+    if (connection === undefined) return;
+    this.#byObject.delete(key);
+    connection.watch.close();
+    if (this.#find(connection.id) !== undefined) return;
+    connection.store.close().catch((error: unknown) => {
+      this.#logger.log("warn", "a connection did not close", { key, error: RheaError.from(error).message });
+    });
+  }
+
+  close(): void {
+    for (const key of [...this.#byObject.keys()]) this.release(key);
+  }
+
+  #find(id: string): DataStore | undefined {
+    return [...this.#byObject.values()].find((each) => each.id === id)?.store;
+  }
+}

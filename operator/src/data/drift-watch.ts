@@ -1,0 +1,44 @@
+import type { Intent } from "./plan.js";
+import type { Refusal } from "./refusal.js";
+import type { DataStore } from "./store.js";
+
+/** Requests a sync of one RheaData when a declared key changes, or when the watch ends and a change could be missed. */
+export class DriftWatch {
+  readonly #requestSync: () => void;
+  #keys: ReadonlySet<string> = new Set();
+  #running: { readonly store: DataStore; readonly prefix: string; readonly stop: AbortController } | undefined;
+
+  constructor(requestSync: () => void) {
+    this.#requestSync = requestSync;
+  }
+
+  /** Starts the watch unless it is running. Call it before each sync. */
+  async start(store: DataStore, prefix: string): Promise<void> {
+    if (this.#running?.store === store && this.#running.prefix === prefix) return;
+    this.close();
+    const stop = new AbortController();
+    const changes = await store.watch(prefix, stop.signal);
+    this.#running = { store, prefix, stop };
+    // A lasting error is reported by the next sync, which fails to start the watch.
+    const onEnd = () => {
+      if (stop.signal.aborted) return;
+      this.close();
+      this.#requestSync();
+    };
+    this.#follow(changes).then(onEnd, onEnd);
+  }
+
+  /** Selects the keys to report. Call it before they are read. */
+  track(intent: Intent | Refusal): void {
+    this.#keys = new Set(intent.kind === "apply" ? intent.entries.keys() : []);
+  }
+
+  close(): void {
+    this.#running?.stop.abort();
+    this.#running = undefined;
+  }
+
+  async #follow(changes: AsyncIterable<string>): Promise<void> {
+    for await (const key of changes) if (this.#keys.has(key)) this.#requestSync();
+  }
+}

@@ -1,0 +1,12 @@
+/**
+ * data: applies RheaData objects, for the Kubernetes controller, local clusters and `rheactl apply`. `plan.ts` decides without I/O, and `sync.ts`
+ * runs it against a `DataStore`. Callers decide whether an object may reach its store, and when to sync.
+ */
+export { declarationOf } from "./declaration.js";
+export { DataConnections, type StoreAddress } from "./connections.js";
+export { nativeStore } from "./native-store.js";
+export { describePlan, type Change, type DataPlan, type Intent } from "./plan.js";
+export { CLI_MANAGER, type DataRef } from "./records.js";
+export type { Refusal } from "./refusal.js";
+export type { DataStore, KeyspaceTarget, Transaction } from "./store.js";
+export { previewData, syncData } from "./sync.js";

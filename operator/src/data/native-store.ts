@@ -1,0 +1,29 @@
+import type { RheaClient, Watch } from "@rhea/client";
+import { TRANSACTION_LIMITS } from "@rhea/proto";
+import type { DataStore } from "./store.js";
+
+/** A cluster's native keys as a {@link DataStore}. Closing it closes the client. */
+export function nativeStore(client: RheaClient): DataStore {
+  return {
+    limits: { keys: TRANSACTION_LIMITS.keys, bytes: TRANSACTION_LIMITS.requestBytes },
+    async read(keys) {
+      // A transactional read would lock the keys and write to the raft log.
+      const values = await client.multiGet(keys);
+      return new Map(keys.map((key, index) => [key, values[index]]));
+    },
+    async commit({ checks, writes }) {
+      const transaction = client.atomic();
+      for (const [key, value] of checks) transaction.check(key, value);
+      for (const [key, value] of writes)
+        if (value === undefined) transaction.delete(key);
+        else transaction.put(key, value);
+      return (await transaction.commit()).ok;
+    },
+    watch: async (prefix, signal) => changedKeys(await client.watch({ prefix, signal })),
+    close: () => client.close(),
+  };
+}
+
+async function* changedKeys(watch: Watch): AsyncGenerator<string> {
+  for await (const { key } of watch) yield key.toString();
+}

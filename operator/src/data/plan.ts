@@ -1,0 +1,243 @@
+/** Decides the one transaction that brings a store to what a RheaData declares. Pure. `records.ts` describes the ownership records. */
+import { createHmac } from "node:crypto";
+import type { Declaration } from "./declaration.js";
+import {
+  CLI_MANAGER,
+  claimPath,
+  decodeClaims,
+  decodeInventory,
+  encodeRecord,
+  inventoryKey,
+  type Claim,
+  type DataRef,
+  type Inventory,
+} from "./records.js";
+import { refusal, type Refusal } from "./refusal.js";
+import type { Transaction, TransactionLimits, Values } from "./store.js";
+
+/** An upper bound on the encoding of one key's check and write. */
+const OVERHEAD_BYTES = 48;
+const NAMED_KEYS = 3;
+
+/** `release`: the object is deleted, and gives up its keys. */
+export type Intent = Declaration | { readonly kind: "release"; readonly deletesKeys: boolean };
+
+/** An object, and who is applying it. */
+export interface Applier extends DataRef {
+  /** See {@link Inventory.manager}. */
+  readonly manager: string;
+  /** Takes the object over from any other manager. It never takes keys from another object. */
+  readonly isForced?: boolean | undefined;
+}
+
+/** Safe to print: it lacks the values that are, or may be, from a Secret. */
+export interface Change {
+  readonly key: string;
+  readonly action: "create" | "update" | "delete" | "adopt" | "release";
+  readonly before?: Buffer | undefined;
+  readonly after?: Buffer | undefined;
+}
+
+export interface DataPlan {
+  readonly kind: "planned";
+  /** How the store differs from the intent. */
+  readonly changes: readonly Change[];
+  /** The declaration was already applied, so the changes undo those of another client. */
+  readonly isDrift: boolean;
+  /** Keys that the object owns afterwards. */
+  readonly keyCount: number;
+  /** Undefined if the object is settled, or its drift is only reported. */
+  readonly transaction: Transaction | undefined;
+}
+
+export interface PlanInput {
+  readonly applier: Applier;
+  readonly intent: Intent;
+  /** The current values of {@link keysInvolved}. */
+  readonly values: Values;
+  readonly limits: TransactionLimits;
+  /** Random text, used if the inventory has no salt yet. */
+  readonly salt: string;
+}
+
+interface State extends PlanInput {
+  readonly inventory: Inventory | undefined;
+  /** Declared now or applied last. */
+  readonly keys: readonly string[];
+  /** By the key of the record. */
+  readonly claims: ReadonlyMap<string, readonly Claim[]>;
+}
+
+const entriesOf = (intent: Intent): Declaration["entries"] => (intent.kind === "apply" ? intent.entries : new Map());
+const isSameObject = (a: DataRef, b: DataRef | undefined) => a.name === b?.name && a.prefix === b.prefix;
+const isEqual = (a: Buffer | undefined, b: Buffer | undefined) => (a && b ? a.equals(b) : a === b);
+const recordsOf = (keys: readonly string[]) => [...new Set(keys.map((key) => claimPath(key).record))];
+
+function dataKeys({ prefix }: DataRef, intent: Intent, inventory: Inventory | undefined): string[] {
+  return [...new Set([...entriesOf(intent).keys(), ...(inventory?.keys ?? []).map((key) => prefix + key)])].sort();
+}
+
+/** Lists every key that the transaction may touch, given the stored inventory. */
+export function keysInvolved(ref: DataRef, intent: Intent, inventory: Buffer | undefined): string[] {
+  const keys = dataKeys(ref, intent, decodeInventory(inventoryKey(ref), inventory));
+  return [inventoryKey(ref), ...recordsOf(keys), ...keys];
+}
+
+/** Throws OPERATION_REFUSED for a damaged record. */
+export function planData(input: PlanInput): DataPlan | Refusal {
+  const { applier, intent, values } = input;
+  const inventory = decodeInventory(inventoryKey(applier), values.get(inventoryKey(applier)));
+  const keys = dataKeys(applier, intent, inventory);
+  const claims = new Map(recordsOf(keys).map((record) => [record, decodeClaims(record, values.get(record))]));
+  const state = { ...input, inventory, keys, claims };
+  const conflict = findConflict(state);
+  if (conflict !== undefined) return conflict;
+
+  const changes = keys.flatMap((key) => changeOf(state, key) ?? []);
+  const next = nextInventory(state);
+  const records = nextClaims(state).set(inventoryKey(applier), encodeRecord(next));
+  const isApplied = [...records].every(([key, value]) => isEqual(value, values.get(key)));
+  const plan = {
+    kind: "planned",
+    changes,
+    isDrift: isApplied && changes.length > 0,
+    keyCount: next.keys.length,
+  } as const;
+  const isReportOnly = intent.kind === "apply" && intent.driftPolicy === "Report";
+  if (isApplied && (changes.length === 0 || isReportOnly)) return { ...plan, transaction: undefined };
+  records.set(inventoryKey(applier), encodeRecord({ ...next, sequence: next.sequence + 1 }));
+  return checkSize(state, records) ?? { ...plan, transaction: transactionOf(state, records, changes) };
+}
+
+function ownerOf({ claims }: State, key: string): Claim | undefined {
+  const { record, leaf } = claimPath(key);
+  return claims.get(record)?.find(({ keys }) => keys.includes(leaf));
+}
+
+function findConflict(state: State): Refusal | undefined {
+  const { applier, intent, inventory, values } = state;
+  const manager = inventory?.manager ?? "";
+  if (applier.isForced !== true && !["", CLI_MANAGER, applier.manager].includes(manager))
+    return refusal(
+      "Blocked",
+      `RheaData ${applier.name} with this prefix is managed by ${manager}: change or delete it there`,
+    );
+  if (intent.kind === "release") return undefined;
+  const existing: string[] = [];
+  for (const [key, { value }] of intent.entries) {
+    const owner = ownerOf(state, key);
+    if (owner === undefined) {
+      if (values.get(key)?.equals(value) === false) existing.push(key);
+    } else if (!isSameObject(applier, owner)) {
+      const other = `RheaData ${owner.name} (prefix ${JSON.stringify(owner.prefix)}, managed by ${owner.manager})`;
+      return refusal("Blocked", `key ${JSON.stringify(key)} belongs to ${other}: remove it from one of the two`);
+    }
+  }
+  if (existing.length === 0 || intent.adoptionPolicy === "Overwrite") return undefined;
+  return refusal(
+    "KeyExists",
+    `the store already has another value for ${listKeys(existing)}: to replace it, set adoptionPolicy: Overwrite`,
+  );
+}
+
+function changeOf(state: State, key: string): Change | undefined {
+  const { applier, intent, inventory, values } = state;
+  const [entry, current] = [entriesOf(intent).get(key), values.get(key)];
+  const isOwned = isSameObject(applier, ownerOf(state, key));
+  // A key without an owner may hold a Secret's value that a deleted object has retained.
+  const wasPublic = isOwned && inventory?.secretKeys.includes(key.slice(applier.prefix.length)) === false;
+  const before = wasPublic && entry?.isSecret !== true ? current : undefined;
+  if (entry === undefined) {
+    if (!isOwned || current === undefined) return undefined;
+    return intent.kind === "release" && !intent.deletesKeys
+      ? { key, action: "release" }
+      : { key, action: "delete", before };
+  }
+  if (isEqual(current, entry.value)) return isOwned ? undefined : { key, action: "adopt" };
+  return {
+    key,
+    action: current === undefined ? "create" : "update",
+    before,
+    after: entry.isSecret ? undefined : entry.value,
+  };
+}
+
+/** Still has the current sequence number, so that it equals the stored inventory if the intent is applied. */
+function nextInventory({ applier, intent, inventory, salt: newSalt }: State): Inventory {
+  const { sequence = 0, salt = newSalt } = inventory ?? {};
+  const entries = [...entriesOf(intent)];
+  const hash = createHmac("sha256", salt);
+  for (const [key, { value }] of entries) hash.update(JSON.stringify([key, value.length])).update(value);
+  const relative = (list: typeof entries) => list.map(([key]) => key.slice(applier.prefix.length));
+  return {
+    sequence,
+    manager: intent.kind === "apply" ? applier.manager : "",
+    generation: intent.kind === "apply" ? intent.generation : 0,
+    salt,
+    digest: hash.digest("hex"),
+    keys: relative(entries),
+    secretKeys: relative(entries.filter(([, { isSecret }]) => isSecret)),
+  };
+}
+
+function nextClaims({ applier, intent, claims }: State): Map<string, Buffer | undefined> {
+  const { name, prefix, manager } = applier;
+  const paths = [...entriesOf(intent).keys()].map(claimPath);
+  const records = new Map<string, Buffer | undefined>();
+  for (const [record, current] of claims) {
+    const keys = paths.filter((path) => path.record === record).map(({ leaf }) => leaf);
+    const next = current.filter((claim) => !isSameObject(applier, claim));
+    if (keys.length > 0) next.push({ name, prefix, manager, keys });
+    // In a fixed order, or objects that share a directory would rewrite its record in turn.
+    next.sort((a, b) => (inventoryKey(a) < inventoryKey(b) ? -1 : 1));
+    records.set(record, next.length === 0 ? undefined : encodeRecord(next));
+  }
+  return records;
+}
+
+/** Counts unchanged keys too, so that an accepted object can also be restored or deleted in one transaction. */
+function checkSize({ intent, keys, values, limits }: State, records: Values): Refusal | undefined {
+  const all = [...keys, ...records.keys()];
+  const tooLarge = (size: string, limit: number) =>
+    refusal(
+      "TooLarge",
+      `it needs ${size}, counting pruned keys and ownership records, but a transaction holds ${limit}: split it into several objects`,
+    );
+  if (all.length > limits.keys) return tooLarge(`${all.length} keys`, limits.keys);
+  let bytes = 0;
+  for (const key of all) bytes += 2 * Buffer.byteLength(key) + OVERHEAD_BYTES;
+  for (const { value } of entriesOf(intent).values()) bytes += value.length;
+  for (const [key, value] of records) bytes += 2 * Math.max(value?.length ?? 0, values.get(key)?.length ?? 0);
+  return bytes > limits.bytes ? tooLarge(`${bytes} bytes`, limits.bytes) : undefined;
+}
+
+function transactionOf(state: State, records: Values, changes: readonly Change[]): Transaction {
+  const { intent, values } = state;
+  const writes = new Map([...records].filter(([key, value]) => !isEqual(value, values.get(key))));
+  const checks = new Map([...writes.keys()].map((key) => [key, values.get(key)]));
+  const protectsExisting = intent.kind === "apply" && intent.adoptionPolicy === "IfEqual";
+  for (const { key, action } of changes) {
+    // Owned keys are not checked, so a client that keeps writing one cannot hold up a change.
+    if (protectsExisting && ownerOf(state, key) === undefined) checks.set(key, values.get(key));
+    if (action !== "adopt" && action !== "release") writes.set(key, entriesOf(intent).get(key)?.value);
+  }
+  return { checks, writes };
+}
+
+function listKeys(keys: readonly string[]): string {
+  const named = keys.slice(0, NAMED_KEYS).map((key) => JSON.stringify(key));
+  return named.join(", ") + (keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "");
+}
+
+const PAST_TENSE = { create: "created", update: "updated", delete: "deleted", adopt: "adopted", release: "retained" };
+
+/** Summarizes an executed plan in one line, without values. */
+export function describePlan({ changes, isDrift, transaction }: DataPlan): string {
+  if (isDrift)
+    return `${transaction === undefined ? "uncorrected" : "corrected"} drift of ${listKeys(changes.map(({ key }) => key))}`;
+  const counts = Object.entries(PAST_TENSE).flatMap(([action, word]) => {
+    const { length } = changes.filter((change) => change.action === action);
+    return length === 0 ? [] : [`${length} ${word}`];
+  });
+  return counts.join(", ") || "unchanged";
+}

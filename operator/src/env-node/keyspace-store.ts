@@ -1,0 +1,114 @@
+/** A keyspace as the store of RheaData objects. Each read and each commit is one etcd Txn. */
+import { RheaError, asBuffer } from "@rhea/common";
+import {
+  AuthenticateRequest,
+  AuthenticateResponse,
+  CompareTarget,
+  TxnRequest,
+  TxnResponse,
+  WatchRequest,
+  WatchResponse,
+  type TxnRequestInit,
+} from "@rhea/proto/etcd";
+import type { DataStore, KeyspaceTarget, Transaction } from "../data/index.js";
+import { EtcdChannel } from "./etcd-channel.js";
+
+const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
+
+/** Connects at the first call. */
+export function connectKeyspaceStore(target: KeyspaceTarget): DataStore {
+  const channel = new EtcdChannel(target);
+  const txn = async (request: TxnRequestInit) => {
+    try {
+      const bytes = TxnRequest.encode(request).finish();
+      return TxnResponse.decode(await withRetries(channel, target, () => unary(channel, "KV/Txn", bytes)));
+    } catch (cause) {
+      if (!RheaError.from(cause).message.includes("too many operations")) throw cause;
+      const size = `it needs ${request.success?.length ?? 0} keys, counting pruned keys and ownership records`;
+      throw new RheaError(
+        "BATCH_TOO_LARGE",
+        `${size}, which exceeds the keyspace's maxTxnOps (128 by default): raise that, or split it into several objects`,
+        { cause },
+      );
+    }
+  };
+  return {
+    // A tenant cannot look up maxTxnOps. The keyspace enforces it on the read, which has every key of the commit.
+    limits: { keys: Infinity, bytes: 1.5 * 2 ** 20 },
+    async read(keys) {
+      const { responses } = await txn({ success: keys.map((key) => ({ requestRange: { key: Buffer.from(key) } })) });
+      const values = responses.map(({ responseRange }) => responseRange?.kvs[0]).map((kv) => kv && asBuffer(kv.value));
+      return new Map(keys.map((key, index) => [key, values[index]]));
+    },
+    commit: async (transaction) => (await txn(toTxn(transaction))).succeeded,
+    watch: (prefix, signal) => withRetries(channel, target, () => watchPrefix(channel, prefix, signal)),
+    close: async () => channel.close(),
+  };
+}
+
+function toTxn({ checks, writes }: Transaction): TxnRequestInit {
+  return {
+    compare: [...checks].map(([key, value]) => ({
+      key: Buffer.from(key),
+      ...(value === undefined ? { target: CompareTarget.VERSION, version: 0 } : { target: CompareTarget.VALUE, value }),
+    })),
+    success: [...writes].map(([key, value]) =>
+      value === undefined
+        ? { requestDeleteRange: { key: Buffer.from(key) } }
+        : { requestPut: { key: Buffer.from(key), value } },
+    ),
+  };
+}
+
+async function unary(channel: EtcdChannel, method: string, request: Uint8Array): Promise<Buffer> {
+  let response: Buffer | undefined;
+  for await (const message of channel.call(method, request)) response = message;
+  if (response === undefined) throw new RheaError("UNAVAILABLE", `${method} ended without a response`);
+  return response;
+}
+
+/** Tries each address, and logs in on demand. Repeating a commit is safe: once applied, it fails its own check of the inventory. */
+async function withRetries<T>(channel: EtcdChannel, target: KeyspaceTarget, call: () => Promise<T>): Promise<T> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await call();
+    } catch (error) {
+      const { code, message } = RheaError.from(error);
+      if (attempt >= target.addresses.length) throw error;
+      if (NEEDS_LOGIN.test(message)) await logIn(channel, target);
+      else if (code !== "UNAVAILABLE") throw error;
+    }
+  }
+}
+
+async function logIn(channel: EtcdChannel, target: KeyspaceTarget): Promise<void> {
+  const [, name, password] = /^([^:]+):(.*)$/s.exec(target.user ?? "") ?? [];
+  if (name === undefined || password === undefined)
+    throw new RheaError(
+      "PERMISSION_DENIED",
+      `keyspace ${target.name} has auth on: set RHEA_ETCD_USER to NAME:PASSWORD`,
+    );
+  channel.token = "";
+  const request = AuthenticateRequest.encode({ name, password }).finish();
+  channel.token = AuthenticateResponse.decode(await unary(channel, "Auth/Authenticate", request)).token;
+}
+
+async function watchPrefix(channel: EtcdChannel, prefix: string, signal: AbortSignal): Promise<AsyncIterable<string>> {
+  const key = Buffer.from(prefix);
+  // Declared keys are UTF-8, which never has this byte.
+  const createRequest = { key, rangeEnd: Buffer.concat([key, Buffer.of(0xff)]) };
+  const responses = channel.call("Watch/Watch", WatchRequest.encode({ createRequest }).finish(), signal);
+  const first = await responses.next();
+  const response = first.done === true ? undefined : WatchResponse.decode(first.value);
+  if (response?.canceled === false) return changedKeys(responses);
+  await responses.return();
+  throw new RheaError("OPERATION_REFUSED", `cannot watch ${prefix}: ${response?.cancelReason ?? "the stream ended"}`);
+}
+
+async function* changedKeys(responses: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  for await (const bytes of responses) {
+    const { canceled, events } = WatchResponse.decode(bytes);
+    if (canceled) return;
+    for (const { kv } of events) if (kv !== null) yield asBuffer(kv.key).toString();
+  }
+}

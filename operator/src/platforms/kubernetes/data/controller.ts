@@ -1,0 +1,63 @@
+/** The informer and the workers of RheaData objects. */
+import { DataConnections } from "../../../data/index.js";
+import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
+import { WorkQueue, createController } from "../../../runtime/index.js";
+import type { ClusterController, ClusterControllerOptions } from "../controller.js";
+import { untilListed } from "../until-listed.js";
+import { reconcileData } from "./reconcile.js";
+import { DATA } from "./status.js";
+import type { TargetDeps } from "./target.js";
+
+/** They mostly wait, some of them for a cluster without a quorum. */
+const WORKERS = 16;
+
+/** Adds RheaData to a controller of clusters. Nothing else waits for its CRD. */
+export function withData(
+  options: ClusterControllerOptions & Pick<TargetDeps, "connectData" | "cachesOf">,
+  clusters: ClusterController,
+): ClusterController {
+  const { kube: client, clock, scheduler, rng, logger, namespace } = options;
+  const { caches } = clusters;
+  const metrics = options.metrics?.runtime;
+  const name = "rheadata";
+  const queue = new WorkQueue({ clock, scheduler, metrics: metrics?.queue(name) });
+  const connections = new DataConnections(queue, logger);
+  const onChange = ({ kind, key, object: { metadata }, previous }: Change<KubeObject>) => {
+    const isSameSpec = kind === "updated" && metadata?.generation === previous?.metadata?.generation;
+    if (!isSameSpec || metadata?.deletionTimestamp !== previous?.metadata?.deletionTimestamp) queue.add(key);
+  };
+  const informer = new Informer({ client, resource: DATA, clock, scheduler, rng, logger, namespace, onChange });
+  metrics?.informer(informer);
+  const reconcile = async (key: string, signal: AbortSignal) => {
+    const object = informer.store.get(key);
+    if (object !== undefined) return reconcileData({ ...options, caches, connections }, object, signal);
+    connections.release(key);
+    return {};
+  };
+  const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
+  const closing = new AbortController();
+  const startOwn = async () => {
+    try {
+      await untilListed(options, DATA, closing.signal);
+      informer.start();
+      workers.start();
+    } catch (error) {
+      if (!closing.signal.aborted) throw error;
+    }
+  };
+  return {
+    caches,
+    get hasSynced() {
+      return clusters.hasSynced;
+    },
+    async start() {
+      await Promise.all([clusters.start(), startOwn()]);
+    },
+    async close() {
+      closing.abort();
+      const closed = Promise.all([clusters.close(), workers.close(), informer.close()]);
+      connections.close(); // ends the calls that workers are waiting for
+      await closed;
+    },
+  };
+}

@@ -1,0 +1,154 @@
+/** Reconciles one RheaData: finds its store, applies or releases its keys, and reports the result. */
+import { isDeepStrictEqual } from "node:util";
+import { RheaError } from "@rhea/common";
+import { clusterNamespaceOf, sourceRefOf } from "../../../api/index.js";
+import {
+  declarationOf,
+  describePlan,
+  syncData,
+  type DataConnections,
+  type DataPlan,
+  type Intent,
+  type Refusal,
+} from "../../../data/index.js";
+import { defined } from "../../../defined.js";
+import { RESOURCES, keyOf, objectKey } from "../../../kube/index.js";
+import type { PlatformDeps } from "../deps.js";
+import { describeError } from "../pd-connection.js";
+import { formatTime } from "../times.js";
+import { DATA, REASONS, dataStatus, problem, type Problem, type RheaDataObject } from "./status.js";
+import { findTarget, type Target, type TargetDeps } from "./target.js";
+
+/** Set before the first write, so that a deleted object gives up its keys. */
+const FINALIZER = "rheakv.io/data";
+/** Sources are polled: a watch would need to list Secrets, or a connection for each. */
+const RESYNC_MS = 10_000;
+const WAITING_MS = 2_000;
+/** A deleted object does not wait for these to pass. */
+const PERMANENT: readonly Problem["reason"][] = [
+  "ClusterNotFound",
+  "ClusterNotWatched",
+  "KeyspaceNotFound",
+  "NotGranted",
+  "Blocked",
+];
+
+interface DataDeps extends TargetDeps, Pick<PlatformDeps, "rng" | "logger" | "events" | "isLeader"> {
+  readonly connections: DataConnections;
+}
+
+interface Context extends DataDeps {
+  readonly signal: AbortSignal;
+  /** The newest version seen, which the result refers to. */
+  object: RheaDataObject;
+}
+
+const isDeleted = ({ metadata }: RheaDataObject) => metadata?.deletionTimestamp !== undefined;
+const hasFinalizer = ({ metadata }: RheaDataObject) => metadata?.finalizers?.includes(FINALIZER) === true;
+
+export async function reconcileData(
+  deps: DataDeps,
+  object: RheaDataObject,
+  signal: AbortSignal,
+): Promise<{ readonly requeueAfterMs?: number }> {
+  if (isDeleted(object) && !hasFinalizer(object)) return {};
+  const caches = [deps.caches, deps.cachesOf(clusterNamespaceOf(object)) ?? deps.caches];
+  if (caches.some((each) => Object.values(each).some(({ hasSynced }) => !hasSynced))) return { requeueAfterMs: 200 };
+  const context = { ...deps, signal, object };
+  const result = await sync(context).catch((thrown: unknown) => {
+    const error = RheaError.from(thrown);
+    if (signal.aborted || error.code === "KUBE_CONFLICT") throw error;
+    return problem("SyncFailed", describeError(error));
+  });
+  if (result.kind === "planned" && result.transaction !== undefined) {
+    if (result.isDrift) recordEvent(context, "Warning", "DriftCorrected", describePlan(result));
+    else recordEvent(context, "Normal", isDeleted(context.object) ? "Released" : "Applied", describePlan(result));
+  }
+  if (isDeleted(context.object) && (result.kind === "planned" || PERMANENT.includes(result.reason))) {
+    if (result.kind === "refused") recordEvent(context, "Warning", "NotReleased", result.message);
+    deps.connections.release(objectKey(object));
+    await setFinalizer(context, false);
+    return {};
+  }
+  await writeStatus(context, result);
+  return { requeueAfterMs: result.kind === "refused" && REASONS[result.reason] === "waiting" ? WAITING_MS : RESYNC_MS };
+}
+
+async function sync(context: Context): Promise<DataPlan | Problem> {
+  const { object, connections, rng, signal } = context;
+  const target = await findTarget(context, object, signal);
+  if (target.kind === "refused") {
+    connections.release(objectKey(object));
+    return target;
+  }
+  if (!hasFinalizer(object)) await setFinalizer(context, true);
+  signal.throwIfAborted();
+  const { store, watch } = connections.open(objectKey(object), target);
+  const { name, namespace = "" } = keyOf(object);
+  const { prefix } = object.spec;
+  await watch.start(store, prefix);
+  return syncData({
+    store,
+    rng,
+    applier: { name, prefix, manager: `the operator in namespace ${namespace}` },
+    async loadIntent() {
+      const intent = await readIntent(context, target);
+      watch.track(intent);
+      requireLeader(context);
+      return intent;
+    },
+  });
+}
+
+/** Reads from the API server, because a cache could hold an older generation than the store. */
+async function readIntent(context: Context, { isGranted }: Target): Promise<Intent | Refusal> {
+  const { kube, signal } = context;
+  const key = keyOf(context.object);
+  const object = await kube.find(DATA, key, { signal });
+  if (object === undefined || object.metadata?.uid !== context.object.metadata?.uid)
+    throw new RheaError("KUBE_CONFLICT", `RheaData ${key.name} was deleted during its reconcile`);
+  context.object = object;
+  const { spec, metadata } = object;
+  if (isDeleted(object)) return { kind: "release", deletesKeys: isGranted && spec.deletionPolicy === "Delete" };
+  const sources = (spec.sources ?? [])
+    .map(sourceRefOf)
+    .map(({ kind, name }) =>
+      kube.find(kind === "Secret" ? RESOURCES.secrets : RESOURCES.configMaps, { ...key, name }, { signal }),
+    );
+  return declarationOf(spec, await Promise.all(sources), metadata?.generation);
+}
+
+async function setFinalizer(context: Context, isSet: boolean): Promise<void> {
+  const { kube, object, signal } = context;
+  const { finalizers = [], resourceVersion } = object.metadata ?? {};
+  const others = finalizers.filter((each) => each !== FINALIZER);
+  const metadata = { resourceVersion, finalizers: isSet ? [...others, FINALIZER] : others };
+  requireLeader(context);
+  context.object = await kube.mergePatch(DATA, keyOf(object), { metadata }, { signal });
+}
+
+async function writeStatus(context: Context, result: DataPlan | Problem): Promise<void> {
+  const { kube, object, clock, signal } = context;
+  const status = dataStatus(object, result, formatTime(clock.wallMs()));
+  if (isDeepStrictEqual(status, object.status)) return;
+  requireLeader(context);
+  const metadata = { ...keyOf(object), ...defined({ resourceVersion: object.metadata?.resourceVersion }) };
+  await kube.applyStatus(DATA, { metadata, status }, { signal });
+  if (result.kind === "refused") recordEvent(context, "Warning", result.reason, result.message);
+  else if (result.isDrift && result.transaction === undefined)
+    recordEvent(context, "Warning", "Drifted", describePlan(result));
+}
+
+function recordEvent(
+  { events, logger, object }: Context,
+  type: "Normal" | "Warning",
+  reason: string,
+  note: string,
+): void {
+  logger.log(type === "Normal" ? "info" : "warn", note, { rheadata: objectKey(object), reason });
+  events.record({ regarding: object, type, reason, action: "Sync", note });
+}
+
+function requireLeader({ isLeader }: Context): void {
+  if (!isLeader()) throw new RheaError("CANCELLED", "this operator is no longer the leader");
+}

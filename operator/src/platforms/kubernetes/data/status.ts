@@ -1,0 +1,93 @@
+/** Computes the status of a RheaData. Pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { RheaDataSpec, RheaDataStatus } from "../../../api/index.js";
+import { describePlan, type DataPlan } from "../../../data/index.js";
+import { RESOURCES, type KubeObject, type Resource } from "../../../kube/index.js";
+import { withTimes } from "../../conditions.js";
+import { withoutNumbers } from "../without-numbers.js";
+
+/** A RheaData as the API server keeps it. */
+export interface RheaDataObject extends KubeObject {
+  readonly spec: RheaDataSpec;
+  readonly status?: RheaDataStatus;
+}
+
+export const DATA = RESOURCES.rheaData as Resource<RheaDataObject>;
+
+const SHOWN_KEYS = 10;
+
+/** The reasons of the conditions. `stalled` needs a person. docs/guides/data-from-git.md explains each. */
+export const REASONS = {
+  Applied: "ready",
+  Drifted: "ready",
+  ClusterNotFound: "waiting",
+  ClusterNotReady: "waiting",
+  ClusterPaused: "waiting",
+  KeyspaceNotFound: "waiting",
+  KeyspaceNotReady: "waiting",
+  SourceMissing: "waiting",
+  SyncFailed: "waiting",
+  ClusterNotWatched: "stalled",
+  NotGranted: "stalled",
+  Blocked: "stalled",
+  KeyExists: "stalled",
+  InvalidKey: "stalled",
+  TooLarge: "stalled",
+} as const;
+
+/** Why an object was not applied. */
+export interface Problem {
+  readonly kind: "refused";
+  readonly reason: keyof typeof REASONS;
+  readonly message: string;
+}
+
+export function problem(reason: Problem["reason"], message: string): Problem {
+  return { kind: "refused", reason, message };
+}
+
+/** Returns a status equal to the object's own if nothing has happened. */
+export function dataStatus(
+  { metadata, status = {} }: RheaDataObject,
+  result: DataPlan | Problem,
+  now: string,
+): RheaDataStatus {
+  const observedGeneration = metadata?.generation ?? 0;
+  const before = status.conditions?.find(({ type }) => type === "Ready");
+  const { reason, message: latest } = result.kind === "refused" ? result : summaryOf(result);
+  // Errors name durations and whichever store was tried.
+  const isRepeated = reason === "SyncFailed" && withoutNumbers(before?.message ?? "") === withoutNumbers(latest);
+  const message = isRepeated ? (before?.message ?? "") : latest;
+  const holds = {
+    Ready: REASONS[reason] === "ready",
+    Reconciling: REASONS[reason] === "waiting",
+    Stalled: REASONS[reason] === "stalled",
+  };
+  const conditions = Object.entries(holds).map(([type, isTrue]) => ({
+    type,
+    status: isTrue ? ("True" as const) : ("False" as const),
+    reason,
+    message: isTrue || type === "Ready" ? message : "",
+    observedGeneration,
+  }));
+  const next = { ...status, observedGeneration, conditions: withTimes(conditions, status.conditions ?? [], now) };
+  if (result.kind === "refused") return next;
+  const drift = {
+    count: result.changes.length,
+    keys: result.changes.slice(0, SHOWN_KEYS).map(({ key }) => key),
+    corrected: result.transaction !== undefined,
+  };
+  const isKnown =
+    before?.reason === "Drifted" && isDeepStrictEqual(status.lastDrift, { ...status.lastDrift, ...drift });
+  return {
+    ...next,
+    appliedGeneration: observedGeneration,
+    keys: result.keyCount,
+    ...(result.isDrift && !isKnown && { lastDrift: { ...drift, time: now } }),
+  };
+}
+
+function summaryOf(plan: DataPlan): Pick<Problem, "reason" | "message"> {
+  if (plan.isDrift && plan.transaction === undefined) return { reason: "Drifted", message: describePlan(plan) };
+  return { reason: "Applied", message: "all keys have their declared values" };
+}

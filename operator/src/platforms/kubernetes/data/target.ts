@@ -1,0 +1,94 @@
+/** Decides which store a RheaData refers to, and whether its namespace may write there. */
+import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, namespaceProblem } from "../../../api/index.js";
+import type { StoreAddress } from "../../../data/index.js";
+import { keyOf } from "../../../kube/index.js";
+import { PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
+import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
+import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
+import { KEYSPACES, clusterFacts, type RheaKeyspaceObject } from "../keyspaces/observed.js";
+import { canAnswer, targetOf } from "../pd-connection.js";
+import { isRheaReady } from "../readiness.js";
+import { problem, type Problem, type RheaDataObject } from "./status.js";
+
+export interface TargetDeps extends Pick<PlatformDeps, "kube" | "caches" | "clock" | "settings"> {
+  readonly connectData: DataConnectors;
+  /** Undefined for a namespace that the operator does not watch. */
+  readonly cachesOf: (namespace: string) => Caches | undefined;
+}
+
+export interface Target extends StoreAddress {
+  readonly kind: "found";
+  /** False only for a deleted object, which may still give up its ownership but not delete keys. */
+  readonly isGranted: boolean;
+}
+
+export async function findTarget(
+  deps: TargetDeps,
+  object: RheaDataObject,
+  signal: AbortSignal,
+): Promise<Target | Problem> {
+  const { spec, metadata } = object;
+  const namespace = clusterNamespaceOf(object);
+  const key = `${namespace}/${spec.clusterName}`;
+  const caches = deps.cachesOf(namespace);
+  if (caches === undefined)
+    return problem(
+      "ClusterNotWatched",
+      `the operator does not watch namespace ${namespace}: add it to watchNamespaces`,
+    );
+  const cluster = caches.rheaclusters.store.get(key);
+  if (cluster === undefined || cluster.metadata?.deletionTimestamp !== undefined)
+    return problem("ClusterNotFound", `RheaCluster ${key} does not exist`);
+  const objects = gatherObjects(key, cluster, caches, deps.settings);
+  const denial = grantProblem(object, objects);
+  if (denial !== undefined && (metadata?.deletionTimestamp === undefined || spec.keyspaceName !== undefined))
+    return problem("NotGranted", denial);
+  const { isPaused, isRestoring, trust } = clusterFacts(caches, objects, deps.clock.wallMs());
+  if (isPaused) return problem("ClusterPaused", `RheaCluster ${key} is not in mode Reconcile`);
+  const ready = [...objects.pods.store].filter(([, pod]) => isRheaReady(pod)).map(([name]) => name);
+  if (isRestoring || ready.length === 0 || !canAnswer({ caches }, objects))
+    return problem("ClusterNotReady", `RheaCluster ${key} is not serving: see its status`);
+
+  const pd = targetOf({ caches }, objects, { view: undefined, pdFailures: 0 });
+  // A connection keeps the IP that a pod had when it was opened.
+  const ips = [...objects.pdPods, ...objects.pods.store]
+    .map(([name, pod]) => `${name}=${pod.status?.podIP ?? ""}`)
+    .sort();
+  const found = (credentials: unknown, connect: Target["connect"]): Target => ({
+    kind: "found",
+    isGranted: denial === undefined,
+    id: JSON.stringify([objects.identity.uid, ips, credentials]),
+    connect,
+  });
+  if (spec.keyspaceName === undefined) return found(pd.tls, () => deps.connectData.native(pd));
+
+  const keyspace = await deps.kube.find(KEYSPACES, { ...keyOf(object), name: spec.keyspaceName }, { signal });
+  if (keyspace === undefined || !isLiveKeyspaceOf(keyspace, key))
+    return problem("KeyspaceNotFound", `this namespace has no RheaKeyspace ${spec.keyspaceName} of RheaCluster ${key}`);
+  // The tenant's own certificate is that of etcd's root user. Tenants can edit the Secret, so its endpoints and CA are not used.
+  const secret = deps.caches.secrets.store.get(`${metadata?.namespace ?? ""}/${keyspaceSecretNames(keyspace).client}`);
+  const { "tls.crt": cert, "tls.key": privateKey } = secretTexts(secret ?? {});
+  if (cert === undefined || privateKey === undefined)
+    return problem("KeyspaceNotReady", `RheaKeyspace ${spec.keyspaceName} has no certificate yet: see its status`);
+  const addresses = ready
+    .sort()
+    .map((name) => memberAddress(objects.identity, "store", name).replace(/\d+$/, String(PORTS.etcd)));
+  const target = { name: keyspaceNameOf(keyspace), addresses, tls: { ca: trust, cert, key: privateKey } };
+  return found(target, () => deps.connectData.keyspace({ ...target, dial: pd.dial }));
+}
+
+function isLiveKeyspaceOf(keyspace: RheaKeyspaceObject, clusterKey: string): boolean {
+  const isOfCluster = `${clusterNamespaceOf(keyspace)}/${keyspace.spec.clusterName}` === clusterKey;
+  return isOfCluster && keyspace.metadata?.deletionTimestamp === undefined;
+}
+
+function grantProblem(data: RheaDataObject, { key, object: cluster }: ClusterObjects): string | undefined {
+  const { keyspaceName, prefix } = data.spec;
+  if (keyspaceName !== undefined) return namespaceProblem(data, cluster.spec.etcd?.allowedNamespaces);
+  const { namespace = "" } = keyOf(data);
+  const isGranted = cluster.spec.dataGrants?.some(
+    (grant) => grant.namespace === namespace && prefix.startsWith(grant.prefix),
+  );
+  if (isGranted === true || !isCrossNamespace(data)) return undefined;
+  return `RheaCluster ${key} does not grant prefix ${JSON.stringify(prefix)} to namespace ${namespace}: add it to the cluster's spec.dataGrants`;
+}

@@ -1,0 +1,234 @@
+/** The RheaData controller on simulated Kubernetes, with real stores. Each test has its own prefix. */
+import assert from "node:assert/strict";
+import { createAdmin, createClient } from "@rhea/client";
+import { nativeStore, type DataStore, type RheaDataStatus } from "@rhea/operator";
+import { RESOURCES } from "@rhea/operator/kube";
+import { startOperator, type PdTarget } from "@rhea/operator/kubernetes";
+import { createProcessTime } from "@rhea/testkit";
+import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
+import { createSimulatedClient } from "../kubernetes/api-server/simulated-client.js";
+import { createUntil } from "../world/progress.js";
+import { CLUSTER, IMAGES, KUBECTL, MANAGER, NAMESPACE, SYSTEM } from "./names.js";
+import { drawSpec } from "./user.js";
+import { PD, World } from "./world.js";
+
+const TEAM = "team";
+const keyOf = (name: string) => ({ namespace: TEAM, name });
+
+class Simulation {
+  readonly trace: string[] = [];
+  readonly world = new World(1, (line) => this.trace.push(line));
+  readonly kv = createClient({ pd: PD }, this.#process("app"));
+  /** Transactions, and writes to RheaData objects. */
+  writes = 0;
+  /** Runs once, between the plan and the commit of the next transaction. */
+  beforeCommit: ((pause: (durationMs: number) => Promise<void>) => Promise<void>) | undefined;
+
+  constructor() {
+    const { world } = this;
+    for (const index of [1, 2, 3]) world.machines.add(`node-${index}`, undefined);
+    world.server.create(RESOURCES.namespaces, { metadata: { name: TEAM } }, KUBECTL);
+    world.spec = { ...drawSpec(world, 0, 0), dataGrants: [{ namespace: TEAM, prefix: "team/" }] };
+    for (const name of ["operator-a", "operator-b"]) this.#startOperator(name);
+  }
+
+  declare(name: string, spec: object): void {
+    const base = { clusterName: CLUSTER.name, clusterNamespace: NAMESPACE, prefix: `team/${name}/` };
+    this.world.server.apply(RESOURCES.rheaData, { metadata: keyOf(name), spec: { ...base, ...spec } }, KUBECTL);
+  }
+
+  status(name: string): RheaDataStatus {
+    return this.#find(name)?.status ?? {};
+  }
+
+  /** Waits for this reason in the current generation, and returns its message. */
+  async reports(name: string, reason: string): Promise<string> {
+    const ready = () => this.status(name).conditions?.[0];
+    await this.until(
+      `${name} is not ${reason}`,
+      () => ready()?.reason === reason && ready()?.observedGeneration === this.#find(name)?.metadata?.generation,
+    );
+    return ready()!.message;
+  }
+
+  remove(name: string): Promise<void> {
+    this.world.server.delete(RESOURCES.rheaData, keyOf(name), KUBECTL);
+    return this.until(`${name} is not gone`, () => this.#find(name) === undefined);
+  }
+
+  async stored(name: string): Promise<string> {
+    const prefix = `team/${name}/`;
+    const entries = await this.finish(this.kv.scan({ prefix }));
+    return entries.map(({ key, value }) => [key.subarray(prefix.length), value].join("=")).join(" ");
+  }
+
+  async until(what: string, holds: () => boolean): Promise<void> {
+    const { queue, violations } = this.world;
+    await createUntil(queue, violations)(120_000, what, () =>
+      holds() ? "" : this.trace.slice(-5).join("\n") || "no log",
+    );
+    assert.ifError(violations[0]);
+  }
+
+  async finish<T>(call: Promise<T>): Promise<T> {
+    let isOver = false;
+    void Promise.allSettled([call]).then(() => (isOver = true));
+    await this.until("a call has not ended", () => isOver);
+    return call;
+  }
+
+  async wait(durationMs: number): Promise<void> {
+    await this.world.queue.runUntil(this.world.queue.nowMs + durationMs);
+  }
+
+  #find(name: string) {
+    return this.world.server.find(RESOURCES.rheaData, keyOf(name));
+  }
+
+  #process(name: string, dial?: PdTarget["dial"]) {
+    const { queue, random, network } = this.world;
+    const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
+    return { ...time, net: network.attach(name, "outside", time, dial).net, rng: random };
+  }
+
+  #startOperator(name: string): void {
+    const { server, queue, random } = this.world;
+    let dial = (address: string) => address;
+    const env = this.#process(name, (address) => dial(address));
+    const optionsOf = (target: PdTarget) => {
+      dial = target.dial;
+      return { pd: [...target.addresses], clusterId: target.clusterId };
+    };
+    const faults = healthyConnection();
+    const pause = async (durationMs: number) => {
+      faults.isPartitioned = true;
+      await new Promise<void>((resolve) => queue.plan(durationMs, resolve));
+      faults.isPartitioned = false;
+    };
+    const native = (target: PdTarget): DataStore => ({
+      ...nativeStore(createClient(optionsOf(target), env)),
+      commit: async (transaction) => {
+        const hook = this.beforeCommit;
+        this.beforeCommit = undefined;
+        await hook?.(pause);
+        this.writes++;
+        // Like a request that is already in the network, it arrives even if the operator has closed its client.
+        return nativeStore(this.kv).commit(transaction);
+      },
+    });
+    startOperator({
+      ...env,
+      client: createSimulatedClient({
+        server,
+        queue,
+        random,
+        faults,
+        process: { scheduler: env.scheduler, isAlive: true },
+        fieldManager: MANAGER,
+        onCall: ({ isWrite, resource }) => void (this.writes += Number(isWrite && resource === "rheadata")),
+      }),
+      logger: this.world.loggerOf(name),
+      identity: name,
+      hasKeyspaces: true,
+      connectPd: (target) => createAdmin(optionsOf(target), env),
+      connectData: { native, keyspace: () => assert.fail("no keyspace is granted") },
+      settings: { defaultImage: IMAGES.first },
+      leaderElection: { namespace: SYSTEM, name: "rhea-operator" },
+    });
+  }
+}
+
+describe("RheaData on Kubernetes", function () {
+  this.timeout(120_000);
+  let sim: Simulation;
+  const apply = (name: string, spec: object, reason = "Applied") => {
+    sim.declare(name, spec);
+    return sim.reports(name, reason);
+  };
+  before(async () => {
+    sim = new Simulation();
+    await apply("first", {});
+  });
+
+  it("corrects or reports drift within 2 s, and then writes nothing", async () => {
+    const names = ["corrected", "reported"];
+    await apply("corrected", { data: { a: "1" } });
+    await apply("reported", { data: { a: "1" }, driftPolicy: "Report" });
+    await sim.wait(1_000);
+    await Promise.all([sim.kv.putAll(names.map((name) => ({ key: `team/${name}/a`, value: "x" }))), sim.wait(2_000)]);
+    assert.deepEqual(
+      names.map((name) => sim.status(name).lastDrift?.corrected),
+      [true, false],
+    );
+    const { writes } = sim;
+    await sim.wait(25_000);
+    assert.deepEqual([await sim.stored("corrected"), await sim.stored("reported"), sim.writes], ["a=1", "a=x", writes]);
+  });
+
+  it("follows a Secret without showing it, and changes nothing while it is missing", async () => {
+    const { server } = sim.world;
+    const setSecret = (text: string) =>
+      server.apply(RESOURCES.secrets, { metadata: keyOf("db"), data: { password: btoa(text) } }, KUBECTL);
+    const sources = [{ secretRef: { name: "db" } }];
+    setSecret("hunter1");
+    await apply("secret", { sources, data: { a: "1" } });
+    setSecret("hunter2");
+    await sim.wait(11_000);
+    server.delete(RESOURCES.secrets, keyOf("db"), KUBECTL);
+    await apply("secret", { sources }, "SourceMissing");
+    assert.equal(await sim.stored("secret"), "a=1 password=hunter2");
+    const { appliedGeneration, keys, lastDrift } = sim.status("secret");
+    assert.deepEqual([appliedGeneration, keys, lastDrift], [1, 2, undefined]);
+    const visible = JSON.stringify([sim.trace, sim.status("secret"), server.list(RESOURCES.events)]);
+    assert.doesNotMatch(visible, new RegExp(`hunter|${btoa("hunter")}`));
+  });
+
+  it("blocks a second owner until the first is deleted, and deletes keys only by policy", async () => {
+    await apply("early", { data: { a: "1", b: "1" } });
+    const late = { prefix: "team/early/", data: { a: "1" }, deletionPolicy: "Delete" };
+    assert.match(await apply("late", late, "Blocked"), /RheaData early .* namespace team/);
+    await sim.remove("early");
+    await sim.reports("late", "Applied");
+    await sim.remove("late");
+    assert.equal(await sim.stored("early"), "b=1");
+  });
+
+  it("writes and deletes only what its namespace is granted", async () => {
+    const { world } = sim;
+    const { spec } = world;
+    const outside = { prefix: "other/", data: { a: "1" }, deletionPolicy: "Delete" };
+    const grant = (namespace: string) =>
+      (world.spec = { ...spec, dataGrants: [...spec.dataGrants!, { namespace, prefix: "other/" }] });
+    grant("another");
+    await apply("keyspace", { keyspaceName: "any" }, "NotGranted");
+    await apply("outside", outside, "NotGranted");
+    assert.equal(await sim.finish(sim.kv.get("other/a")), undefined);
+    grant(TEAM);
+    await sim.reports("outside", "Applied");
+    world.spec = spec;
+    await sim.reports("outside", "NotGranted");
+    await sim.remove("outside");
+    assert.equal(String(await sim.finish(sim.kv.get("other/a"))), "1");
+  });
+
+  it("ignores the late transaction of a deposed operator", async () => {
+    await apply("stale", { data: { a: "1" } });
+    const watch = await sim.finish(sim.kv.watch({ key: "team/stale/a" }));
+    let hasResumed = false;
+    sim.beforeCommit = async (pause) => {
+      sim.declare("stale", { data: { a: "3" } });
+      await pause(30_000);
+      hasResumed = true;
+    };
+    sim.declare("stale", { data: { a: "2" } });
+    await sim.until("the old operator has not resumed", () => hasResumed);
+    await sim.wait(1_000);
+    await apply("stale", { data: { a: "4" } });
+    const seen: string[] = [];
+    const collect = async () => {
+      for await (const { value } of watch) if (seen.push(String(value)) === 2) break;
+    };
+    await sim.finish(collect());
+    assert.deepEqual(seen, ["3", "4"]);
+  });
+});

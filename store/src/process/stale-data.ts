@@ -111,6 +111,9 @@ function parse(path: string, text: string): Progress {
   }
 }
 
-function writeProgress({ disk, dataDirectory }: { disk: Disk; dataDirectory: string }, progress: Progress): Promise<void> {
+function writeProgress(
+  { disk, dataDirectory }: { disk: Disk; dataDirectory: string },
+  progress: Progress,
+): Promise<void> {
   return replaceFile(disk, dataDirectory, PROGRESS_FILE, Buffer.from(JSON.stringify(progress)));
 }

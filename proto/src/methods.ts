@@ -1,5 +1,7 @@
 /** The table of RPC methods: paths, codecs and allowed roles. Each entry structurally implements common's `RpcMethod`. */
 import * as pb from "../gen/rhea.js";
+import { KEYSPACE_LOAD_LIMITS, KEYSPACE_SETTINGS } from "./keyspaces.js";
+import { hasManyFields } from "./request-parts.js";
 import { toBytes } from "./to-bytes.js";
 
 /** The roles that a certificate can carry; see docs/operating/security.md. */
@@ -34,11 +36,21 @@ export interface Method<Req, Res, ReqMessage = Req, ResMessage = Res> {
   decodeResponse(bytes: Uint8Array): ResMessage;
 }
 
+const ADMIN_REQUEST_BYTES = 2 << 20;
+
+/** Above the usual size limit, a request must have few fields, which bounds the memory of decoding it. */
+function decodeManageRequest(bytes: Uint8Array): pb.ManageKeyspaceRequest {
+  const settingsAndAuth = { 5: { 4: {}, 9: {} }, 20: {} };
+  if (bytes.length > ADMIN_REQUEST_BYTES && hasManyFields(bytes, settingsAndAuth, KEYSPACE_LOAD_LIMITS.rows))
+    throw new RangeError(`a request of ${bytes.length} bytes may have ${KEYSPACE_LOAD_LIMITS.rows} fields`);
+  return pb.ManageKeyspaceRequest.decode(bytes);
+}
+
 /** Decoding takes time, and up to a hundred times a message's size in memory. */
 function maxRequestBytes(kind: "unary" | "stream", callers: readonly Role[]): number {
   // What users may ask outside of their stream has two keys at most; an administrator's longest request lists the users.
   if (kind === "unary" && callers.includes("client")) return 16 << 10;
-  return callers === ADMINS || callers === HOST_ADMINS ? 2 << 20 : 16 << 20;
+  return callers === ADMINS || callers === HOST_ADMINS ? ADMIN_REQUEST_BYTES : 16 << 20;
 }
 
 function method<Req, ReqInit, Res, ResInit>(
@@ -101,7 +113,12 @@ export const BackupMethods = {
 
 /** Keyspaces: administrators to any store, and stores to each other. */
 export const KeyspaceMethods = {
-  Manage: method("/rhea.Keyspaces/Manage", "unary", pb.ManageKeyspaceRequest, pb.KeyspaceInfo, ADMINS),
+  Manage: {
+    ...method("/rhea.Keyspaces/Manage", "unary", pb.ManageKeyspaceRequest, pb.KeyspaceInfo, ADMINS),
+    // A restore must be able to load the largest value.
+    maxRequestBytes: KEYSPACE_SETTINGS.maxRequestBytes.max + (1 << 20),
+    decodeRequest: decodeManageRequest,
+  },
   Locate: method("/rhea.Keyspaces/Locate", "unary", pb.LocateKeyspaceRequest, pb.LocateKeyspaceResponse, SAME_ROLE),
   Relay: method("/rhea.Keyspaces/Relay", "stream", pb.RelayFrames, pb.RelayFrames, SAME_ROLE),
 };

@@ -285,7 +285,8 @@ export function checkCommand(command: Command, bytes: number): void {
     ruleOf(command).check(command);
     return;
   }
-  if (bytes > LIMITS.commandBytes) {
+  // An etcd keyspace enforces its own limit, which may be higher.
+  if (bytes > LIMITS.commandBytes && !isOfKeyspace(command)) {
     throw new RheaError(
       "BATCH_TOO_LARGE",
       `a command has ${bytes} bytes; at most ${LIMITS.commandBytes} are allowed: split the list`,

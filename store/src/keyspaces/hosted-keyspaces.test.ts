@@ -131,18 +131,19 @@ describe("a region that holds a keyspace", () => {
     assert.deepEqual(told, []);
   });
 
-  it("ends a lease though nothing is written, and restarts come more often than its time to live", async () => {
+  it("gives a lease its full TTL after a restart of its only replica, and then ends it", async () => {
     let subject = await withValue("one");
     await ask(subject, "/etcdserverpb.Lease/LeaseGrant", toBytes(LeaseGrantRequest, { id: 7n, ttl: 60 }));
+    await subject.env.time.advance(50_000);
+    await settled(subject.env, subject.engine.close());
+    subject = await open(subject);
     const isAlive: boolean[] = [];
-    for (let restarts = 0; restarts < 3; restarts++) {
-      await subject.env.time.advance(29_000);
-      await settled(subject.env, subject.engine.close());
-      subject = await open(subject);
+    for (const ms of [59_000, 4_000]) {
+      await subject.env.time.advance(ms);
       const answer = await ask(subject, "/etcdserverpb.Lease/LeaseTimeToLive", toBytes(LeaseRequest, { id: 7n }));
       isAlive.push(LeaseTimeToLiveResponse.decode(answer).ttl >= 0);
     }
-    assert.deepEqual(isAlive, [true, true, false]);
+    assert.deepEqual(isAlive, [true, false]);
   });
 
   it("keeps it through a deletion of all its users' keys", async () => {

@@ -11,6 +11,7 @@ describe("a sample of simulated worlds", function () {
     ["raft", 10],
     ["store", 3],
     ["cluster", 2],
+    ["transaction", 3],
   ] as const) {
     it(`${world} worlds with seeds 1 to ${count} hold every invariant`, async () => {
       const outcomes: string[] = [];

@@ -72,7 +72,7 @@ export interface MixCaller {
 export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
-  /** Absent for expected rejections too: a comparison across regions, or an unlock after the lease. */
+  /** Absent for expected rejections too: a comparison across regions below feature level 8, or an unlock after the lease. */
   readonly error?: RheaError;
 }
 

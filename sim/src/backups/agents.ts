@@ -19,9 +19,11 @@ export class Agents {
   readonly #site: SmallCluster;
   readonly #faults: CutFaults;
   readonly #running: { readonly env: ProcessEnvironment; readonly agent: BackupAgent }[] = [];
+  readonly #intervalMs: number;
   #started = 0;
 
-  constructor(site: SmallCluster, faults: CutFaults) {
+  constructor(site: SmallCluster, faults: CutFaults, intervalMs = INTERVAL_MS) {
+    this.#intervalMs = intervalMs;
     this.#site = site;
     this.#faults = faults;
   }
@@ -48,7 +50,7 @@ export class Agents {
         timestamp: "1",
       }),
       signal,
-      intervalMs: INTERVAL_MS,
+      intervalMs: this.#intervalMs,
       schedule: (afterMs) => afterMs + baseIntervalMs,
       retentionMs: 3_600_000,
     });

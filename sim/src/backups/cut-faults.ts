@@ -75,9 +75,10 @@ export class CutFaults {
     const [region] = engine?.internals() ?? [];
     if (region === undefined) return;
     const { overlay, env } = region.context;
-    const whenRoom = overlay.whenRoom.bind(overlay);
+    const whenWritable = overlay.whenWritable.bind(overlay);
     let delay: Promise<unknown> | undefined = sleep(env.scheduler, DELAY_MS).then(() => (delay = undefined));
-    overlay.whenRoom = (apply) => (delay === undefined ? whenRoom(apply) : delay.then(() => whenRoom(apply)));
+    overlay.whenWritable = (apply) =>
+      delay === undefined ? whenWritable(apply) : delay.then(() => whenWritable(apply));
     this.#site.count("slowApply");
   }
 }

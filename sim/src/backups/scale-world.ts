@@ -113,11 +113,11 @@ function observePauses(site: SmallCluster): number[] {
   repeat(site, 50, () => {
     for (const { engine } of site.stores()) {
       const [region] = engine?.internals() ?? [];
-      const waves = region?.context.writeWaves;
-      if (waves === undefined || observed.has(waves)) continue;
-      observed.add(waves);
-      const pause = waves.pause.bind(waves);
-      waves.pause = () => {
+      const batcher = region?.context.writeBatcher;
+      if (batcher === undefined || observed.has(batcher)) continue;
+      observed.add(batcher);
+      const pause = batcher.pause.bind(batcher);
+      batcher.pause = () => {
         const resume = pause();
         let beganMs: number | undefined = site.queue.nowMs;
         return () => {

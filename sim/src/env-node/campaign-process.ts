@@ -8,6 +8,7 @@ import {
   OPERATOR_MUTANTS,
   STORE_MUTANTS,
   TESTED_MUTANTS,
+  TRANSACTION_MUTANTS,
   type Mutant,
   type TestedMutant,
 } from "../mutants/index.js";
@@ -24,7 +25,7 @@ export interface CampaignPart {
   readonly count: number;
   readonly step: number;
   /** What is common in them; default: by the seed. */
-  readonly profile?: string;
+  readonly profile?: string | undefined;
   /** Default: none. */
   readonly mutant?: Mutant;
 }
@@ -34,9 +35,15 @@ interface Reports {
   readonly raft: RaftWorldReport;
   readonly store: WorldReport;
   readonly cluster: WorldReport;
+  readonly transaction: WorldReport;
 }
 
-const PROGRAMS = { raft: "raft-campaign", store: "campaign", cluster: "cluster-campaign" };
+const PROGRAMS = {
+  raft: "raft-campaign",
+  store: "campaign",
+  cluster: "cluster-campaign",
+  transaction: "transaction-campaign",
+};
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LOADER = new URL("../../scripts/mutant-loader.mjs", import.meta.url).href;
 
@@ -101,6 +108,12 @@ const LAST_CAUGHT = JSON.parse(readFileSync(`${ROOT}sim/src/mutants/last-caught.
   number
 >;
 
+function simulationOf(mutant: Mutant): keyof Reports {
+  if (STORE_MUTANTS.includes(mutant)) return "store";
+  if (TRANSACTION_MUTANTS.includes(mutant)) return "transaction";
+  return OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
+}
+
 /** Looks for a planted bug in its own kind of simulations; undefined if none of the promised seeds catches it. */
 export async function catchMutant(
   mutant: Mutant,
@@ -108,7 +121,7 @@ export async function catchMutant(
 ): Promise<RaftWorldReport | WorldReport | undefined> {
   let caught: RaftWorldReport | WorldReport | undefined;
   const { profile, caughtWithin: count } = mutant;
-  const world = STORE_MUTANTS.includes(mutant) ? "store" : OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
+  const world = simulationOf(mutant);
   const look = (from: number, seeds: number) =>
     runPart(world, { from, count: seeds, step: 1, profile, mutant }, signal, (report) => {
       if (report.failure === undefined) return undefined;

@@ -9,11 +9,13 @@ import { OPERATOR_MUTANTS } from "./operator-mutants.js";
 import { STORE_MUTANTS } from "./store-mutants.js";
 import { TESTED_MUTANTS as RARE_MUTANTS } from "./tested-mutants.js";
 import { TIMESTAMP_MUTANTS } from "./timestamp-mutants.js";
+import { TRANSACTION_MUTANTS } from "./transaction-mutants.js";
 import { WATCH_MUTANTS } from "./watch-mutants.js";
 
 export type { Mutant, TestedMutant } from "./mutant.js";
 export { OPERATOR_MUTANTS } from "./operator-mutants.js";
 export { STORE_MUTANTS } from "./store-mutants.js";
+export { TRANSACTION_MUTANTS } from "./transaction-mutants.js";
 
 /** Every mutant for the simulations. */
 export const MUTANTS: readonly Mutant[] = [
@@ -22,6 +24,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...NODE_MUTANTS,
   ...STORE_MUTANTS,
   ...OPERATOR_MUTANTS,
+  ...TRANSACTION_MUTANTS,
 ];
 
 /** Every mutant that names its test. */

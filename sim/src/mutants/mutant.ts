@@ -28,8 +28,8 @@ export interface TestedMutant extends PlantedBug {
 
 /** One that simulations must notice. */
 export interface Mutant extends PlantedBug {
-  /** The kind of raft simulation, the focus of store simulations or the scenario of cluster simulations that it is looked for in. */
-  readonly profile: Profile | Focus | ClusterScenario;
+  /** The kind of raft simulation, the focus of store simulations or the scenario of cluster simulations that it is looked for in. Transaction simulations have none. */
+  readonly profile?: Profile | Focus | ClusterScenario;
   /** Seeds from 1 on, within which it must be caught. */
   readonly caughtWithin: number;
 }

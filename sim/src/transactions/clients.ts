@@ -1,0 +1,101 @@
+/** The client processes of a transaction simulation. Each makes one call at a time, and can be killed during it. */
+import { createClient, type RheaClient } from "@rhea/client";
+import { sleep } from "@rhea/common";
+import { TransactionWorkload } from "@rhea/history";
+import { processEnvironment, type ProcessEnvironment } from "../backups/process-environment.js";
+import { regionsOf } from "../merges/merge-context.js";
+import type { SmallCluster } from "../world/small-cluster.js";
+
+/** Among the keys at which regions are split. */
+const PREFIXES = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
+const CLIENTS = 6;
+
+interface Caller {
+  readonly name: string;
+  readonly client: RheaClient;
+  readonly env: ProcessEnvironment;
+}
+
+export class TransactionClients {
+  readonly workload: TransactionWorkload;
+  /** Opens the accounts and makes the final reads. */
+  readonly auditor: Caller;
+  readonly running = new Set<Caller>();
+  operations = 0;
+  completed = 0;
+  readonly #cluster: SmallCluster;
+  #started = 0;
+  #isStopping = false;
+
+  constructor(cluster: SmallCluster) {
+    this.#cluster = cluster;
+    this.auditor = this.#connect(10_000, 1_000);
+    this.workload = new TransactionWorkload({
+      prefixes: PREFIXES,
+      clock: this.auditor.env.clock,
+      choose: cluster.random.int,
+    });
+  }
+
+  start(): void {
+    while (this.running.size < CLIENTS) {
+      const { random, onViolation } = this.#cluster;
+      // Short timeouts cause retries that overlap the original, and unknown outcomes.
+      const caller = this.#connect(random.pick([300, 3_000]), random.pick([100, 500]));
+      this.running.add(caller);
+      this.#work(caller).then(() => this.running.delete(caller), onViolation);
+    }
+  }
+
+  /** Kills a client and starts another. A call in progress stays open in the history. */
+  killOne(): void {
+    const caller = this.#cluster.random.pick([...this.running]);
+    caller.env.kill();
+    this.running.delete(caller);
+    this.#cluster.count("clientKilled");
+    this.start();
+  }
+
+  /** A client's requests still arrive, but the responses do not. */
+  blockResponses(): void {
+    const { random, stores, partitions, later, count } = this.#cluster;
+    const { name } = random.pick([...this.running]);
+    later(100, 1_000, partitions.block(stores().map(({ node }) => [node, name])));
+    count("responsesBlocked");
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  close(): Promise<void> {
+    return this.auditor.client.close();
+  }
+
+  #connect(timeoutMs: number, attemptTimeoutMs: number): Caller {
+    const name = `c${this.#started++}`;
+    const env = processEnvironment(this.#cluster, name);
+    return { name, env, client: createClient({ pd: this.#cluster.pd, timeoutMs, attemptTimeoutMs }, env) };
+  }
+
+  async #work(caller: Caller): Promise<void> {
+    const { random, count } = this.#cluster;
+    while (!this.#isStopping) {
+      this.operations++;
+      const { command, keys, outcome } = await this.workload.call(caller);
+      count(outcome === "ok" ? command : outcome);
+      if (outcome === "ok") {
+        this.completed++;
+        if (keys.length > 1) count(this.#spansRegions(keys) ? "crossRegionCommit" : "oneRegionCommit");
+      }
+      await sleep(caller.env.scheduler, random.between(1, 120));
+    }
+    await caller.client.close();
+  }
+
+  #spansRegions(keys: readonly string[]): boolean {
+    return regionsOf(this.#cluster).some(
+      ({ start }) => keys.some((key) => key < start) && keys.some((key) => key >= start),
+    );
+  }
+}

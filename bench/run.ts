@@ -12,6 +12,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<unknown>>> = {
   scan: () => import("./scan.js"),
   soak: () => import("./soak.js"),
   timestamps: () => import("./timestamps.js"),
+  transactions: () => import("./transactions.js"),
   regions: () => import("./regions.js"),
   snapshot: () => import("./snapshot.js"),
   watch: () => import("./watch.js"),

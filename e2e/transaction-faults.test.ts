@@ -1,0 +1,123 @@
+/** List appends and bank transfers on real processes that are killed while regions split and merge. `RHEA_TRANSACTION_SECONDS` sets the length. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Admin } from "@rhea/client";
+import { connect } from "@rhea/client/env-node";
+import { TRANSACTION_PROCEDURE, TransactionWorkload } from "@rhea/history";
+import { FEATURE_LEVEL } from "@rhea/proto";
+import { createRandom } from "@rhea/testkit";
+import { freeAddresses, HandCluster } from "./harness/hand-cluster.js";
+import { until } from "./harness/process.js";
+
+const SECONDS = Number(process.env["RHEA_TRANSACTION_SECONDS"] ?? 20);
+assert(SECONDS > 0, "RHEA_TRANSACTION_SECONDS must be a positive number");
+const PREFIXES = ["a", "b", "c", "d", "e", "f", "g", "h"];
+/** This region border is never merged away, so a call with keys on both sides is known to span regions. */
+const BORDER = "e";
+const CALLERS = 8;
+const COMMITS_BETWEEN_KILLS = 20;
+const WAIT_MS = 120_000;
+
+/** Asks PD to split at `key`, or to merge the two regions that meet there. PD may refuse while it has other operations. */
+async function toggleBorder(admin: Admin, key: string): Promise<void> {
+  const regions = await regionsOf(admin);
+  const regionId = regions.findLast(({ start }) => start < key)?.regionId ?? 0;
+  const right = regions.find(({ start }) => start === key);
+  if (right === undefined) await admin.addOperation({ kind: "split", regionId, splitKey: key });
+  else if (key !== BORDER) await admin.merge(right.regionId, { into: regionId });
+}
+
+async function regionsOf(admin: Admin): Promise<{ regionId: number; start: string }[]> {
+  const { routes } = await admin.regions();
+  return routes.flatMap(({ region }) =>
+    region === null ? [] : { regionId: region.regionId, start: Buffer.from(region.startKey).toString() },
+  );
+}
+
+const succeeds = (call: Promise<unknown>): Promise<boolean> =>
+  call.then(
+    () => true,
+    () => false,
+  );
+
+describe("transactions on processes that are killed", function () {
+  this.timeout(SECONDS * 1_000 + 5 * WAIT_MS);
+  const random = createRandom(Number(process.env["RHEA_TEST_SEED"] ?? 1));
+  let folder: string;
+  let cluster: HandCluster;
+  let pd: string[];
+
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), "rhea-transactions-"));
+    writeFileSync(join(folder, "update.mjs"), TRANSACTION_PROCEDURE);
+    cluster = new HandCluster(folder, "txn", 1);
+    cluster.storeFlags = ["--procedures", join(folder, "update.mjs")];
+    const addresses = await freeAddresses(cluster.members.length);
+    pd = addresses.slice(0, 1);
+    await cluster.start(cluster.members, Object.fromEntries(cluster.members.map((name, i) => [name, addresses[i]!])));
+    await cluster.checkWhole();
+    const { admin } = await cluster.client();
+    await admin.setClusterConfig({ mergeAfterMs: 86_400_000 });
+    await until(
+      "the feature level is active",
+      async () => (await admin.clusterInfo()).featureLevel === FEATURE_LEVEL,
+      WAIT_MS,
+    );
+    const isSplit = async () => (await succeeds(toggleBorder(admin, BORDER))) && (await regionsOf(admin)).length > 1;
+    await until("there are two regions", isSplit, WAIT_MS);
+  });
+
+  after(async () => {
+    await cluster.close();
+    await cluster.stop(cluster.members, "SIGKILL");
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  it("are strictly serializable, keep the bank's total, and leave no key locked", async () => {
+    const clock = { monotonicMs: () => performance.now(), wallMs: () => Date.now() };
+    const workload = new TransactionWorkload({ prefixes: PREFIXES, clock, choose: random.int });
+    const main = { name: "main", client: await cluster.client() };
+    // This client resends many requests, and gives up on some whose outcome stays unknown.
+    const hasty = await connect({ pd, timeoutMs: 3_000, attemptTimeoutMs: 100 });
+    await workload.openAccounts(main);
+    const counts = { calls: 0, crossRegionCommits: 0, kills: 0, borderChanges: 0 };
+    const stop = new AbortController();
+    const callers = Array.from({ length: CALLERS }, async (_, i) => {
+      while (!stop.signal.aborted) {
+        const { keys, outcome } = await workload.call({ name: `c${i}`, client: i % 2 === 0 ? main.client : hasty });
+        counts.calls++;
+        if (outcome === "ok" && new Set(keys.map((key) => key < BORDER)).size === 2) counts.crossRegionCommits++;
+        await sleep(random.int(20));
+      }
+    });
+    const untilProgress = () => {
+      const wanted = counts.crossRegionCommits + COMMITS_BETWEEN_KILLS;
+      return until("transactions commit across regions", async () => counts.crossRegionCommits >= wanted, WAIT_MS);
+    };
+    try {
+      const endMs = performance.now() + SECONDS * 1_000;
+      for (let round = 0; round < 2 || performance.now() < endMs; round++) {
+        for (let change = 0; change < 2; change++) {
+          await untilProgress();
+          const key = random.pick(PREFIXES.filter((prefix) => prefix !== BORDER));
+          if (await succeeds(toggleBorder(main.client.admin, key))) counts.borderChanges++;
+        }
+        const victims = round % 4 === 1 ? cluster.members : [random.pick(cluster.part("store"))];
+        await cluster.stop(victims, "SIGKILL");
+        counts.kills += victims.length;
+        if (round % 2 === 0) await untilProgress();
+        await cluster.start(victims);
+      }
+      await untilProgress();
+    } finally {
+      stop.abort();
+      await Promise.all(callers).finally(() => hasty.close());
+    }
+    await until("every key is readable", () => succeeds(workload.readBack(main)), WAIT_MS);
+    assert.equal(workload.check(), undefined);
+    console.log(`    ${JSON.stringify(counts)}`);
+  });
+});

@@ -8,7 +8,7 @@ import { blocksOf, inClone, prepareFolder, type Block } from "../harness/page.js
 import { killAll, run } from "../harness/process.js";
 import { untilReplicated } from "../harness/tls-cluster.js";
 
-const PAGES = ["client/README.md", "docs/guides/from-rheakv.md", "docs/guides/watch.md"];
+const PAGES = ["client/README.md", "docs/guides/from-rheakv.md", "docs/guides/transactions.md", "docs/guides/watch.md"];
 const TSC = inClone("node_modules/typescript/bin/tsc");
 const STRICT = ["--strict", "--noUncheckedIndexedAccess", "--skipLibCheck", "--ignoreConfig"];
 const FOR_NODE = ["--module", "nodenext", "--target", "es2023", "--lib", "es2023", "--types", "node"];

@@ -11,7 +11,7 @@ import { startLocalCluster, type LocalCluster } from "@rhea/operator/env-node";
 import { Connection } from "./harness/etcd-connection.js";
 
 const WAIT_MS = 60_000;
-const RHEACTL = fileURLToPath(new URL("../cli/bin/rheactl.mjs", import.meta.url));
+const RHEACTL = fileURLToPath(new URL("../cli/dist/bin/rheactl.js", import.meta.url));
 
 const object = (kind: string, name: string, spec: object) => ({
   apiVersion: "rheakv.io/v1alpha1",

@@ -129,9 +129,13 @@ describe("declared data", () => {
       for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
       const input = JSON.stringify(data("etcd", { keyspaceName: "orders", data: { old: "1" } }));
       const run = (program: string, ...args: string[]) =>
-        mustRun(process.execPath, [pathOf(`cli/bin/${program}.mjs`), ...args, "-f", "-", "--keyspace-dir", folder], {
-          input,
-        });
+        mustRun(
+          process.execPath,
+          [pathOf(`cli/dist/bin/${program}.js`), ...args, "-f", "-", "--keyspace-dir", folder],
+          {
+            input,
+          },
+        );
       assert.match(await run("kubectl-rhea", "-n", lane.namespace, "ctl", "demo", "diff"), /\+ billing\/etcd\/old: 1/);
       assert.match(await run("rheactl", "apply"), /1 created/);
     } finally {

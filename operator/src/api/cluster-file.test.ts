@@ -84,7 +84,7 @@ describe("cluster file", () => {
     [
       "another kind",
       `${HEAD.replace("RheaCluster", "Deployment")}spec: { stores: { replicas: 3 } }\n`,
-      /^c\.yaml:2:7: kind is "Deployment": allowed values: RheaCluster, RheaKeyspace, RheaBackup$/,
+      /^c\.yaml:2:7: kind is "Deployment": allowed values: RheaCluster, RheaKeyspace, RheaBackup, RheaData$/,
     ],
     [
       "a name that no process can carry",

@@ -138,7 +138,7 @@ class Simulation {
   }
 }
 
-describe("RheaData on Kubernetes", function () {
+describe("RheaData on Kubernetes @slow", function () {
   this.timeout(120_000);
   let sim: Simulation;
   const apply = (name: string, spec: object, reason = "Applied") => {

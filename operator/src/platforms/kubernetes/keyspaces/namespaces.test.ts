@@ -174,7 +174,11 @@ describe("a RheaKeyspace outside its cluster's namespace", () => {
       rules.filter((rule) => JSON.stringify(rule).includes("a-b")),
       [
         {
-          from: [{ namespaceSelector: { matchLabels } }, { namespaceSelector: { matchExpressions } }],
+          from: [
+            { namespaceSelector: { matchLabels } },
+            { namespaceSelector: { matchExpressions } },
+            { namespaceSelector: {}, podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } } },
+          ],
           ports: [{ protocol: "TCP", port: 2379 }],
         },
       ],

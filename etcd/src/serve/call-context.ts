@@ -1,7 +1,7 @@
 /** Runs one unary etcd call on the replica that serves it: reserves its memory, schedules its handler and sends the response. */
 import { EMPTY_BYTES } from "@rhea/common";
 import type { MemoryBudget } from "@rhea/common/admission";
-import { toBytes } from "@rhea/proto";
+import { toBytes, type KeyspaceCaller } from "@rhea/proto";
 import type { MessageCodec } from "@rhea/proto/etcd";
 import { CALL_BYTES, KEEP_ALIVE_PATH, MESSAGE_OVERHEAD_BYTES, messageTooLarge, type CallListener } from "../call.js";
 import { checkFieldCount } from "../field-limit.js";
@@ -25,6 +25,8 @@ export type Service = (context: CallContext, request: Uint8Array) => Work<Reply>
 interface Extras {
   readonly secret?: Uint8Array | undefined;
   readonly cost?: Cost;
+  /** Whose permissions apply checks. Default: the client's. */
+  readonly caller?: KeyspaceCaller | null;
 }
 
 export class CallContext implements CallListener {
@@ -99,8 +101,8 @@ export class CallContext implements CallListener {
   }
 
   /** Proposes a command, and returns its response once it is applied. */
-  write(action: Action, request: Uint8Array, { secret = EMPTY_BYTES, cost }: Extras = {}): Work<Reply> {
-    const { caller } = this.outbox.call;
+  write(action: Action, request: Uint8Array, extras: Extras = {}): Work<Reply> {
+    const { secret = EMPTY_BYTES, cost, caller = this.outbox.call.caller } = extras;
     if (caller !== null && request.length > this.replica.state.maxRequestBytes) throw ERRORS.requestTooLarge;
     const queue = action === "renewLease" || caller === null ? this.replica.urgent : this.replica.proposals;
     this.outbox.isBound = true;

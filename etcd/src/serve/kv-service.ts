@@ -31,6 +31,7 @@ import { beginRun, execute } from "../state/transaction.js";
 import { ERRORS, decode } from "../status.js";
 import { STEP_KEYS, asLongAs, keyCounter, type Work } from "../work.js";
 import type { CallContext, Service } from "./call-context.js";
+import { authorizeCompaction } from "./compaction-access.js";
 import { RECORD_COST, costOf, costOfPut, costOfRevoke } from "./write-cost.js";
 
 /** Reads of up to this many keys bypass the concurrency limit for large ranges. */
@@ -149,9 +150,10 @@ const isNested = ({ success, failure }: ReturnType<typeof readTransaction>): boo
   success[0]?.kind === "txn" || failure[0]?.kind === "txn";
 
 export function* compact(context: CallContext, request: Uint8Array): Work<Reply> {
-  const { physical } = decode(CompactionRequest, request);
+  const { physical, revision } = decode(CompactionRequest, request);
   const { replica } = context;
-  const reply = yield* context.write("compact", request, { cost: RECORD_COST });
+  const caller = yield* authorizeCompaction(context, revision);
+  const reply = yield* context.write("compact", request, { cost: RECORD_COST, caller });
   // A replica that has left gets no more entries, and all its rows will go.
   while (physical && replica.isServing && replica.state.record.sweepFrom !== null) yield* replica.nextEntry();
   return reply;

@@ -98,8 +98,8 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const { action, alarm: type } = decode(AlarmRequest, request);
   const { state, group } = context.replica;
   const authorizer = yield* context.begin();
-  if (action === AlarmAction.GET) authorizer.requireUser();
-  else authorizer.requireRoot();
+  // Listing needs no user: /health shows the same alarms.
+  if (action !== AlarmAction.GET) authorizer.requireRoot();
   const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
   if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
@@ -163,8 +163,10 @@ export function* moveLeader(context: CallContext, request: Uint8Array): Work<Rep
   return context.reply(HeaderResponse, {});
 }
 
+/** Needs no user and ignores an invalid token, because clients discover the endpoints before they log in. */
 export function* listMembers(context: CallContext): Work<Reply> {
-  (yield* context.replica.admitAsMember(context.outbox.call)).requireUser();
+  const { caller } = context.outbox.call;
+  yield* context.replica.admitAsMember({ caller: caller && { ...caller, token: "" } });
   const { group, host } = context.replica;
   const stores = host.stores();
   const members = group.members.map(async ({ storeId: id, isLearner }) => {

@@ -189,7 +189,7 @@ export class Replica implements Watched {
   }
 
   /** Prepares a call about this member, such as Status, which must work without a quorum. */
-  *admitAsMember({ caller }: ReplicaCall): Work<Authorizer> {
+  *admitAsMember({ caller }: Pick<ReplicaCall, "caller">): Work<Authorizer> {
     const ownAnswers = this.health.waitForAcknowledged();
     if (ownAnswers !== undefined) yield ownAnswers;
     try {

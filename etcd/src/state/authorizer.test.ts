@@ -100,10 +100,41 @@ describe("a keyspace with auth on", () => {
       ["UserAdd", { name: "eve" }],
     ] as const)
       assert.equal((await ada.ask(name, request as object)).error, DENIED, name);
-    for (const name of ["Status", "MemberList", "LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive", "Alarm"] as const) {
+    for (const name of ["Status", "Compact", "LeaseGrant", "LeaseKeepAlive", "LeaseTimeToLive"] as const) {
       assert.equal((await rig.at(2).ask(name, {})).error, "3 etcdserver: user name is empty", name);
-      if (name !== "LeaseKeepAlive") await ada.must(name, {});
+      if (name !== "LeaseKeepAlive" && name !== "Compact") await ada.must(name, {});
     }
+  });
+
+  it("lists members and alarms before login, but changes no alarm", async () => {
+    const anonymous = (await guarded()).rig.at(4);
+    for (const token of ["", "revoked"])
+      assert.equal((await anonymous.must("MemberList", {}, { token })).members?.length, 3);
+    await anonymous.must("Alarm", {});
+    for (const action of [1, 2])
+      assert.equal((await anonymous.ask("Alarm", { action, alarm: 1 })).error, "3 etcdserver: user name is empty");
+  });
+
+  it("lets a user compact only if it may write every key, including deleted ones", async () => {
+    const { rig, root, ada } = await guarded("pw");
+    await root.must("RoleGrantPermission", { name: "some", perm: { permType: 2, key: "e" } });
+    await root.must("RoleGrantPermission", { name: "some", perm: { permType: 0, ...ALL } });
+    const { token } = await rig.at(2).must("Authenticate", { name: "ada", password: "pw" });
+    const current = () => ({ revision: rig.peer(1).replica.state.revision });
+    for (const key of ["0", "c", "e\0"]) {
+      await root.must("Put", { key });
+      await root.must("DeleteRange", { key });
+      await ada.must("Put", { key: "a" });
+      assert.equal((await ada.ask("Compact", current())).error, DENIED, key);
+      await root.must("Compact", { ...current(), physical: true });
+      await ada.must("Put", { key: "e" });
+      await ada.must("Compact", current());
+    }
+    const before = current();
+    await ada.must("Put", { key: "b" });
+    await rig.at(2).must("Compact", current(), { token });
+    assert.match((await rig.at(3).ask("Range", { key: "a", ...before }, { token })).error ?? "", /compacted/);
+    assert.match((await ada.ask("Compact", { revision: 99 })).error ?? "", /future revision/);
   });
 
   it("walks a lease's keys once, however many puts of a transaction name it", async () => {

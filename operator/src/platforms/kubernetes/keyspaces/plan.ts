@@ -62,7 +62,8 @@ function planRevocation({ object, lookup }: ObservedKeyspace, refusal: string): 
 }
 
 function revoke(keyspace: KeyspaceInfo): Step {
-  return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] }, passwordLogin: false } };
+  const passwords = keyspace.settings?.passwordLogin === true ? { passwordLogin: false } : {};
+  return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] }, ...passwords } };
 }
 
 function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Readiness {

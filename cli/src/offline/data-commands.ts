@@ -18,10 +18,12 @@ import { bytesText, keyText, renderRecord, renderTable, write } from "../output.
 export async function dataList(context: Reporting, directory: string): Promise<void> {
   await withStoppedData(directory, async (replicas) => {
     if (context.output !== "table") {
-      const json = replicas.map(({ descriptor, rows: _rows, keyspaceRows: _keyspaceRows, ...rest }) => ({
-        ...rest,
-        ...descriptor,
-      }));
+      const json = replicas.map(
+        ({ descriptor, rows: _rows, keyspaceRows: _keyspaceRows, intentCount: _intentCount, ...rest }) => ({
+          ...rest,
+          ...descriptor,
+        }),
+      );
       await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
       return;
     }
@@ -61,6 +63,9 @@ export async function dataExport(
       const advice = "rows may be missing or old; prefer the copy of another store";
       warn(context, `${kind} ${id}: the key-value engine has lost writes: ${advice}`);
     }
+    const { intentCount = 0 } = replica;
+    if (intentCount > 0)
+      warn(context, `region ${id}: ${intentCount} keys are in unfinished transactions, and keep their earlier values`);
     const unapplied = replica.kind === "region" ? await describeUnapplied(directory, replica) : undefined;
     if (unapplied !== undefined) warn(context, `region ${id}: ${unapplied}`);
     if (snapshot !== undefined) {

@@ -210,8 +210,8 @@ describe("calls on several keys", () => {
     await assert.rejects(client.deleteRange("b", "a"), { code: "INVALID_ARGUMENT" });
   });
 
-  it("compare and put all within one region, and refuse several", async () => {
-    const { client, stores, time } = await makeWorld(["m"]);
+  it("compare and put all within one region, and refuse several below feature level 8", async () => {
+    const { client, stores, time } = await makeWorld(["m"], {}, 3, { featureLevel: 7 });
     assert.equal(
       await time.finish(
         client.compareAndPutAll([
@@ -238,6 +238,31 @@ describe("calls on several keys", () => {
     assert.equal((await stores.data())["a"], "1");
     assert.equal(await time.finish(client.compareAndPutAll(across, { perRegion: true })), true);
     assert.equal(client.stats().outstanding, 0);
+  });
+});
+
+describe("transactions", () => {
+  it("all commit when 200 contend for two keys", async () => {
+    const { client, time } = await makeWorld(["m"]);
+    const swap = (value: string) => client.atomic().get("a").get("z").put("a", value).put("z", value).commit();
+    const results = await time.finish(Promise.all(Array.from({ length: 200 }, (_, i) => swap(String(i)))));
+    for (const { values } of results) assert.deepEqual(values[0], values[1]);
+    assert.equal(new Set(results.map(({ values }) => String(values[0]))).size, 200);
+  });
+
+  it("keep compareAndPutAll's limits across regions @slow", async function () {
+    this.timeout(120_000);
+    const { client, time } = await makeWorld(["m"]);
+    const update = Buffer.alloc(495);
+    const entries = Array.from({ length: 16_384 }, (_, i) => ({ key: i === 0 ? "z" : `a${i}`, update }));
+    assert.equal(await time.finish(client.compareAndPutAll(entries, { ttlMs: 600_000 })), true);
+    assert.deepEqual(await time.finish(client.multiGet(["a16383", "z"])), [update, update]);
+  });
+
+  it("refuse an option in the wrong place", async () => {
+    const { client } = await makeWorld();
+    assert.throws(() => client.atomic().put("a", "1", { timeoutMs: 1 } as never), { message: /to commit/ });
+    await assert.rejects(client.atomic().commit({ ttlMs: 1 } as never), { message: /to each put/ });
   });
 });
 

@@ -32,6 +32,8 @@ export interface StoppedReplica {
   readonly bytes: number;
   /** False where the engine has lost a batch, which may have held rows of this replica. */
   readonly isWhole: boolean;
+  /** Keys locked by unfinished transactions, whose writes `rows` lacks. Not counted for retained data. */
+  readonly intentCount?: number;
   readonly rows: () => AsyncGenerator<RetainedRow[]>;
   /** The rows of the etcd keyspace that has this range, if any. */
   readonly keyspaceRows: () => AsyncGenerator<Row>;
@@ -128,12 +130,13 @@ async function listReplicas(kv: KvEngine, retainedDirectory: string): Promise<St
   );
   const regions = (await loadRegions(kv))
     .filter(({ record }) => !record.awaitingSnapshot)
-    .map(({ record: { descriptor, peerId }, applied }): StoppedReplica => ({
+    .map(({ record: { descriptor, peerId }, applied, intents }): StoppedReplica => ({
       kind: "region",
       id: descriptor.regionId,
       peerId,
       descriptor,
       isWhole,
+      intentCount: intents?.holders.size ?? 0,
       appliedIndex: applied.index,
       bytes: applied.approximateSize,
       rows: rowsHere(descriptor, applied.stamp),

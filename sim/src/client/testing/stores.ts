@@ -25,6 +25,7 @@ export class Stores {
   makeDisk = (): Disk => new TestDisk();
   /** Of each store that starts. */
   limits: StoreEngineOptions["limits"] = {};
+  featureLevel = FEATURE_LEVEL;
   /** Gives each store that starts its procedures. */
   proceduresOf = (_storeId: number): readonly Procedure[] => [];
   readonly #time: VirtualTime;
@@ -177,7 +178,7 @@ export class Stores {
       knownStores: () => this.ids.map((id) => ({ storeId: id, address: addressOf(id) })),
       onFatal: (error) => assert.fail(error),
     });
-    await engine.raiseFeatureLevel(FEATURE_LEVEL);
+    await engine.raiseFeatureLevel(this.featureLevel);
     const server = net.createServer();
     engine.addServices(server);
     await server.listen(engineAddressOf(storeId));

@@ -46,6 +46,7 @@ export class EtcdChannel {
         ...(this.token !== "" && { token: this.token }),
       };
       const stream = session.request(headers, signal && { signal });
+      stream.on("error", () => undefined); // an abort can raise one after the loop below has ended
       let status: IncomingHttpHeaders = {};
       for (const event of ["response", "trailers"])
         stream.on(event, (received: IncomingHttpHeaders) => (status = received));

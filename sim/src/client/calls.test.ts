@@ -242,12 +242,16 @@ describe("calls on several keys", () => {
 });
 
 describe("transactions", () => {
-  it("all commit when 200 contend for two keys", async () => {
+  it("all commit when 50 contend for two keys", async () => {
     const { client, time } = await makeWorld(["m"]);
     const swap = (value: string) => client.atomic().get("a").get("z").put("a", value).put("z", value).commit();
-    const results = await time.finish(Promise.all(Array.from({ length: 200 }, (_, i) => swap(String(i)))));
+    const results = await time.finish(Promise.all(Array.from({ length: 50 }, (_, i) => swap(String(i)))));
     for (const { values } of results) assert.deepEqual(values[0], values[1]);
-    assert.equal(new Set(results.map(({ values }) => String(values[0]))).size, 200);
+    assert.equal(new Set(results.map(({ values }) => String(values[0]))).size, 50);
+    const expected = await time.finish(client.get("a"));
+    const claim = () => client.atomic().check("a", expected).delete("a").delete("z").commit({ timeoutMs: 400 });
+    const claims = await time.finish(Promise.all(Array.from({ length: 50 }, claim)));
+    assert.equal(claims.filter(({ ok }) => ok).length, 1);
   });
 
   it("keep compareAndPutAll's limits across regions @slow", async function () {

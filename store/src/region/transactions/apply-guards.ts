@@ -18,6 +18,8 @@ export function deferOrReject(
   pending: PendingCommand | undefined,
 ): boolean {
   const { txn } = command;
+  // If this step takes no lock, no release will wake the steps queued behind it.
+  if (txn !== null) region.intentWaits.wake();
   if (txn?.kind === TxnStepKind.TXN_COMMIT && txn.term !== entry.term) {
     const { regionId } = region;
     const message = `region ${regionId}: its leader changed during the transaction; retry`;

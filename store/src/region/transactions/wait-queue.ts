@@ -6,6 +6,11 @@ import type { IntentIndex } from "./intent-index.js";
 
 /** After this long a request fails with SERVER_BUSY, and its sender retries. */
 const MAX_WAIT_MS = 500;
+/**
+ * How many prepares or commits of one key are retried at once. Only one can win, so retrying all would take quadratic work, while
+ * retrying one would spend a raft round on each failed check.
+ */
+const MAX_CONTENDERS = 8;
 
 interface Replica {
   readonly regionId: number;
@@ -26,6 +31,11 @@ interface Waiter {
 
 /** A request that is blocked again keeps its first deadline. */
 const deadlines = new WeakMap<Request, number>();
+
+/** The first key that a step will block for others if it succeeds. */
+function contendedKey({ keys: [first], preparing, recordKey }: Access): string | undefined {
+  return preparing === undefined ? recordKey : first;
+}
 
 export class IntentWaitQueue {
   readonly #replica: Replica;
@@ -63,8 +73,15 @@ export class IntentWaitQueue {
     this.#isWakeScheduled = true;
     void Promise.resolve().then(() => {
       this.#isWakeScheduled = false;
+      const contenders = new Map<string, number>();
       for (const waiter of [...this.#waiters]) {
         if (isBlocked(this.#replica.intents, waiter.access) || this.#isBehindWaiter(waiter.access)) continue;
+        const key = contendedKey(waiter.access);
+        if (key !== undefined) {
+          const count = contenders.get(key) ?? 0;
+          if (count === MAX_CONTENDERS) continue;
+          contenders.set(key, count + 1);
+        }
         this.#waiters.delete(waiter);
         waiter.timeout.cancel();
         waiter.retry();

@@ -195,11 +195,16 @@ describe("existing etcd credentials", function () {
     await assert.rejects(ctl(copy, "get /private/b"), /user name is empty/);
   });
 
-  it("backs up and restores the settings, and a value of the largest size", async () => {
+  it("stores a value of the largest size", async () => {
+    const value = randomBytes((10 << 20) - 16).toString("base64");
+    assert.match(await post(tlsOptions("orders", "direct"), "put", { key: btoa("largest"), value }), /^200 /);
+  });
+
+  it("backs up and restores the settings, and a value above the default limit", async () => {
     await rheactl(
       `keyspace create saved --client-ca ${at("company.crt")} --client-names clerk --password-login on --max-txn-ops 9 --max-request-bytes 10Mi`,
     );
-    const value = randomBytes((10 << 20) - 16).toString("base64");
+    const value = randomBytes(2_200_000).toString("base64");
     assert.match(await post(tlsOptions("saved", "clerk"), "put", { value }), /^200 /);
     const { keyspaces } = (await cluster.connect("admin", "root")).admin;
     const before = await keyspaces.describe("saved");

@@ -83,7 +83,10 @@ describe("spec.etcd", () => {
       ["--etcd.address=0.0.0.0:2379"],
       [2379],
       ["demo-etcd.ns.svc", "demo-etcd.ns.svc.cluster.local", "etcd.example"],
-      [{ namespaceSelector: { matchLabels: { a: "b" } } }],
+      [
+        { namespaceSelector: { matchLabels: { a: "b" } } },
+        { namespaceSelector: {}, podSelector: { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } } },
+      ],
     ]);
     const off = await turn(false);
     assert.deepEqual([off.parts.flat(), off.target, off.intents.pd], [[], undefined, on.intents.pd]);

@@ -115,13 +115,9 @@ async function measurePage(pd: string, pids: ReadonlyMap<string, number>): Promi
     await page.close();
     const idle = await cpuPercent();
     row({ name: "PD and stores without a page", unit: "% of a core", measured: idle, better: "less" });
-    row({
-      name: `added by a page in its first ${seconds} s`,
-      unit: "% of a core",
-      measured: Math.max(0, open - idle),
-      goal: 2,
-      better: "less",
-    });
+    const name = `added by a page in its first ${seconds} s`;
+    if (open < idle) say(`${name}: inconclusive, the cluster used more without it; raise --seconds`);
+    else row({ name, unit: "% of a core", measured: open - idle, goal: 2, better: "less" });
   } finally {
     await Promise.all([browser.close(), dashboard.stop("SIGTERM")]);
   }

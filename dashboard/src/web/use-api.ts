@@ -67,13 +67,14 @@ export function useApi<Name extends keyof Responses>(
       let loaded: string | undefined;
       let timer: number | undefined;
       const poll = async () => {
+        const dueMs = performance.now() + intervalMs;
         if (loaded === undefined || loaded !== wanted.current) {
           loaded = wanted.current;
           const result = await request<Responses[Name]>(url, signal);
           if (signal.aborted) return;
           setResource((previous) => (result.error ? { ...previous, ...result } : result));
         }
-        timer = setTimeout(() => void poll(), intervalMs);
+        timer = setTimeout(() => void poll(), dueMs - performance.now());
       };
       signal.onabort = () => clearTimeout(timer);
       void poll();

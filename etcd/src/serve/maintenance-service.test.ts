@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { mock } from "node:test";
+import { AlarmResponse } from "@rhea/proto/etcd";
 import { Rig } from "../testing/test-cluster.js";
 
 describe("a keyspace without a quorum", () => {
@@ -47,6 +49,26 @@ describe("a keyspace without a quorum", () => {
       assert.match((await caller.ask(name, {})).error ?? "", /user name is empty/);
       assert.match((await caller.ask(name, {}, { token: guest.token })).error ?? "", /permission denied/);
       await caller.must(name, {}, { token: root.token });
+    }
+  });
+});
+
+describe("a NOSPACE alarm", () => {
+  it("is changed under the request's member, and listed under the leader", async () => {
+    const caller = (await Rig.start()).at(2);
+    const membersOf = async (action: 0 | 1 | 2, memberId = 0) => {
+      const call = caller.open("Alarm");
+      // Read the gRPC message itself, because the test client omits member IDs.
+      const write = mock.method(call, "write");
+      assert.equal((await call.send({ action, memberId, alarm: 1 }).answer()).error, undefined);
+      const framed = Buffer.concat(write.mock.calls.map((one) => one.arguments[0]));
+      return AlarmResponse.decode(framed.subarray(5)).alarms.map((alarm) => alarm.memberId);
+    };
+    for (const memberId of [0, 3, 2 ** 63]) {
+      assert.deepEqual(await membersOf(1, memberId), [memberId]);
+      assert.deepEqual(await membersOf(0), [1]);
+      assert.deepEqual(await membersOf(2, memberId), [memberId]);
+      assert.deepEqual(await membersOf(0), []);
     }
   });
 });

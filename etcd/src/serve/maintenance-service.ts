@@ -95,7 +95,7 @@ function statusNow(context: CallContext): Reply {
 }
 
 export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
-  const { action, alarm: type } = decode(AlarmRequest, request);
+  const { action, memberId, alarm: type } = decode(AlarmRequest, request);
   const { state, group } = context.replica;
   const authorizer = yield* context.begin();
   // Listing needs no user: /health shows the same alarms.
@@ -103,7 +103,9 @@ export function* alarm(context: CallContext, request: Uint8Array): Work<Reply> {
   const isAsked = type === AlarmType.NOSPACE || (type === AlarmType.NO_ALARM && action === AlarmAction.GET);
   const isListed = isAsked && (state.record.isOutOfSpace || action === AlarmAction.ACTIVATE);
   if (isAsked && action !== AlarmAction.GET) yield* context.write("setAlarm", request, { cost: RECORD_COST });
-  const alarms = isListed ? [{ memberId: group.leaderStoreId, alarm: AlarmType.NOSPACE }] : [];
+  // The alarm belongs to the whole keyspace, so it is listed under the leader. A change echoes the request's member, as in etcd.
+  const reportedId = action === AlarmAction.GET ? group.leaderStoreId : memberId;
+  const alarms = isListed ? [{ memberId: reportedId, alarm: AlarmType.NOSPACE }] : [];
   return context.reply(AlarmResponse, { alarms });
 }
 

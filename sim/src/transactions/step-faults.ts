@@ -22,6 +22,8 @@ type StepFault = keyof typeof STEP_FAULTS;
 
 /** Longer than the two ticks after which a leader takes up an unresolved intent. */
 const STALL_MS = 2_300;
+/** Time for a coordinator that wrongly goes on without its resolve to commit the next step. */
+const CRASH_DELAY_MS = 60;
 
 export class StepFaults {
   #cluster: SmallCluster | undefined;
@@ -38,9 +40,10 @@ export class StepFaults {
     this.#cluster = undefined;
   }
 
-  /** Hits the next step of the fault's kind. */
-  plan(fault: StepFault): void {
-    this.#planned = fault;
+  /** Hits the next step of one fault's kind. Consecutive seeds take the faults in turn. */
+  plan(seed: number): void {
+    const faults = Object.keys(STEP_FAULTS) as StepFault[];
+    this.#planned = faults[seed % faults.length];
   }
 
   /** Returns a store's environment with these faults in its network. */
@@ -75,7 +78,7 @@ export class StepFaults {
     this.#maybeReplay(cluster, txn.id, send);
     // Resolving a read-only or aborted attempt has no tokens, and nothing to lose.
     if (fault === "crashBeforeResolve" && txn.tokens.length === 0) this.#planned = fault;
-    else if (fault === "crashBeforeResolve") await crash(cluster, sender);
+    else if (fault === "crashBeforeResolve") await crash(cluster, sender, CRASH_DELAY_MS);
     if (random.chance(0.1)) await sleep(scheduler, random.between(10, 80));
     const response = await send();
     if (fault === "crashAfterPrepare") await crash(cluster, sender);
@@ -96,9 +99,9 @@ export class StepFaults {
   }
 }
 
-/** Never settles, because its caller's process has ended. */
-function crash({ queue }: SmallCluster, store: SimStore): Promise<never> {
-  queue.plan(0, () => {
+/** Never settles, because its caller's process ends. */
+function crash({ queue }: SmallCluster, store: SimStore, delayMs = 0): Promise<never> {
+  queue.plan(delayMs, () => {
     store.crash();
     store.startLater(20, 400);
   });

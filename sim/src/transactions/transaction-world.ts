@@ -17,7 +17,7 @@ import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js"
 import { STORE_FAULTS } from "../world/store-faults.js";
 import { compareReplicas, isConverged } from "../world/world-checks.js";
 import { TransactionClients } from "./clients.js";
-import { STEP_FAULTS, StepFaults } from "./step-faults.js";
+import { StepFaults } from "./step-faults.js";
 
 /** The log is short, so that intents also travel in snapshots. */
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
@@ -47,7 +47,7 @@ export async function runTransactionWorld(seed: number): Promise<WorldReport> {
   const cluster = await startSmallCluster(createSimContext(seed), {
     storeCount: 4,
     raft: RAFT,
-    flags: { "sessions.idle-ms": seed % 4 === 0 ? 2_000 : 120_000 },
+    flags: { "sessions.idle-ms": seed % 5 === 0 ? 2_000 : 120_000 },
     procedures: () => procedures,
     overrides: (store, { env }) => ({ env: steps.wrap(store, env) }),
   });
@@ -62,9 +62,7 @@ export async function runTransactionWorld(seed: number): Promise<WorldReport> {
   agents.start();
   clients.start();
   steps.start(cluster);
-  queue.plan(random.between(600, 1_400), () =>
-    steps.plan(random.pick(Object.keys(STEP_FAULTS) as (keyof typeof STEP_FAULTS)[])),
-  );
+  queue.plan(random.between(600, 1_400), () => steps.plan(seed));
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
     await queue.runUntil(queue.nowMs + random.between(20, 400));
     injectFault(cluster, clients);

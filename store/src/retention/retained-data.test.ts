@@ -162,7 +162,7 @@ describe("retained data", () => {
       subject.kept.list().map(({ id, leftMs }) => [id, leftMs]),
       [[2, null]],
     );
-    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb"], "the disk gets the space of what was cleared");
+    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb", "tb", "xb"], "the disk gets the space of what was cleared");
     await over(subject.env, subject.kept.drop(2));
     await assert.rejects(subject.kept.drop(2), { code: "NOT_FOUND" });
   });
@@ -175,7 +175,7 @@ describe("retained data", () => {
     assert.equal(subject.kept.list().length, 1);
     await pass(subject, KEEP_MS, false, true);
     await pass(subject, 1_000, false, true);
-    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb"]);
+    assert.deepEqual(reclaimed, ["db", "eb", "kb", "sb", "tb", "xb"]);
   });
 
   it("go to files when their range is needed, where they last for the rest of their time", async () => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { Command, CommandKind, CommandResult, ReadKind, TxnOp, TxnResult, TxnStepKind, toBytes } from "@rhea/proto";
 import type { CommandInit, KeyValueInit } from "@rhea/proto";
+import { STORE_METRICS } from "../status/metrics.js";
 import { VirtualStores } from "../testing/virtual-stores.js";
 
 const kind = CommandKind.CMD_TRANSACTION;
@@ -39,6 +40,10 @@ describe("cross-region transactions", function () {
     if (result instanceof RheaError) throw result;
     return result;
   }
+  const metric = (storeId: number, name: string) =>
+    STORE_METRICS.find((each) => each.name === `rhea_store_transaction_${name}`)!.read({
+      engine: stores.engine(storeId),
+    } as never);
   const values = async () => [await stores.get(1, "a"), await stores.get(3, "z")];
   const allResolved = () =>
     stores.time.until("no intents or records", () =>
@@ -123,6 +128,7 @@ describe("cross-region transactions", function () {
     const blocked = start([put("a", "1"), put("z", "1")]);
     await stores.split(3, "zz", 4);
     assert.equal(RheaError.from(await stores.time.finish(blocked)).code, "EPOCH_NOT_MATCH");
+    assert.deepEqual(metric(3, "attempts_total"), Object.entries({ completed: 0, failed: 1 }));
     assert.deepEqual(await values(), [undefined, undefined]);
   });
 
@@ -202,8 +208,8 @@ describe("cross-region transactions", function () {
     await stores.time.advance(30_000);
     const stored = () => ["da", "db"].filter((key) => stores.kv(1).get(key) !== undefined);
     assert.deepEqual(stored(), ["da"]);
-    const { intents, oldestMs } = stores.engine(1).transactions.resolver.backlog;
-    assert.deepEqual([intents, oldestMs > 25_000], [1, true]);
+    assert.deepEqual([metric(1, "intents"), metric(1, "records")], [1, 0]);
+    assert.ok(Number(metric(1, "oldest_seconds")) > 25);
     await stores.start(3);
     await stores.time.advance(20_000);
     assert.deepEqual(stored(), []);

@@ -7,7 +7,7 @@ import type * as OfflineCommands from "./offline/index.js";
 
 /** How to reach the cluster. */
 export interface Target {
-  /** The name of the RheaCluster, if the way it was found tells. */
+  /** The name of the RheaCluster, if discovery provided one. */
   readonly name?: string | undefined;
   readonly pd: readonly string[];
   /** Stores that are asked for routes while PD does not answer. */

@@ -7,7 +7,7 @@ import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.
 
 export const DEFAULT_MAX_OUTSTANDING = 65_536;
 
-/** How to reach a cluster and how to behave. Of `pd` and `stores` at least one names an address. */
+/** How to reach a cluster and how to behave. At least one of `pd` and `stores` must name an address. */
 export interface ConnectOptions {
   /** `host:port` of PD members. */
   readonly pd?: readonly string[];
@@ -70,7 +70,7 @@ export interface CallOptions {
 
 export interface WriteOptions extends CallOptions {
   /**
-   * The written values expire after so many ms: a whole number, at most ten years. Never sooner; later by as long as their region was down.
+   * The written values expire after this many ms: a whole number, at most ten years. Never sooner; later by as long as their region was down.
    * Default: they never expire, whatever the key had before; `merge` alone keeps that.
    */
   readonly ttlMs?: number | undefined;

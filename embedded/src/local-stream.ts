@@ -21,7 +21,7 @@ interface Queue {
   bytes: number;
   /** Nothing follows the messages. */
   hasEnded: boolean;
-  /** `send` has returned false, and the sender has not heard of a drain yet. */
+  /** `send` has returned false, and the sender has not been notified of a drain yet. */
   isFull: boolean;
 }
 

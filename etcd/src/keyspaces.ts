@@ -223,7 +223,7 @@ export class Keyspaces implements Authenticator, Front {
   }
 
   serveHere(call: ReplicaCall): CallListener {
-    // The call may have entered before the restore began, or at a store that has not heard of it.
+    // The call may have entered before the restore began, or at a store that has not learned of it.
     if (call.caller === null || !this.#isRestoring)
       return serveHere(this.#replicas.get(call.keyspace), call, this.#pressure);
     call.end(outcomeOf(ERRORS.restoring));

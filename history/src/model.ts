@@ -17,7 +17,7 @@ export interface Model<Op, Result, State> {
    * change `state`.
    */
   step(state: State, op: Op, outcome: { readonly result: Result } | undefined): Step<State>;
-  /** Tells whether an operation that gave this result left the state as it was, whatever that was. Makes the search fast. */
+  /** Whether an operation that gave this result left the state as it was, whatever that was. Makes the search fast. */
   isReadOnly(op: Op, outcome: { readonly result: Result }): boolean;
   /** Returns a value that is equal (by ===) exactly for equal states. Called often. */
   identify(state: State): string | number;

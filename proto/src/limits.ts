@@ -55,7 +55,7 @@ export const PROCEDURE_LIMITS = {
   valueBytes: 256 << 10,
   /** A step is a statement, or equivalent work in a built-in. The limit is low, to bound the effect of an underestimated cost. */
   steps: 25_000,
-  /** Of calls within calls, and of arrays and objects within each other. */
+  /** Maximum nesting of calls, and of arrays and objects. */
   depth: 64,
 } as const;
 

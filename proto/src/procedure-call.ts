@@ -18,7 +18,7 @@ export function flawOfName({ name, version }: Named): string | undefined {
   return isVersion ? undefined : `the version must be a whole number in 1..${MAX_VERSION}`;
 }
 
-/** What is wrong with a call on so many keys, if anything. */
+/** What is wrong with a call on this many keys, if anything. */
 export function flawOfCall(procedure: Named, keys: number, args: Uint8Array): string | undefined {
   const { argumentBytes } = PROCEDURE_LIMITS;
   if (keys === 0) return "no keys are given: name at least one, which chooses the region";

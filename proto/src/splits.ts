@@ -5,7 +5,7 @@ export const MAX_SPLIT_CHILDREN = 16;
 
 /** A split fills each part to at most this fraction of the size limit, which allows for growth and uneven parts. */
 const FILL_RATIO = 3 / 4;
-/** So many bytes are as much load as one more key. */
+/** This many bytes are as much load as one more key. */
 const BYTES_PER_KEY = 4_096;
 
 /** How much a region holds, or may hold. */

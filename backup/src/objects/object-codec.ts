@@ -6,7 +6,7 @@ import type { EncryptionKey } from "./encryption-keys.js";
 import { HEADER_BYTES, SALT_BYTES, corruptObject, decodeHeader, encodeHeader } from "./object-header.js";
 
 export interface ObjectCodec {
-  /** Of the key that encrypts, if any. */
+  /** The id of the encryption key, if any. */
   readonly keyId?: string | undefined;
   encode(name: string, plain: Uint8Array): Promise<Buffer>;
   /**

@@ -4,7 +4,7 @@ import { entriesOf, listChains } from "./catalog.js";
 import { parseChain, pointId, rfc3339 } from "./names.js";
 
 export interface ListedBackup {
-  /** Of the newest complete point. It and the times are undefined while the base is unfinished. */
+  /** The id of the newest complete point. It and the times are undefined while the base is unfinished. */
   readonly id: string | undefined;
   readonly chain: string;
   readonly clusterId: number;

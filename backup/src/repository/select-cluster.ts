@@ -39,7 +39,7 @@ export function describeWindows(chains: readonly Chain[]): string {
   return windows.join("; ") || "there are no backups";
 }
 
-/** Partial points do not count: a cluster that is replaced for a lost quorum may go on writing them. */
+/** Partial points do not count: a cluster that is replaced for a lost quorum may keep writing them. */
 function endMs({ entries, last }: ClusterPoints): number {
   return (entries.findLast(({ isComplete }) => isComplete) ?? last).timeMs;
 }

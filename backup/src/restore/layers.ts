@@ -3,7 +3,7 @@ import { firstWhere, type RowChange } from "@rhea/common";
 import type { KeyRange } from "../cut/cut.js";
 
 export type KeyChange = Exclude<RowChange, { kind: "deleteRange" }>;
-/** Rows travel in batches, because an `await` for each would cost more than the work on it. A batch may be empty. */
+/** Rows are passed in batches, because an `await` for each would cost more than the work on it. A batch may be empty. */
 export type Batches<T> = AsyncIterable<readonly T[]>;
 
 export interface Layer {

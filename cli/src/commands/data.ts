@@ -206,7 +206,7 @@ export async function scan(context: CommandContext, options: ScanCommandOptions)
   await writeLines(entries, render, (text) => write(context.cli.stdout, text));
 }
 
-/** `seq KEY`: takes numbers, or shows or resets the sequence. */
+/** `seq KEY`: allocates sequence numbers, or shows or resets the sequence. */
 export async function seq(
   context: CommandContext,
   key: string,

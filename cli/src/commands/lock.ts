@@ -69,7 +69,7 @@ async function runUnder(
     group = child.pid;
     if (group !== undefined) guard.write(`${group}\n`);
     const [code, ending] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
-    // What it has left in the background would go on without the lock.
+    // What it has left in the background would continue without the lock.
     kill();
     return ending === null ? code : 128 + constants.signals[ending];
   } catch (cause) {

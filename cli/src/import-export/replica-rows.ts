@@ -1,4 +1,4 @@
-/** Exports one replica's rows as JSON lines that `import` reads, for `kept export` and `offline data export`. */
+/** Exports one replica's rows as JSON lines that `import` reads, for `kept export` (data retained from a removed replica) and `offline data export`. */
 import { RheaError } from "@rhea/common";
 import { keyspaceAt, type KeptRow } from "@rhea/client";
 import { startProgress, type Progress, type Reporting } from "../notes.js";

@@ -70,10 +70,10 @@ export class EtcdClient {
     for (const { client } of this.#endpoints) client.close();
   }
 
-  /** Gets a token if a user was given, and tells whether etcd has authentication on. */
+  /** Gets a token if a user was given, and returns whether etcd has authentication on. */
   async logIn(): Promise<boolean> {
     try {
-      // etcd 3.4 has no call that just tells.
+      // etcd 3.4 has no call that only reports the auth status.
       const request = AuthenticateRequest.encode(this.#user ?? {});
       this.#token = (await this.call(LOG_IN, request, AuthenticateResponse)).token;
       return true;

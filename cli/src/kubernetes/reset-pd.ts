@@ -80,7 +80,7 @@ export async function resetPdIfLost(
   }
 }
 
-/** Without a leader, only a lost disk makes a member Dead. Between two crashes, its last exit code tells. */
+/** Without a leader, only a lost disk makes a member Dead. Between two crashes, its last exit code shows the cause. */
 function isMajorityLost({ status }: FoundCluster, pods: readonly Pod[]): boolean {
   const members = status.pd?.list ?? [];
   const lastExit = (name: string) =>

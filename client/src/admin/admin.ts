@@ -72,7 +72,7 @@ export interface PdMemberInfo {
   readonly address: string;
   readonly isLeader: boolean;
   readonly isVoter: boolean;
-  /** The leader has heard of it within about 3 s. */
+  /** The leader has heard from it within about 3 s. */
   readonly isHealthy: boolean;
   readonly state: PdMemberState;
   readonly version: string;
@@ -100,7 +100,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
   cancelDrain(storeId: number, options?: ChangeOptions): Promise<StoreInfo>;
   /**
    * Makes a store without regions a tombstone. `force`: although it is up, or a region that has had no leader for `schedule.maxDownTimeMs` may have a
-   * peer there that PD never heard of.
+   * peer there that PD never learned of.
    */
   removeStore(storeId: number, options?: ChangeOptions & { readonly force?: boolean }): Promise<StoreInfo>;
   /** Tells PD that a store's disk is gone: the store counts as dead from now on. */

@@ -27,9 +27,9 @@ export interface GuestRequest {
   readonly clusterId: number;
   /** For people: up to 63 lower-case letters, digits, dots and dashes. Default none. */
   readonly name?: string | undefined;
-  /** With TLS: the CAs that sign its certificates, in PEM. They vouch for this cluster alone. */
+  /** With TLS: the CAs that sign its certificates, in PEM. They are trusted for this cluster alone. */
   readonly authorities?: string | undefined;
-  /** True if its stores hold data: it is then served after `rebuildRecords`. Required by a PD that has ever lost its records. */
+  /** True if its stores hold data: it is then served after `rebuildRecords`. Required by a PD that has ever lost its metadata. */
   readonly hasData?: boolean | undefined;
   /** Default "user". */
   readonly origin?: "operator" | "user";

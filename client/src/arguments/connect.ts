@@ -34,7 +34,7 @@ export const CONNECT = shape(FIELDS, [
     when: (_, { pd, stores }) => (pd ?? stores) === undefined,
   },
   { names: "keyPrefix", advice: "put the prefix into each key", when: Boolean },
-  // A trailing separator tells a key prefix from, say, the application's Kubernetes namespace.
+  // A trailing separator distinguishes a key prefix from, say, the application's Kubernetes namespace.
   { names: "namespace", advice: "put the prefix into each key", when: (value) => /[/:._-]$/.test(String(value)) },
   { names: "keyspace", advice: "connect to a keyspace with an etcd client" },
   { names: "ttlMs ttl defaultTtl defaultTtlMs", advice: "pass ttlMs to each write" },

@@ -8,7 +8,7 @@ import { RheaError } from "@rhea/common";
 import { coversRange } from "../routing/route.js";
 import type { CallContext } from "./call-context.js";
 
-/** A store works on so many scans of one user at a time; more would make that user's other calls wait behind them. */
+/** A store works on this many scans of one user at a time; more would make that user's other calls wait behind them. */
 const PARALLEL_PAGES = 8;
 /** Routes per lookup, once a scan has turned out to be long. */
 const ROUTES_AHEAD = 256;

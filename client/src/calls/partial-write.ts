@@ -12,7 +12,7 @@ export interface WriteTarget {
   readonly index: number;
   /** The key; of a range the first one. */
   readonly key: Buffer;
-  /** Of a range: its end, exclusive; empty is the end of the keyspace. Absent for a key. */
+  /** For a range: its end, exclusive; empty is the end of the keyspace. Absent for a key. */
   readonly end?: Buffer;
 }
 

@@ -29,7 +29,7 @@ export interface ScanOptions extends KeyRange, ReadOptions {
 
 /** What to iterate over. `timeoutMs` is the time for one page. */
 export interface IteratorOptions extends ScanOptions {
-  /** Entries per page, default 256, at most 10,000. While the caller works on a page the next one is on its way. */
+  /** Entries per page, default 256, at most 10,000. While the caller works on a page the next one is prefetched. */
   readonly bufSize?: number | undefined;
   /** Default false. True: from the end to the start. */
   readonly reverse?: boolean | undefined;

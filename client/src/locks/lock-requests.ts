@@ -6,7 +6,7 @@ import { commandResult, readResult, encodeCommand, submit, type CallContext } fr
 import type { CallOptions } from "../options.js";
 import { Operation, type OperationInit } from "../sending/operation.js";
 
-/** The holder of a lock, as others see it. It may have changed by the time you look. */
+/** The holder of a lock, as others see it. It may have changed since it was read. */
 export interface LockOwner {
   /** What it passed when it took the lock; empty if nothing. */
   readonly context: Buffer;
@@ -18,9 +18,9 @@ export interface LockOwner {
 /** The result of a lock command. */
 export interface LockResponse {
   readonly isApplied: boolean;
-  /** Of a grant: its fencing token. */
+  /** The fencing token, if the lock was granted. */
   readonly revision: number;
-  /** Of a refusal: who holds the lock, if anybody. */
+  /** The current holder, if there is one and the command was refused. */
   readonly owner: LockOwner | undefined;
 }
 

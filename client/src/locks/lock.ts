@@ -81,7 +81,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     return this.#hold?.isHeld() ?? false;
   }
 
-  /** Of the newest grant, also after it has ended; 0 before the first. Higher than that of every earlier holder of this lock. */
+  /** The fencing token of the newest grant, also after it has ended; 0 before the first. Higher than that of every earlier holder of this lock. */
   get fencingToken(): number {
     return this.#hold?.fencingToken ?? 0;
   }
@@ -111,7 +111,10 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     return this.#acquire("tryLock", options, 0);
   }
 
-  /** As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is away. Rejects with LOCK_HELD instead of returning false. */
+  /**
+   * As {@link Lock.tryLock}, but waits without a limit by default, also while the cluster is unreachable. Rejects with LOCK_HELD instead of returning
+   * false.
+   */
   async lock(options: AcquireOptions = {}): Promise<void> {
     if (await this.#acquire("lock", options, Infinity)) return;
     const context = this.#owner?.context.length ? ` by ${quoteKey(this.#owner.context)}` : "";
@@ -136,7 +139,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
     // Read first: a listener of the signal may acquire again.
     const claim = this.#claim;
     hold.release();
-    // A refusal only says that the lease ended while this was on its way.
+    // A refusal only says that the lease ended while this request was in flight.
     await this.#release(claim, options);
   }
 

@@ -51,7 +51,7 @@ export interface RecoveryPlan {
   readonly regionCount: number;
   /** Whether regions with a quorum are reset too, because disks may be stale. */
   readonly resetsAll: boolean;
-  /** Whether PD has lost its records, which are then rebuilt. */
+  /** Whether PD has lost its metadata, which is then rebuilt. */
   readonly rebuildsPd: boolean;
   readonly revisionMargin: number;
   readonly sequenceMargin: number;

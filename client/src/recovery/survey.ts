@@ -19,7 +19,7 @@ export interface Dependencies extends Pick<Environment, "net" | "scheduler" | "c
 export type Report = StoreReport & { readonly store: Store };
 
 export interface Survey {
-  /** Of all survivors, by store id. */
+  /** The reports of all survivors, by store id. */
   readonly reports: readonly Report[];
   readonly lost: readonly Store[];
   readonly tombstones: readonly Store[];
@@ -111,7 +111,7 @@ export async function locate({ pd, timeoutMs }: Dependencies) {
   return found;
 }
 
-/** Also asks the stores that only other stores know, since PD's records may be old or lost. */
+/** Also asks the stores that only other stores know, since PD's metadata may be old or lost. */
 async function collect(dependencies: Dependencies, listed: readonly Store[]) {
   const seen = new Set(listed.map(({ storeId }) => storeId));
   const reports: Report[] = [];

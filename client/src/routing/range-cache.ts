@@ -58,7 +58,7 @@ export class RangeCache {
     return true;
   }
 
-  /** Removes the entry if it is still this very one: a late error about an older version does not evict a fresh entry. */
+  /** Removes the entry if it is still this exact one: a late error about an older version does not evict a fresh entry. */
   evict(route: Route): boolean {
     if (this.#byId.get(route.regionId) !== route) return false;
     this.#remove(route);

@@ -160,7 +160,7 @@ export class Router {
     };
     this.#fetch(key, PREFETCH).then(
       () => end(0),
-      () => end(REFRESH_MS), // whoever needs the region goes on trying
+      () => end(REFRESH_MS), // whoever needs the region keeps retrying
     );
   }
 

@@ -141,7 +141,7 @@ export class Sender {
     return this.#options.maxOutstanding - this.#outstanding.size;
   }
 
-  /** Throws SERVER_BUSY unless `submit` would take so many operations now. */
+  /** Throws SERVER_BUSY unless `submit` would accept `count` operations now. */
   requireCapacity(count: number): void {
     const { maxOutstanding } = this.#options;
     const { size } = this.#outstanding;

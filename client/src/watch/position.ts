@@ -71,7 +71,7 @@ export function encodePosition(position: Position, clusterId: number): string {
   const body = WatchPosition.encode({ clusterId, bounds, marks: position.map(({ from }) => from) }).finish();
   const bytes = Buffer.concat([Buffer.alloc(CRC_BYTES), body]);
   bytes.writeUInt32LE(crc32(body), 0);
-  // Not a dash first: it goes on command lines.
+  // Must not start with a dash, because it is used as a command-line argument.
   return `p${bytes.toString("base64url")}`;
 }
 

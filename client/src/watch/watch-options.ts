@@ -28,7 +28,7 @@ export interface WatchOptions extends CallOptions {
 
 export interface WatchPlan {
   readonly range: Range;
-  /** Of exactly that range. */
+  /** The position to resume from, which belongs to exactly that range. */
   readonly from: { readonly position: Position; readonly clusterId: number } | undefined;
   readonly withPrevious: boolean;
   readonly onProgress: ((position: string) => void) | undefined;

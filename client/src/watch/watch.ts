@@ -30,7 +30,7 @@ export type WatchEvent =
  * {@link CompactedError}, PERMISSION_DENIED, CANCELLED (the signal) or SHUTTING_DOWN (the client was closed).
  */
 export interface Watch extends AsyncIterable<WatchEvent> {
-  /** Pass it as `from` to go on right after the last event that the loop was given; also in another process, and after the watch has ended. */
+  /** Pass it as `from` to resume right after the last event that the loop was given; also in another process, and after the watch has ended. */
   readonly position: string;
   /** Ends the loop without an error. Idempotent. */
   close(): void;
@@ -38,7 +38,7 @@ export interface Watch extends AsyncIterable<WatchEvent> {
 
 /** Changes that the watch has not seen were compacted. Start a new watch, and read the keys again. */
 export class CompactedError extends RheaError {
-  /** The oldest position from which a watch can go on; what lay before it is left out. */
+  /** The oldest position from which a watch can resume; what lay before it is left out. */
   readonly oldest: string;
 
   constructor(oldest: string) {

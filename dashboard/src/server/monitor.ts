@@ -100,7 +100,7 @@ export class Monitor {
     return Math.max(INTERVAL_MS[source], MS_PER_REGION[source] * (this.regions.value?.length ?? 0));
   }
 
-  /** Only administrators may list operations, so the response also tells the caller's role. */
+  /** Only administrators may list operations, so the response also reveals the caller's role. */
   async #loadOperations(): Promise<Operation[]> {
     try {
       const operations = await (

@@ -25,7 +25,7 @@ export interface Snapshot {
 const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1 << 20;
-/** Of keys, and of leases. Each takes up to 100 bytes of memory. */
+/** Maximum number of keys, and of leases. Each takes up to 100 bytes of memory. */
 const MAX_ROWS = 10_000_000;
 
 /** Checks all of the file that is needed. Throws INVALID_ARGUMENT for another kind of file or too many keys, and CORRUPTION for a damaged one. */

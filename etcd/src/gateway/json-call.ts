@@ -30,7 +30,7 @@ export class JsonCall implements CallListener {
   /** Into the first piece of input. */
   #offset = 0;
   #body: "open" | "received" | "delivered" = "open";
-  /** Of a method with a single request, which is sent when the body has ended. */
+  /** For a method with a single request, which is sent when the body has ended. */
   #request: Uint8Array | undefined;
   /** Set when the gRPC call is over. Its responses may still be queued. */
   #status: Status | undefined;

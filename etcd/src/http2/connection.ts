@@ -29,7 +29,7 @@ export interface Link {
   /** Calls `run` when the present callback and all promises that it has settled are done. */
   soon(run: () => void): void;
   setPaused(isPaused: boolean): void;
-  /** Closes our side, and goes on reading: a reset could make the peer drop what it has received. */
+  /** Closes our side, and continues reading: a reset could make the peer drop what it has received. */
   end(): void;
   destroy(): void;
 }

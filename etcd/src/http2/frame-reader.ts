@@ -76,7 +76,7 @@ export class FrameReader {
     if (this.at > this.end) throw new ConnectionError(ERROR_CODE.protocol, "more padding than payload");
   }
 
-  /** Throws a ConnectionError unless the payload is exactly so long. */
+  /** Throws a ConnectionError unless the payload has exactly this length. */
   requireLength(bytes: number): void {
     if (this.unreadBytes !== bytes)
       throw new ConnectionError(ERROR_CODE.frameSize, `a frame of type ${this.type} with ${this.unreadBytes} bytes`);

@@ -42,7 +42,7 @@ export class RequestReader {
   #releaseLast: (() => void) | undefined;
   #isHeld = false;
   #isCompressed = false;
-  /** Of the last compressed request. Flow control saw only its compressed size, so it is counted until its response. */
+  /** Decompressed size of the last compressed request. Flow control saw only its compressed size, so it is counted until its response. */
   #inflatedBytes = 0;
 
   constructor(streamId: number, frames: FrameWriter, host: RequestReaderHost) {

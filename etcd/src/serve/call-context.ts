@@ -65,7 +65,7 @@ export class CallContext implements CallListener {
     perform(replica.tenant, work, fail, { queue, laterQueue: laterQueue(outbox.call), isWanted: this.isWanted });
   }
 
-  /** Ends the call if its deadline has passed, and says whether it goes on. */
+  /** Ends the call if its deadline has passed, and returns whether it is still active. */
   readonly isWanted = (): boolean => {
     const { outbox, replica } = this;
     const { deadlineMs } = outbox.call;

@@ -37,7 +37,7 @@ export class HeapGuard {
   /** The largest index as a fraction of its limit, at the last tick. */
   usageRatio = 0;
   readonly #host: Host;
-  /** Of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came since. */
+  /** Total size of all indexes. Invariant: the sum of `#counted` over the replicas of the last tick and those that came since. */
   #bytes = 0;
   readonly #counted = new WeakMap<KeyspaceState, number>();
   /** Each index at the last tick. */

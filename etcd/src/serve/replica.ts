@@ -290,7 +290,7 @@ export class Replica implements Watched {
     this.#nextEntry = undefined;
   }
 
-  /** Watchers must not wait in silence while their keyspace goes on elsewhere. */
+  /** Watchers must not wait in silence while their keyspace makes progress elsewhere. */
   #tickStreams(nowMs: number): void {
     const { health, streams } = this;
     const isLeaderless = health.tick(nowMs, streams.size > 0);

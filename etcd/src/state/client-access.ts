@@ -9,7 +9,7 @@ export type AccessPolicy = Pick<KeyspaceRecord, "settings" | "isAuthEnabled">;
 /** What a connection's handshake has established. */
 export type Identity = Pick<KeyspaceCaller, "user" | "authority" | "hasSharedCa">;
 
-/** A CA named after the keyspace is its own. Any other, such as a company CA, also vouches for other keyspaces' clients. */
+/** A CA named after the keyspace is its own. Any other, such as a company CA, also certifies other keyspaces' clients. */
 export function classifyCa(der: Uint8Array, keyspace: string): "own" | "shared" | "invalid" {
   try {
     const { ca, subject, raw } = new X509Certificate(der);

@@ -155,7 +155,7 @@ export class KeyspaceState {
     return KeyValue.decode(this.read(version)).value;
   }
 
-  /** Throws `noSpace` unless so many more bytes fit. */
+  /** Throws `noSpace` unless this many more bytes fit. */
   requireQuota(bytes: number): void {
     if (!this.#record.isOutOfSpace && this.bytes + bytes <= this.quotaBytes) return;
     if (!this.#record.isOutOfSpace && this.isNearQuota) this.update({ isOutOfSpace: true });
@@ -200,7 +200,7 @@ export class KeyspaceState {
     this.#revision = Math.max(this.#revision, kv.modRevision);
   }
 
-  /** Deletes so many of a key's oldest versions. */
+  /** Deletes this many of a key's oldest versions. */
   sweep(history: History, count: number): void {
     for (const version of this.index.removeOldest(history, count)) {
       version.isSwept = true;

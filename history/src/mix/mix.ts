@@ -89,7 +89,7 @@ const isIn = <T extends object>(table: T, name: PropertyKey): name is keyof T =>
 
 /** A mixed random workload: runs every kind of client call on a few keys, and records the history for a linearizability check. Calls may overlap. */
 export class Mix {
-  /** Of its sequences and locks. Deleting the keys removes neither. */
+  /** The names of its sequences and locks. Deleting the keys removes neither. */
   readonly names: readonly string[];
   readonly #options: MixOptions;
   #values: Recorder<RegisterOp, RegisterResult>;

@@ -11,7 +11,7 @@ export interface SecretContent {
 export interface Authority {
   /** The issuer first; above it intermediate ones and roots, if it is not its own root. */
   readonly certificates: readonly string[];
-  /** Of the issuer. */
+  /** Describes the issuer's certificate. */
   readonly facts: CertificateFacts;
   /** Absent: known and trusted, but it cannot issue. */
   readonly keyPem: string | undefined;

@@ -1,10 +1,10 @@
 /**
  * Decides what must be issued next: pure, from the Secrets as they are. All state is in the Secrets themselves, so an operator that is killed
- * between any two writes goes on where they stand.
+ * between any two writes resumes from their state.
  *
  * A new authority comes in by three writes to the authority's Secret, each after every certificate Secret has followed the one before:
  *
- * | the authority's Secret holds | name | certificates are issued by | their ca.crt holds | goes on |
+ * | the authority's Secret holds | name | certificates are issued by | their ca.crt holds | continues |
  * |---|---|---|---|---|
  * | nothing, and no Secret trusts any CA | absent | nobody | - | `create`, at once |
  * | nothing, but Secrets trust a CA (it was deleted) | absent | nobody | as found | `distribute`: a new CA beside the one found, whose key is lost |

@@ -26,7 +26,7 @@ export interface Inventory {
   readonly manager: string;
   readonly generation: number;
   readonly salt: string;
-  /** Salted hash of all declared keys and values. It tells a changed source from drift. */
+  /** Salted hash of all declared keys and values. It distinguishes a changed source from drift. */
   readonly digest: string;
   /** Without the prefix, so that even a forged record cannot make its object prune outside it. */
   readonly keys: readonly string[];

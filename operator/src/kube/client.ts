@@ -70,7 +70,7 @@ interface CreateOptions extends CallOptions {
 
 export interface DeleteOptions extends CallOptions {
   readonly propagationPolicy?: "Background" | "Foreground" | "Orphan";
-  /** Delete only this very object, or this version of it; KUBE_CONFLICT otherwise. */
+  /** Delete only this exact object, or this version of it; KUBE_CONFLICT otherwise. */
   readonly preconditions?: { readonly uid?: string | undefined; readonly resourceVersion?: string | undefined };
   readonly gracePeriodSeconds?: number | undefined;
 }

@@ -22,7 +22,7 @@ export interface Screen {
 /** On a terminal, redraws the status with the latest events below it. Otherwise prints one line per event. */
 export function createScreen(output: WriteStream): Screen {
   const isLive = output.isTTY;
-  // A terminal that does not tell its size says 0.
+  // A terminal that does not report its size says 0.
   const columnsNow = () => output.columns || FALLBACK_COLUMNS;
   const rowsNow = () => output.rows || FALLBACK_ROWS;
   const events: string[] = [];

@@ -12,7 +12,7 @@ export interface Facts {
   readonly isDeleted: boolean;
   readonly hasView: boolean;
   readonly regions: { readonly total: number; readonly underReplicated: number; readonly noQuorum: number } | undefined;
-  /** PD's records were rebuilt, and there may be regions that it does not know. */
+  /** PD's metadata was rebuilt, and there may be regions that it does not know. */
   readonly isPartial: boolean;
   /** Whether a majority of PD's voters is healthy; undefined while PD is unreachable. */
   readonly isPdHealthy: boolean | undefined;

@@ -109,9 +109,9 @@ export interface PdPressure {
   readonly queueDelayMs: number;
   /** Event loop utilization. */
   readonly busyPercent: number;
-  /** Of the memory budget for calls. */
+  /** Usage of the memory budget for calls. */
   readonly callPercent: number;
-  /** Of the memory budget for keyspace indexes: all of them, and the largest. */
+  /** Usage of the memory budget for keyspace indexes: all of them, and the largest. */
   readonly indexPercent: number;
   readonly largestIndexPercent: number;
   /** The busiest keyspace's share of the store's load. */
@@ -201,7 +201,7 @@ type PdSettings = { readonly [Name in ClusterSettingName]: NonNullable<ClusterCo
 /** PD's settings. One that PD's version does not know is absent. */
 export interface PdConfig extends Partial<PdSettings> {
   readonly replicas: number;
-  /** Of all processes; empty: each has its own. */
+  /** The log level of all processes; empty: each has its own. */
   readonly logLevel: string;
   /** Absent: PD is of a version without users. */
   readonly users?: { readonly list: readonly PdUser[] };
@@ -225,7 +225,7 @@ export interface PdView {
   readonly restoredFrom?: string;
   /** The evidence that PD has lost its data. The view then lists only PD's members. */
   readonly recordsLost?: string;
-  /** PD's records were rebuilt, and not every key range has been reported by a leader yet: there may be regions that are not in the list. */
+  /** PD's metadata was rebuilt, and not every key range has been reported by a leader yet: there may be regions that are not in the list. */
   readonly isPartial?: true;
   /** PD's members; removed ones are not among them. */
   readonly members: readonly PdMember[];
@@ -252,7 +252,7 @@ export interface AutoscaleState {
 
 /** The latest attempt to move a store out of a shared node or zone. */
 export interface SpreadAttempt {
-  /** Of the extra store. */
+  /** The ordinal of the extra store. */
   readonly ordinal: number;
   readonly startedMs: number;
   /** Consecutive attempts, including this one. */

@@ -77,13 +77,13 @@ interface PodOptions extends PodInput {
   /** Those that only this component has. */
   readonly settings: ProcessSettings;
   readonly hasLogVolume: boolean;
-  /** Of a store: the name of a ConfigMap. */
+  /** For a store: the name of a ConfigMap. */
   readonly procedures?: string | undefined;
-  /** Of a PD member: the name of a ConfigMap. */
+  /** For a PD member: the name of a ConfigMap. */
   readonly plugins?: string | undefined;
-  /** Of a PD member: a cluster that it bootstraps waits for a restore. */
+  /** For a PD member: a cluster that it bootstraps waits for a restore. */
   readonly awaitsRestore?: boolean | undefined;
-  /** Of a PD member: what an empty volume means. Passed through an annotation, so that it can change without a new pod. */
+  /** For a PD member: what an empty volume means. Passed through an annotation, so that it can change without a new pod. */
   readonly initialState?: "new" | "existing" | "lost";
 }
 

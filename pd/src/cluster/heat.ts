@@ -14,7 +14,7 @@ const FLOOR_RATIO = 0.1;
 export interface RegionHeat {
   readonly read: number;
   readonly write: number;
-  /** The load has lasted, and goes on. */
+  /** The load is sustained and still present. */
   readonly isSteady: boolean;
 }
 

@@ -7,7 +7,7 @@ import { storeHealth, type StoreView } from "./store.js";
 
 const parsed = new WeakMap<ClusterSettings, readonly string[]>();
 
-/** The labels that tell failure domains, widest first. */
+/** The labels that identify failure domains, widest first. */
 export function locationLabelsOf(settings: ClusterSettings): readonly string[] {
   let labels = parsed.get(settings);
   if (labels === undefined) parsed.set(settings, (labels = labelNames(settings.locationLabels)));

@@ -36,7 +36,7 @@ export class PinTable {
   }
 }
 
-/** A store's ranges after `range` was pinned or let go. */
+/** A store's ranges after `range` was pinned or unpinned. */
 export function withPin(ranges: readonly KeyRange[], range: KeyRange, isPinned: boolean): readonly KeyRange[] {
   const { startKey, endKey } = range;
   const parts = ranges.flatMap((old) => {

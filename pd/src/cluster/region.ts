@@ -24,7 +24,7 @@ export interface RegionView extends RegionDescriptor {
   readonly leaderPeerId: number;
   readonly leaderStoreId: number;
   readonly term: number;
-  /** Peers that the leader has not heard of for a while. */
+  /** Peers that the leader has not heard from for a while. */
   readonly downPeerIds: readonly number[];
   /** Peers that lack a snapshot or lag far behind. */
   readonly pendingPeerIds: readonly number[];

@@ -51,7 +51,7 @@ export async function startPd(
   });
 }
 
-/** What `rhea-pd`'s keys tell a member. Throws INVALID_CONFIG. */
+/** Derives a member's configuration from `rhea-pd`'s settings. Throws INVALID_CONFIG. */
 export function memberConfigOf(config: PdConfig, logger: Logger): MemberConfig {
   return {
     ...config,

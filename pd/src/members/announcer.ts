@@ -67,7 +67,7 @@ export class Announcer {
       if (!this.#isClosed) learn(members.map(memberFromProto));
     } catch (thrown) {
       const error = RheaError.from(thrown);
-      // Unreachable members hear of it in a later round.
+      // Unreachable members learn of it in a later round.
       if (!this.#isClosed && isFinal(error)) onRefused(error);
     } finally {
       channel.close();
@@ -75,7 +75,7 @@ export class Announcer {
   }
 }
 
-/** Whether this process must not go on. Another cluster at the address, or what is no PD, only means that nobody listens there. */
+/** Whether this process must stop. Another cluster at the address, or a server that is not PD, only means that nobody listens there. */
 function isFinal(error: RheaError): boolean {
   return error.code === "STALE_IDENTITY" || (error.code === "VERSION_UNSUPPORTED" && !isUnknownCall(error));
 }

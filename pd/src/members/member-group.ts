@@ -9,7 +9,7 @@ export interface GroupPeer {
 /** A peer as the leader sees it. */
 export interface GroupProgress extends GroupPeer {
   readonly isCaughtUp: boolean;
-  /** Ms since it was heard of; 0 for the leader itself. */
+  /** Ms since it was last heard from; 0 for the leader itself. */
   readonly silentMs: number;
 }
 
@@ -17,7 +17,7 @@ export interface GroupProgress extends GroupPeer {
 export interface MemberGroup {
   /** Whether this member has the group's state: false for a new one until its first snapshot. */
   readonly isLoaded: boolean;
-  /** The leader that this member hears, itself included; 0: none. */
+  /** The leader that this member is in contact with, itself included; 0: none. */
   readonly leaderId: number;
   peers(): readonly GroupPeer[];
   /** Empty where this member does not lead. */

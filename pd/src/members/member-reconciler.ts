@@ -113,7 +113,7 @@ export class MemberReconciler {
     });
   }
 
-  /** Whether the records have this very member. */
+  /** Whether the metadata lists this exact member. */
   knows({ memberId, uuid }: Pick<MemberWithUuid, "memberId" | "uuid">): boolean {
     const known = this.#records.get(memberId);
     return known !== undefined && (known.uuid === "" || known.uuid === uuid);

@@ -40,7 +40,7 @@ export class MemberRegistry {
     }
   }
 
-  /** All members ever heard of, removed ones too. */
+  /** All members ever known, removed ones too. */
   all(): readonly MemberView[] {
     return [...this.#members.values()];
   }

@@ -28,7 +28,7 @@ export interface MemberView extends MemberIdentity {
 
 /** A member's durable record. */
 export interface MemberRecord extends MemberView {
-  /** Hexadecimal; empty in records of a member that never told. */
+  /** Hexadecimal; empty in records of a member that never reported one. */
   readonly uuid: string;
 }
 

@@ -2,7 +2,7 @@
 import type { GroupProgress } from "./member-group.js";
 import type { MemberRecord, MemberState } from "./member.js";
 
-/** A voter that was not heard of for this long (ms) does not count as live: two election timeouts. */
+/** A voter that was not heard from for this long (ms) does not count as live: two election timeouts. */
 const SILENT_LIMIT_MS = 3_000;
 
 /** One change. */
@@ -15,12 +15,12 @@ export type MemberStep =
   /** The raft configuration is as desired: update the record's state. */
   | { readonly kind: "settle"; readonly memberId: number; readonly state: MemberState };
 
-/** Whether the leader has heard of a peer lately. */
+/** Whether the leader has heard from a peer recently. */
 export function isRecentlyActive({ silentMs }: GroupProgress): boolean {
   return silentMs < SILENT_LIMIT_MS;
 }
 
-/** Why the voters that are left without a member could not go on, with the numbers; undefined if they can. */
+/** Why the voters that are left without a member could not continue, with the numbers; undefined if they can. */
 export function removalRefusal(memberId: number, progress: readonly GroupProgress[]): string | undefined {
   if (!progress.some((peer) => peer.memberId === memberId && peer.isVoter)) return undefined;
   const rest = progress.filter((peer) => peer.isVoter && peer.memberId !== memberId);

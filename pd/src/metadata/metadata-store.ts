@@ -25,7 +25,7 @@ export interface MetadataStore {
   delete(keys: readonly string[]): Promise<void>;
   /** Writes if the present value is `expect` (undefined: absent). Returns whether it did. */
   compareAndPut(key: string, expect: Uint8Array | undefined, value: Uint8Array): Promise<boolean>;
-  /** Tells that all members support this feature level, permanently: entries may be written for it. */
+  /** Records that all members support this feature level, permanently: entries may be written for it. */
   raiseFeatureLevel(level: number): Promise<void>;
   /** Calls back at once with the present state, then whenever leadership of this member begins or ends. Called once. */
   onLeadership(listener: (isLeader: boolean) => void): void;

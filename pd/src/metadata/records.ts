@@ -236,7 +236,7 @@ export class Records {
     ]);
   }
 
-  /** Deletes the records of a removed guest, its own last: if interrupted, the next leader goes on. */
+  /** Deletes the records of a removed guest, its own last: if interrupted, the next leader resumes the purge. */
   async purgeGuest(clusterId: number): Promise<void> {
     const keys = (await this.#metadata.scan(guestPrefix(clusterId))).map(({ key }) => key);
     keys.push(idKey("guest", clusterId));

@@ -28,7 +28,7 @@ function areColocated(source: RegionView, target: RegionView): boolean {
   );
 }
 
-/** How a merge has ended; undefined while it can go on. `isAligned`: the steps that move peers are done. */
+/** How a merge has ended; undefined while it can continue. `isAligned`: the steps that move peers are done. */
 export function mergeEnd(
   step: MergeStep,
   isAligned: boolean,
@@ -63,7 +63,7 @@ function repairNeed({ regionId, peers }: RegionView, { stores, settings }: Clust
   return undefined;
 }
 
-/** Why the region cannot take part in a merge this moment; undefined if it can. `otherId`: of the region that it is to merge with. */
+/** Why the region cannot be merged now; undefined if it can. `otherId`: the region that it is to merge with. */
 export function mergeObstacle(region: RegionView, otherId: number, view: ClusterView, nowMs: number) {
   const name = describeRegion(region);
   if (region.leaderPeerId === 0) return `no leader has reported ${name}`;

@@ -151,7 +151,7 @@ export class OperationTable {
     const held = [proposal.regionId, mergeOf(proposal)?.target.regionId ?? 0];
     const rivals = new Set(held.flatMap((regionId) => this.#holderOf(regionId) ?? []));
     for (const present of rivals) {
-      // A change of members that is on its way would arrive anyway, and end the merge.
+      // An in-flight membership change would arrive anyway, and end the merge.
       const spoils = mergeOf(proposal) !== undefined && present.steps.some(({ kind }) => kind !== "transferLeader");
       if (present.priority < proposal.priority && !spoils) continue;
       return { kind: "refused", reason: `operation ${present.operationId} (${present.kind}) is running on the region` };

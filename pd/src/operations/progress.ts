@@ -31,7 +31,7 @@ export function progressOf(operation: OperationView, region: RegionView): Progre
   return { kind: "running", currentStep: current };
 }
 
-/** What to tell the leader now: a step, or what is waited for. */
+/** What to send to the leader now: a step, or what is waited for. */
 export type NextCommand =
   { readonly kind: "send"; readonly step: Step } | { readonly kind: "wait"; readonly reason: string };
 

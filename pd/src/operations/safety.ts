@@ -15,7 +15,7 @@ import {
 export type Proof =
   { readonly holds: true; readonly fact: string } | { readonly holds: false; readonly reason: string };
 
-/** Whether a peer can be counted on: its store answers, its leader hears of it, it has its data and no fault. */
+/** Whether a peer can be counted on: its store answers, its leader is in contact with it, it has its data and no fault. */
 export function isLivePeer(region: RegionView, peer: RegionPeer, view: ClusterView, nowMs: number): boolean {
   const store = view.stores.get(peer.storeId);
   return (

@@ -2,7 +2,7 @@
 import type { RegionStats } from "@rhea/proto";
 import type { RegionDescriptor, RegionView } from "../cluster/index.js";
 
-/** One region report on its way. Handlers fill in the mutable fields for those behind them. */
+/** One region report in the pipeline. Handlers fill in the mutable fields for later handlers. */
 export interface RegionReport {
   /** The store whose stream brought it. */
   readonly storeId: number;
@@ -20,9 +20,9 @@ export interface RegionReport {
 /** One stage. It must not block. */
 export interface HeartbeatHandler {
   readonly name: string;
-  /** True: when it throws the report is dropped instead of going on without it. */
+  /** True: when it throws the report is dropped instead of continuing without it. */
   readonly isRequired?: boolean;
-  /** Returns undefined to go on, or why the report ends here. */
+  /** Returns undefined to continue, or why the report ends here. */
   handle(report: RegionReport): string | undefined;
 }
 

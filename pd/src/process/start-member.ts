@@ -68,7 +68,7 @@ export interface MemberDependencies {
   readonly openStatus: (member: () => Pd | undefined) => Promise<{ readonly address: string; close(): Promise<void> }>;
   /** A disk failed, an invariant broke, or this member was removed (STALE_IDENTITY): the process must stop. */
   readonly onFatal: (error: RheaError) => void;
-  /** The cluster's log level, "" for the process's own; told when it changes. */
+  /** Called with the cluster's log level, "" for the process's own, when it changes. */
   readonly onLogLevel: (level: string) => void;
   /** Throws INVALID_ARGUMENT unless the text is CAs in PEM that can stand beside those of the host and the other guests. Absent where there is no TLS. */
   readonly checkAuthorities?: (pem: string, ofGuests: readonly string[]) => void;
@@ -79,7 +79,7 @@ export interface RunningPd {
   /** Where it serves clients, stores and members. */
   readonly address: string;
   readonly statusAddress: string;
-  /** Resolves when it leads, or is a voter and hears the leader. Rejects when it is closed before. */
+  /** Resolves when it leads, or is a voter in contact with the leader. Rejects when it is closed before. */
   readonly ready: Promise<void>;
   /** Hands leadership over, refuses new calls, makes everything durable, stops. */
   close(): Promise<void>;

@@ -6,7 +6,7 @@ import type { StoreIdentity } from "../cluster/index.js";
 export interface PdState {
   /** It has the record of a first region. */
   readonly isBootstrapped: boolean;
-  /** Its records were rebuilt from what stores with data said: stores that were away then come later. */
+  /** Its metadata was rebuilt from the reports of stores with data: stores that were unreachable then register later. */
   readonly wasRebuilt: boolean;
   /** The first id that was never allocated. */
   readonly nextId: number;

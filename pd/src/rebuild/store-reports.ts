@@ -23,7 +23,7 @@ export interface StoreReport {
   readonly featureLevel: number;
   /** It holds or ever held a region. */
   readonly hasHistory: boolean;
-  /** What PD last told it of learners; absent: it did not say. */
+  /** The learner settings that it last received from PD; absent: not reported. */
   readonly learners?: StoreLearners;
 }
 

@@ -17,7 +17,7 @@ import type { StoreReport } from "./store-reports.js";
 
 /**
  * Ids are allocated from this far above the highest that anybody has seen: operations leave no trace in stores, and an id may have been allocated
- * and not used yet. Also above those that PD has allocated since it lost its records: they say nothing about those of before.
+ * and not used yet. Also above those that PD has allocated since it lost its metadata: they say nothing about those of before.
  */
 export const ID_MARGIN = 1_000_000;
 
@@ -44,11 +44,11 @@ export interface Survey {
   readonly conflicts: readonly string[];
   /** The least id that may be allocated afterwards. */
   readonly nextId: number;
-  /** The cluster has had a region, though nobody may lead one now, or all that held one are away. */
+  /** The cluster has had a region, though nobody may lead one now, or all that held one are unreachable. */
   readonly hasBegun: boolean;
   /** Voters that most regions have; 0: no region is known. */
   readonly replicas: number;
-  /** The setting, as the stores were told it. */
+  /** The `learners` setting, as the stores last received it. */
   readonly learners: number;
   /** By store, of those that say. */
   readonly pins: ReadonlyMap<number, readonly KeyRange[]>;
@@ -227,7 +227,7 @@ function wasMerged(source: RegionDescriptor, by: RegionDescriptor, storeReports:
 function foreignStores(storeReports: readonly StoreReport[]): string[] {
   const holders = storeReports.filter(({ held }) => held.some(({ confVer }) => confVer > 0));
   const storeLists = holders.map(({ store, knows }) => new Set([store, ...knows].map(({ uuid }) => uuid)));
-  // A version that does not tell whom it knows proves nothing.
+  // A store whose version does not report its known stores proves nothing.
   const stores = holders.filter(({ knows }) => knows.length > 0).map(({ store }) => store);
   for (const one of stores) {
     const others = stores.filter(({ uuid }) => !storeLists.some((list) => list.has(uuid) && list.has(one.uuid)));

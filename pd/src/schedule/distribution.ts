@@ -3,7 +3,7 @@
  * lowers the sum of the squared distances from those bands, and one that it `allows` never raises that sum, so balancing ends.
  */
 
-/** Of the mean. */
+/** Tolerated deviation, as a fraction of the mean. */
 const TOLERANCE_RATIO = 0.2;
 /** A move must narrow a gap by this share of the source's total, so that noise cannot reverse it. */
 const MARGIN_RATIO = 0.2;
@@ -22,7 +22,7 @@ export class Distribution {
   readonly #shares = new Map<number, number>();
   readonly #tolerance: number;
 
-  /** Fair shares are proportional to `capacities`, which has a positive number for each store that takes part. */
+  /** Fair shares are proportional to `capacities`, which has a positive number for each participating store. */
   constructor(capacities: ReadonlyMap<number, number>, weights: readonly Weight[], minTolerance: number) {
     for (const { regionId, amount, storeIds } of capacities.size === 0 ? [] : weights) {
       this.#weights.set(regionId, amount);

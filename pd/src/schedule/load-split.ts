@@ -60,7 +60,7 @@ function servedBy(store: StoreView | undefined): number {
   return Math.round((1000 * load) / Math.max(1, intervalEnd - intervalStart));
 }
 
-/** Of the other stores that could take load; Infinity if there is none. */
+/** The lowest load among the other stores that could take load; Infinity if there is none. */
 function leastServed(storeId: number, { view, nowMs }: ScheduleContext): number {
   let least = Infinity;
   for (const store of view.stores.all()) {

@@ -90,7 +90,7 @@ function planMergeInto(source: RegionView, target: RegionView, context: Schedule
 function alignmentSteps(source: RegionView, target: RegionView, context: ScheduleContext): readonly Step[] {
   const votesOn = (region: RegionView, storeId: number) =>
     region.peers.some((peer) => peer.storeId === storeId && isVoter(peer));
-  // Of equals the leader goes last, so that leadership moves only once.
+  // On a tie the leader goes last, so that leadership moves only once.
   const leaving = source.peers
     .filter((peer) => isVoter(peer) && !votesOn(target, peer.storeId))
     .sort((a, b) => Number(a.peerId === source.leaderPeerId) - Number(b.peerId === source.leaderPeerId));

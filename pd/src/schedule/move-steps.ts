@@ -17,7 +17,7 @@ import { hasCaughtUp, isLivePeer, type Step } from "../operations/index.js";
 import type { ScheduleContext } from "./context.js";
 import { chooseStore, hasFreeStore, neighboursOf, sharedByPeer, type Role } from "./placement.js";
 
-/** Adds a voter on a store; `peerId` 0 makes a new peer, else the learner that is there goes on. */
+/** Adds a voter on a store; `peerId` 0 makes a new peer, else the existing learner is promoted. */
 export function addVoterSteps(storeId: number, peerId = 0): readonly Step[] {
   return [
     { kind: "addLearner", storeId, peerId },

@@ -22,7 +22,7 @@ export function pinChanges({ kind, steps, regionId }: Proposal, view: ClusterVie
   return isMoved ? [...ended, ...changePin(regionId, storeOf("addLearner"), true, view)] : ended;
 }
 
-/** Pins a region on a store or lets it go; nothing if that is so already. */
+/** Pins a region on a store or unpins it. Idempotent. */
 export function changePin(
   regionId: number,
   storeId: number,

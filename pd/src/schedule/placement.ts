@@ -158,7 +158,7 @@ export function usedRatio({ storeId, stats }: StoreView, context: ScheduleContex
 
 /**
  * How much of its failure domains the store shares with others, summed over them: per other store the labels from the widest (zone) down to
- * the first that differs, each worth ten of the next narrower one. 0: it shares nothing. A label that either store lacks tells nothing.
+ * the first that differs, each worth ten of the next narrower one. 0: it shares nothing. A label that either store lacks is ignored.
  */
 export function sharedDomains(store: StoreView, otherStoreIds: readonly number[], context: ScheduleContext): number {
   const { stores, settings } = context.view;

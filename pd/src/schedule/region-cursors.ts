@@ -4,7 +4,7 @@ export class RegionCursors {
   /** By purpose and store. An iterator of a set sees what is added and removed meanwhile. */
   readonly #places = new Map<string, { readonly ids: ReadonlySet<number>; rest: Iterator<number, undefined> }>();
 
-  /** Yields up to `count` of `ids`, going on where the last call of this name stopped; a set that small is yielded whole, from its start. */
+  /** Yields up to `count` of `ids`, continuing where the last call of this name stopped; a set that small is yielded whole, from its start. */
   *next(name: string, ids: ReadonlySet<number>, count: number): Generator<number> {
     if (ids.size <= count) {
       this.#places.delete(name);

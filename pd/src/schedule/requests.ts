@@ -47,7 +47,7 @@ export interface OperationRequest {
   readonly splitKey: string;
   /** With `splitKey`, in any order. */
   readonly furtherSplitKeys?: readonly string[];
-  /** Of a merge: the neighbour that stays. */
+  /** For a merge: the neighbour that stays. */
   readonly targetRegionId?: number;
   readonly origin: "operator" | "user";
   readonly reason: string;
@@ -182,7 +182,7 @@ function doneWithoutPin(
   return { kind: "done", fact, pins: changePin(regionId, storeId, false, view) };
 }
 
-/** Adds a voter on the store that was named, then goes on with `after`. Done if it is a voter and nothing follows. */
+/** Adds a voter on the store that was named, then continues with `after`. Done if it is a voter and nothing follows. */
 function proposeOn(
   request: OperationRequest,
   region: RegionView,

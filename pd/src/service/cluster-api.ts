@@ -20,14 +20,14 @@ import {
 } from "../cluster/index.js";
 import type { Coordinator } from "./coordinator.js";
 
-/** Ids of one request at most. */
+/** Maximum number of ids per request. */
 const MAX_IDS = 100_000;
 
 /** Registers a store; durable when it resolves. */
 export async function putStore(coordinator: Coordinator, request: PutStoreRequest): Promise<PutStoreResponseInit> {
   if (request.store === null) throw new RheaError("INVALID_ARGUMENT", "PutStore: the store is missing");
   await coordinator.storeManager.putStore(identityFromProto(request.store), request.hasHistory, request.logEnd);
-  // A new cluster gets its level before its first region, so that no request mistakes it for an old one.
+  // A new cluster gets its feature level before its first region, so that no request mistakes it for an old one.
   if (!coordinator.isBootstrapped) await coordinator.raiseLevel();
   return { featureLevel: coordinator.featureLevel() };
 }
@@ -40,7 +40,7 @@ export async function allocId(coordinator: Coordinator, request: AllocIdRequest)
   return { firstId, count, clusterId: coordinator.clusterId };
 }
 
-/** Records the first region. One caller wins; the same region may ask again after a restart and has won still. */
+/** Records the first region. One caller wins; a retry with the same region, as after a restart, wins again. */
 export async function bootstrap(
   coordinator: Coordinator,
   request: BootstrapRequest,
@@ -81,7 +81,7 @@ export async function bootstrap(
   };
 }
 
-/** Whether it is the very region that was recorded: after PD was wiped its ids may have been given to another store. */
+/** Whether it is the same region that was recorded: after PD was wiped its ids may have been given to another store. */
 function isSameOffer(recorded: RegionDescriptor, { regionId, peers: [peer] }: RegionDescriptor): boolean {
   const [first] = recorded.peers;
   return recorded.regionId === regionId && first?.peerId === peer?.peerId && first?.storeId === peer?.storeId;

@@ -5,7 +5,7 @@
 import { RheaError, requireOwnName, type Caller, type RpcServer } from "@rhea/common";
 import { PdMethods, type PdGuestRecord, type PdHeader } from "@rhea/proto";
 
-/** Of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand operations. */
+/** Maximum length of a request's `origin` and `reason`. They are logged, and kept with each of the last thousand operations. */
 const MAX_TEXT_LENGTH = 4_096;
 
 /** The clusters that a member knows of. */

@@ -30,7 +30,7 @@ export class Guest {
   #level = 0;
   readonly #options: GuestOptions;
   readonly #logger: Logger;
-  /** Of the current attempt: an earlier one can write no more. */
+  /** The metadata handle of the current attempt: an earlier one can write no more. */
   #metadata: GuestMetadata | undefined;
   #written: Promise<unknown> = Promise.resolve();
   #retry: TimerHandle | undefined;

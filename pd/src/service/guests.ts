@@ -82,7 +82,7 @@ export class Guests {
     }));
   }
 
-  /** Admits a cluster, durably. Of one that is admitted it replaces name and CAs. */
+  /** Admits a cluster, durably. If it is already admitted, replaces its name and CAs. */
   add(request: AddGuestRequest, caller: Caller | undefined): Promise<void> {
     const { host, logger, clock } = this.#options;
     const { guestId: clusterId, name, authorities, origin } = request;
@@ -217,7 +217,7 @@ function connectedStores({ loss, sessions }: Coordinator): number {
   return loss.isOpen ? loss.storeReports.stores().length : sessions.size;
 }
 
-/** A guest that has data begins with lost records: else an empty store that comes first would begin a second cluster over it. */
+/** A guest that has data begins with lost metadata: else an empty store that comes first would begin a second cluster over it. */
 function lossAtAdmission({ guestId, hasData }: AddGuestRequest, host: Coordinator, since: number): PdLoss | undefined {
   if (hasData === null && host.loss.state !== undefined) {
     throw new RheaError(

@@ -80,7 +80,7 @@ export interface Pd {
   readonly leading: Coordinator | undefined;
   /** The other clusters that it serves; none while it does not lead. */
   readonly guests: readonly Pick<Guest, "clusterId" | "coordinator">[];
-  /** It leads, or is a voter and hears the leader. */
+  /** It leads, or is a voter in contact with the leader. */
   readonly readiness: Readiness;
   /** Resolves when this member is ready for the first time, or rejects when it is closed first. */
   untilReady(): Promise<void>;

@@ -48,7 +48,7 @@ export class Planner {
   readonly #cursors = new RegionCursors();
   /** Schedulers that found nothing to do, and when they are asked again. */
   readonly #backoffs = new Map<ClusterScheduler, { readonly untilMs: number; readonly delayMs: number }>();
-  /** Where the patrol goes on. */
+  /** The key at which the region patrol resumes. */
   #patrolKey = "";
   #context: ScheduleContext | undefined;
 
@@ -116,7 +116,7 @@ export class Planner {
     this.#backoffs.clear();
   }
 
-  /** Goes on with the round over all regions, then asks the schedulers. */
+  /** Continues the region patrol, then runs the schedulers. */
   tick(nowMs: number): void {
     const { heat, settings } = this.#options.cluster;
     heat.prune(settings.hotRegionLoad, nowMs);

@@ -81,7 +81,7 @@ export class RecordsLoss {
     );
   }
 
-  /** Throws PD_RECORDS_LOST while the records are lost. */
+  /** Throws PD_RECORDS_LOST while the metadata is lost. */
   requireRecords(): void {
     if (this.isOpen) throw new RheaError("PD_RECORDS_LOST", this.describe());
   }
@@ -113,7 +113,7 @@ export class RecordsLoss {
     );
   }
 
-  /** Looks at what a registered store reports, before anything follows from it. Returns whether it shows that records are lost. */
+  /** Looks at what a registered store reports, before anything follows from it. Returns whether it shows that metadata is lost. */
   isShownBy(storeId: number, report: StoreToPd): boolean {
     if (this.isOpen) return true;
     const { cluster, ids, wasRebuilt } = this.#options;
@@ -127,7 +127,7 @@ export class RecordsLoss {
     return true;
   }
 
-  /** Serves nothing from now on, notes durably that the records are lost, and ends this coordinator. */
+  /** Serves nothing from now on, notes durably that the metadata is lost, and ends this coordinator. */
   async declare(evidence: string): Promise<void> {
     const { records, logger, wallMs, onChanged } = this.#options;
     const before = this.#state;

@@ -28,7 +28,7 @@ export class RestoreGate {
     return this.#state;
   }
 
-  /** Adopts a state that is durable, and tells the stores. */
+  /** Adopts a state that is durable, and notifies the stores. */
   publish({ restore, restoredFrom }: RestoreState): void {
     this.#state = { restore, restoredFrom };
     this.#pd.sessions.broadcastRestoring(restore !== null);

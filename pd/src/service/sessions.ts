@@ -122,7 +122,7 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.sendConfig(storeId, config);
   }
 
-  /** Tells every store the feature level; every message says it. */
+  /** Sends every store the feature level; every message carries it. */
   broadcastFeatureLevel(): void {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
@@ -133,7 +133,7 @@ export class SessionTable {
     for (const storeId of this.#sessions.keys()) this.#outbox(storeId);
   }
 
-  /** Tells every store whether to refuse clients; every message says it. */
+  /** Tells every store whether to refuse clients; every message carries the flag. */
   broadcastRestoring(isRestoring: boolean): void {
     if (isRestoring === this.#isRestoring) return;
     this.#isRestoring = isRestoring;

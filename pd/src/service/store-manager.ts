@@ -153,7 +153,7 @@ export class StoreManager {
     return storeToPublicProto(store, stateForWire(store, this.#pd.nowMs(), this.#pd.cluster.settings));
   }
 
-  /** Tells all stores of one store's change. */
+  /** Notifies all stores of one store's change. */
   broadcastStore(storeId: number, overrides: StoreInit = {}): void {
     const store = this.#pd.cluster.stores.get(storeId);
     if (store !== undefined) this.#pd.sessions.broadcastStores([{ ...this.#toProto(store), ...overrides }]);

@@ -60,7 +60,7 @@ function countPending(storeId: number, { cluster }: Coordinator): number {
   return count;
 }
 
-/** Lists the stores by id; with lost records those that are connected, so that clients find them. */
+/** Lists the stores by id; with lost metadata those that are connected, so that clients find them. */
 export function getStores(coordinator: Coordinator, request: GetStoresRequest): GetStoresResponseInit {
   if (coordinator.loss.isOpen) {
     const heard = coordinator.loss.storeReports.stores();

@@ -21,7 +21,7 @@ export function takeTimestamps(pd: Coordinator, count: number, isWanted: () => b
   return pd.timestamps.take(count, isWanted);
 }
 
-/** Durable when it resolves. Stores are told too, so the floor survives a loss of PD's records. */
+/** Durable when it resolves. Stores receive it too, so the floor survives a loss of PD's metadata. */
 export async function raiseTimestamps(
   pd: Coordinator,
   { physicalMs }: RaiseTimestampsRequest,

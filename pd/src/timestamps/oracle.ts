@@ -94,7 +94,7 @@ export class TimestampOracle {
     const { metadata, scheduler } = this.#options;
     this.#requireOpen();
     await metadata.confirmLeadership();
-    // A ReadIndex also succeeds at a member that has just become a follower. The record tells whether anybody has taken over.
+    // A ReadIndex also succeeds at a member that has just become a follower. The record shows whether anybody has taken over.
     let recordedMs = await this.#read();
     this.counters.rounds++;
     this.#advance();

@@ -46,7 +46,7 @@ export class Timeline {
     return this.#physicalMs + Math.floor((this.#logical + count - 1) / PER_MS);
   }
 
-  /** Whether time has passed for so many more. */
+  /** Whether the clock has advanced enough for `count` more timestamps. */
   hasCapacityFor(count: number): boolean {
     return this.lastMsOf(count) <= this.#timeMs + MAX_BORROWED_MS;
   }

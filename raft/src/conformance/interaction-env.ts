@@ -233,7 +233,7 @@ export class InteractionEnv {
   }
 
   #takeInTransit(id: PeerId, type: MessageType | undefined, drop: boolean): Message[] {
-    // What a peer's own threads tell it cannot get lost.
+    // Messages from a peer's own threads cannot get lost.
     const isLocal = (m: Message): boolean => m.from === m.to || m.from < 0 || m.to < 0;
     const matches = (m: Message): boolean =>
       m.to === id && !(drop && isLocal(m)) && (type === undefined || m.type === type);

@@ -124,7 +124,7 @@ function transcriptsAt(path: string): string[] {
   return below.sort();
 }
 
-/** Tells what a file exercises: from its commands, of which no two kinds share one, or by the folder it is in. */
+/** Determines what a file exercises: from its commands, of which no two kinds share one, or by the folder it is in. */
 function kindOf(path: string, directives: readonly Directive[]): TranscriptKind {
   for (const { command } of directives) {
     const kind = KIND_OF_COMMAND.get(command);

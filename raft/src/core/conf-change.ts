@@ -16,7 +16,7 @@ export interface ChangedMembership {
   readonly progress: Map<PeerId, Progress>;
 }
 
-/** Tells how new members start: probed from `lastIndex`, with these inflight limits. */
+/** How new members start: probed from `lastIndex`, with these inflight limits. */
 export interface NewMemberOptions {
   readonly lastIndex: number;
   readonly maxInflightMsgs: number;

@@ -1,6 +1,6 @@
 import { RheaError } from "@rhea/common";
 
-/** Tells why a proposal never entered the log. */
+/** Why a proposal never entered the log. */
 export type DropReason = "removed" | "transferring" | "noLeader" | "forwardingDisabled" | "uncommittedLimit";
 
 const DROP_TEXT: Record<DropReason, string> = {

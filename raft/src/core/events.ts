@@ -43,7 +43,7 @@ export interface VoteJudgement {
   readonly term: number;
 }
 
-/** Lists what happens to a peer that a log file would tell. `id` is the peer it happens to. */
+/** A peer's loggable events. `id` is the peer it happens to. */
 export type RaftEvent = { readonly id: PeerId } & (
   | {
       readonly kind: "started";

@@ -69,7 +69,7 @@ export function isResponseMessage(type: MessageType): boolean {
   }
 }
 
-/** Whether responses of this type vouch for stored state, and so must wait until it is durable. */
+/** Whether responses of this type acknowledge stored state, and so must wait until it is durable. */
 export function waitsForStorage(type: MessageType): boolean {
   return type === "appResp" || type === "voteResp" || type === "preVoteResp";
 }

@@ -6,7 +6,7 @@ export const COMMITTED_BY_NOBODY: number = Number.MAX_SAFE_INTEGER;
 /** The outcome of an election so far. */
 export type VoteResult = "pending" | "lost" | "won";
 
-/** Looks up the index a voter has acknowledged; 0 when it has not been heard of. */
+/** Looks up the index a voter has acknowledged; 0 when it has not been heard from. */
 export interface AckedIndexer {
   ackedIndex(id: PeerId): number;
 }

@@ -100,7 +100,7 @@ export class RaftLog {
 
   #differsAt(index: number, term: number): boolean {
     const own = this.term(index);
-    // Of what is compacted only this is known: terms never fall.
+    // For compacted entries only this is known: terms never fall.
     return own < 0 ? term > this.term(this.firstIndex() - 1) : own !== term;
   }
 

@@ -157,7 +157,7 @@ export class Raft extends Peer {
 
   #refuseLowerTerm(m: Message): void {
     if (generationOf(m.term) !== generationOf(this.term) && m.type !== "storageAppendResp") {
-      // A response would tell the present term to a history that was abandoned, and let it continue in that.
+      // A response would reveal the current term to a history that was abandoned, and let it continue in that.
       this.emit?.({ kind: "lowerTermIgnored", term: this.term, type: m.type, from: m.from, messageTerm: m.term });
     } else if ((this.config.checkQuorum || this.config.preVote) && (m.type === "heartbeat" || m.type === "app")) {
       // This peer may have raised its term while it was cut off, and now neither wins elections nor follows: let the leader know the
@@ -177,7 +177,7 @@ export class Raft extends Peer {
     }
   }
 
-  /** Casts or refuses a vote. Learners vote too: the candidate may know of a promotion that this peer has not heard of yet. */
+  /** Casts or refuses a vote. Learners vote too: the candidate may know of a promotion that this peer has not learned of yet. */
   #handleVoteRequest(m: Message): void {
     const canVote =
       this.vote === m.from ||

@@ -142,7 +142,7 @@ export class RawNode {
 
   /**
    * Proposes entries that get consecutive indexes, all or none. Returns the first one's index, or 0 when they went to the leader.
-   * Unless they are urgent, followers hear that they are committed with the next append or heartbeat, or when one of them reads.
+   * Unless they are urgent, followers learn that they are committed with the next append or heartbeat, or when one of them reads.
    * @throws ProposalDroppedError when they certainly did not enter the log here.
    */
   proposeMany(datas: readonly Uint8Array[], isUrgent = true): number {
@@ -284,7 +284,7 @@ export class RawNode {
   }
 
   /**
-   * Tells the election priorities of the members (-1 none, 0 never elected; default: none but this peer's own `RaftConfig.priority`,
+   * Sets the election priorities of the members (-1 none, 0 never elected; default: none but this peer's own `RaftConfig.priority`,
    * which this map overrides if it holds it). Only a peer with a priority of its own asks for them: it campaigns only if no voter's is
    * higher; with every second election timeout without a leader it takes a fifth off, but 10 at least, of what it asks for.
    * A leadership transfer and `campaign()` do not ask. The map is kept: give a new one when priorities change.
@@ -449,7 +449,7 @@ export class RawNode {
   /**
    * Builds the acknowledgement that everything up to the log's end is stored. It carries the term: a later term means that a newer
    * write may replace these entries, so they must stay in the unstable log although (index, term) may match again by then. Such
-   * acknowledgements are dropped; so every later one, even of a write without entries, vouches for the whole tail again.
+   * acknowledgements are dropped; so every later one, even of a write without entries, acknowledges the whole tail again.
    */
   #storageAppendResp(snapshot: Snapshot | undefined): Message {
     const r = this.#raft;

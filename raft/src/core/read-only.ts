@@ -29,7 +29,7 @@ export function decodeReadSequence(context: Uint8Array | undefined): number {
 
 /**
  * Holds a leader's pending reads (thesis 6.4). Every read gets the next number of a sequence that never repeats within a term; peers
- * echo the highest they were asked. An echo vouches for that read and all before it, so what a quorum has echoed may be answered.
+ * echo the highest they were asked. An echo confirms that read and all before it, so what a quorum has echoed may be answered.
  * Callers' own contexts play no part: two reads with one context stay two reads.
  */
 export class ReadOnlyQueue implements AckedIndexer {
@@ -66,12 +66,12 @@ export class ReadOnlyQueue implements AckedIndexer {
     return this.#acked.get(id) ?? 0;
   }
 
-  /** Returns the highest number that a quorum has vouched for. */
+  /** Returns the highest number that a quorum has confirmed. */
   confirmed(conf: ConfState): number {
     return jointCommittedIndex(conf.voters, conf.votersOutgoing, this);
   }
 
-  /** Takes out the reads that a quorum has vouched for, oldest first. */
+  /** Takes out the reads that a quorum has confirmed, oldest first. */
   takeConfirmed(conf: ConfState): readonly PendingRead[] {
     const confirmed = this.confirmed(conf);
     let count = 0;
@@ -79,7 +79,7 @@ export class ReadOnlyQueue implements AckedIndexer {
     return this.#pending.splice(0, count);
   }
 
-  /** Drops all reads; the sequence continues, so that nothing of an earlier term can vouch for a later read. */
+  /** Drops all reads; the sequence continues, so that nothing of an earlier term can confirm a later read. */
   clear(): void {
     this.#pending = [];
     this.#acked.clear();

@@ -56,14 +56,14 @@ export function maybeSendAppend(r: Peer, pr: Progress, sendIfEmpty: boolean, sen
   return true;
 }
 
-/** Sends appends to all other peers. After a commit, an empty one goes only to peers that have not heard of an urgent entry's. */
+/** Sends appends to all other peers. After a commit, an empty one goes only to peers that do not know that an urgent entry is committed. */
 export function broadcastAppend(r: Peer, isForCommit = false): void {
   const sent: Sent = { next: 0, maxBytes: 0, entries: NO_ENTRIES, payload: 0 };
   for (const pr of r.tracker.members)
     if (pr.id !== r.id) maybeSendAppend(r, pr, !isForCommit || awaitsCommit(r, pr), sent);
 }
 
-/** Tells the peers that have not heard it that all up to `index` is committed. */
+/** Announces that `index` is committed to the peers that do not know it yet. */
 export function announceCommit(r: Peer, index: number): void {
   if (index <= r.urgentIndex) return;
   r.urgentIndex = index;

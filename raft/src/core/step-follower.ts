@@ -29,7 +29,7 @@ export function stepFollower(r: Peer, m: Message): RaftStepResult {
       return "ok";
     case "timeoutNow":
       r.emit?.({ kind: "timeoutNowReceived", term: r.term, from: m.from });
-      // The leader vouches that the group is in order: no need to ask first.
+      // The leader requested this election, so pre-vote is skipped.
       r.hup("transfer");
       return "ok";
     case "readIndex":

@@ -13,7 +13,7 @@ export const LOCAL_APPLY_THREAD: PeerId = -2;
 /** The value of a byte limit that means "unlimited". */
 export const NO_LIMIT: number = Number.MAX_SAFE_INTEGER;
 
-/** Tells what the data of an entry is: a user's bytes, or an encoded change of the membership. */
+/** What the data of an entry is: a user's bytes, or an encoded change of the membership. */
 export type EntryType = "normal" | "confChange" | "confChangeV2";
 
 /** One record of the replicated log. */
@@ -81,7 +81,7 @@ export interface Snapshot {
   readonly data: Uint8Array;
 }
 
-/** Lists everything a peer can be told, by others or by its own host. */
+/** The messages that a peer can receive, from other peers or from its own host. */
 export type MessageType =
   | "hup"
   | "beat"
@@ -124,7 +124,7 @@ export interface Message {
   readonly index: number;
   /** Entries to append or to apply. */
   readonly entries: readonly Entry[];
-  /** The commit index that the sender tells or wants written. */
+  /** The commit index that the sender announces or wants written. */
   readonly commit: number;
   /** For `storageAppend` only: the vote to store along with term and commit. */
   readonly vote: PeerId;
@@ -160,7 +160,7 @@ export interface ConfChangeV2 {
   readonly transition: ConfChangeTransition;
   /** The steps, taken together; none: leave the joint configuration. */
   readonly changes: readonly ConfChangeSingle[];
-  /** Opaque bytes from the host that travel with the change. */
+  /** Opaque bytes from the host that accompany the change. */
   readonly context: Uint8Array;
 }
 

@@ -49,7 +49,7 @@ export class UnstableLog {
     return this.offset + this.#entries.length > this.offsetInProgress;
   }
 
-  /** Returns the entries nobody has been told to write yet. */
+  /** Returns the entries not yet handed to storage. */
   nextEntries(): readonly Entry[] {
     return this.hasNextEntries ? this.#entries.slice(this.offsetInProgress - this.offset) : NO_ENTRIES;
   }
@@ -65,7 +65,7 @@ export class UnstableLog {
     if (this.snapshot !== undefined) this.snapshotInProgress = true;
   }
 
-  /** Lets go of the entries up to (index, term), which storage now has permanently; says so when it does not know that entry any more. */
+  /** Releases the entries up to (index, term), which storage now has permanently; says so when it does not know that entry any more. */
   stableTo(index: number, term: number): void {
     const unstableTerm = this.term(index);
     if (unstableTerm < 0) {

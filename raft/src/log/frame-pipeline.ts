@@ -30,7 +30,7 @@ export interface PipelineOptions {
   readonly mark: DurableMark;
   /** Sequence of the first frame. */
   readonly nextFrame: number;
-  /** Plans the segment after the newest; its header tells the state after all frames opened so far. */
+  /** Plans the segment after the newest; its header records the state after all frames opened so far. */
   planSegment(firstFrame: number): { segment: Segment; head: Buffer };
   /** Called when `durableSequence` or the set of usable segments grew. */
   onProgress(): void;

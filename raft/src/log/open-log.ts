@@ -91,7 +91,7 @@ export async function openLog(options: LogOptions): Promise<RaftLog> {
   }
 }
 
-/** Returns what begins segment after segment: their headers tell the state at the time of the call. */
+/** Returns a function that plans successive segments: their headers record the state at the time of the call. */
 function segmentPlanner(
   { directory, incarnation = 0, sync }: LogOptions,
   recovered: Recovered,

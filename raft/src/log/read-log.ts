@@ -36,14 +36,14 @@ export interface ReadRecord {
   readonly groupId: number;
   /** `unknown`: of a kind that this version does not know; `damaged`: does not match its checksum, nothing in it counts. */
   readonly kind: keyof typeof KIND | "unknown" | "damaged";
-  /** Of an entry. */
+  /** Set if the record is a log entry. */
   readonly entry?: {
     readonly index: number;
     readonly term: number;
     readonly type: EntryType;
     readonly dataBytes: number;
   };
-  /** Of what is no entry: the record as it was appended. */
+  /** For records other than entries: the record as it was appended. */
   readonly state?: LogRecord;
 }
 
@@ -55,7 +55,7 @@ export type ReadItem =
       readonly bytes: number;
       /** `badTable`: its frames can be read, its table of groups cannot; `bad`: nothing of it can be read. */
       readonly head: "good" | "badTable" | "bad";
-      /** Of a good header: groups in its table, and whether its frames were synced one by one. */
+      /** For a valid header: groups in its table, and whether its frames were synced one by one. */
       readonly groups?: number;
       readonly isSynced?: boolean;
     }

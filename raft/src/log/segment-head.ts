@@ -32,7 +32,7 @@ export interface SegmentHead {
   /** Sequence of its first frame. */
   readonly firstFrame: number;
   readonly logId: LogId;
-  /** Incarnation of the process that began it; 0 if it was not told. */
+  /** Incarnation of the process that began it; 0 if unknown. */
   readonly incarnation: number;
   /** Highest incarnation that wrote a frame of an earlier segment; 0 if none did. */
   readonly framesOf: number;
@@ -79,7 +79,7 @@ export function encodeSegmentHead(
 /** The result of reading a header. Frames start at offset `bytes`. */
 export type HeadReading =
   | { readonly state: "good"; readonly head: SegmentHead; readonly bytes: number; readonly salt: number }
-  /** The fixed part is good and tells how long the header should be; the table is missing or damaged. */
+  /** The fixed part is valid and states how long the header should be; the table is missing or damaged. */
   | { readonly state: "badTable"; readonly bytes: number; readonly salt: number }
   | { readonly state: "bad" };
 

@@ -251,7 +251,7 @@ export class Group {
     return this.#staged.isBusy || this.#applier.isLoading || this.#state === "resuming";
   }
 
-  /** The store of a member, as far as membership or its own messages tell; 0 if unknown. */
+  /** The store of a member, as far as membership or its own messages show; 0 if unknown. */
   storeOf(peerId: PeerId): number {
     return this.contacts.storeOf(peerId);
   }

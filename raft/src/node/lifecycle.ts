@@ -10,7 +10,7 @@ export interface LogStart {
 }
 
 /**
- * A group's first peers begin after this position: whoever joins later begins before it, and so gets a snapshot, which tells the
+ * A group's first peers begin after this position: whoever joins later begins before it, and so gets a snapshot, which carries the
  * members too. Without snapshots all must begin at the very start.
  */
 const DEFAULT_START: LogStart = { index: 1, term: 1 };

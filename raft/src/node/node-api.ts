@@ -251,7 +251,7 @@ export interface RaftNode {
    * Takes a configuration by force, at a peer of a group that lost its quorum permanently: whatever the lost peers had and this one has not is
    * gone. To be asked at one surviving peer only, the one whose log reaches furthest; refused where a leader is known (it waits an election
    * timeout for one) and for a list without this peer as a voter. Durable before it takes effect. Peers of the old configuration that come
-   * back are not heard by the new one; a listed one that had committed what is gone stops with STALE_IDENTITY. Resolves when the
+   * back are ignored by the new one; a listed one that had committed what is gone stops with STALE_IDENTITY. Resolves when the
    * configuration is in effect here. docs/internals/raft.md.
    */
   resetPeers(peers: readonly PeerInfo[]): Promise<void>;

@@ -8,7 +8,7 @@ import type { PeerInfo } from "./peer-info.js";
 export interface Task {
   /** What is replicated; must not be changed afterwards. */
   readonly data: Uint8Array;
-  /** Travels in memory to `onApply` on the proposer, and to `onDropped` if the entry is lost. */
+  /** Passed in memory to `onApply` on the proposer, and to `onDropped` if the entry is lost. */
   readonly context?: unknown;
   /**
    * Called on the proposer when the entry is committed, before `onApply` gets it. Must not throw or wait: what it throws is logged and
@@ -26,7 +26,7 @@ export interface Task {
   /** Refuse if the group's term is another one by now. */
   readonly expectedTerm?: number;
   /**
-   * Followers hear that the entry is committed with the next one or with the next heartbeat, which saves two messages for each of them. They apply
+   * Followers learn that the entry is committed with the next one or with the next heartbeat, which saves two messages for each of them. They apply
    * it up to a heartbeat later; linearizable reads on them do not wait for that. Default false.
    */
   readonly lazyCommit?: boolean;

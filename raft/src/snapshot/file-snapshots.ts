@@ -96,7 +96,7 @@ class FileSnapshotStorage implements SnapshotStorage {
         checkSnapshotFileName(name);
         files.push(await this.#seal(directory, name));
       }
-      // The names first: a manifest that is there vouches for everything it lists.
+      // The names first: if a manifest exists, so must every file that it lists.
       await this.disk.syncDir(directory);
       await this.disk.syncDir(this.name);
       const manifest = { version: MANIFEST_VERSION, ...this.#owner, index, term, confState, peers, files };

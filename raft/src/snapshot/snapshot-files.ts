@@ -3,7 +3,7 @@ import { readWholeFile, RheaError, type Disk } from "@rhea/common";
 import type { SnapshotFiles, SnapshotPosition, SnapshotWriter } from "./api.js";
 
 /**
- * Checks a file's name: it travels to other machines, so that it must not lead out of its directory.
+ * Checks a file's name: it is sent to other machines, so it must not lead out of its directory.
  * @throws RheaError INVALID_ARGUMENT
  */
 export function checkSnapshotFileName(name: string): void {

@@ -8,7 +8,7 @@ import type {
   RaftMessageInit,
 } from "@rhea/proto";
 
-/** Messages of one batch at most; a single larger message travels alone. */
+/** Messages of one batch at most; a single larger message is sent alone. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 /** What a message costs beside its entries, roughly. */
 const MESSAGE_OVERHEAD_BYTES = 64;

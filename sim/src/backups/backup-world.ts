@@ -22,7 +22,7 @@ import { KEYSPACE, Writers } from "./writers.js";
 export const BACKUP_LOADS = ["plain", "bulk"] as const;
 type BackupLoad = (typeof BACKUP_LOADS)[number];
 
-/** The log is short, so that a replica that was away needs a snapshot. */
+/** The log is short, so that a replica that was unreachable needs a snapshot. */
 const RAFT = { tickMs: 40, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 120_000 };
 const CHAOS_MS = 3_000;

@@ -1,11 +1,11 @@
-/** The ground truth of a simulation, read from the memory of its processes: which ones serve, PD's records, and each group's voters. */
+/** The ground truth of a simulation, read from the memory of its processes: which ones serve, PD's metadata, and each group's voters. */
 import type { Pd } from "@rhea/pd";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor, RunningStore } from "@rhea/store";
 import type { SeenStore } from "../world/world-checks.js";
 
 type Leader = NonNullable<Pd["leading"]>;
-/** A store in PD's records. */
+/** A store in PD's metadata. */
 export type KnownStore = ReturnType<Leader["cluster"]["stores"]["all"]>[number];
 
 /** A process that has got as far as serving. */
@@ -61,7 +61,7 @@ export class GroundTruth {
     return this;
   }
 
-  /** All stores in PD's records, tombstones too. */
+  /** All stores in PD's metadata, tombstones too. */
   get allStores(): readonly KnownStore[] {
     return this.leader?.cluster.stores.all() ?? [];
   }
@@ -70,7 +70,7 @@ export class GroundTruth {
     return this.allStores.filter(({ lifecycle }) => lifecycle !== "tombstone");
   }
 
-  /** The stores of PD's records with the engines of their processes. */
+  /** The stores of PD's metadata with the engines of their processes. */
   get engines(): SeenStore[] {
     const running = [...this.serving].map(({ store }) => store);
     return this.stores.map(({ name, storeId }) => ({

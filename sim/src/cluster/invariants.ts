@@ -25,7 +25,7 @@ export class Invariants {
   readonly #sinceMs = new Map<string, number>();
   /** The processes that the operator has stopped, by name, until another one of that name serves. */
   readonly #stopped = new Map<string, Serving>();
-  /** When each store was last up in PD's records, and since when those have each peer; by id. */
+  /** When each store was last up in PD's metadata, and since when it lists each peer; by id. */
   readonly #upMs = new Map<number, number>();
   readonly #peerSinceMs = new Map<number, number>();
   /** Specs that were replaced, and when. */
@@ -59,7 +59,7 @@ export class Invariants {
     const lost = groundTruth.groups.find((group) => !hasQuorum(group, (name) => world.hasData(name)));
     if (lost !== undefined) world.violation(`${describe(lost)} has lost the data of a majority for good`);
     const identities = [...groundTruth.serving].flatMap(({ store }) => store?.storeId ?? []);
-    // A store on a wiped volume registers anew if its tombstone comes before the operator does.
+    // A store on a wiped volume registers again if its tombstone comes before the operator does.
     const names = groundTruth.allStores.map(({ name }) => name).filter((name) => !world.doomed.has(name));
     if (new Set(names).size < names.length) world.violation(`a name is registered twice: ${names.join(", ")}`);
     if (new Set(identities).size < identities.length) world.violation("two processes run with one store's identity");
@@ -163,7 +163,7 @@ export class Invariants {
     const serving = [...groundTruth.serving].find((each) => each.name === name);
     if (serving === undefined || !this.#world.isAlive(name)) return undefined;
     const { nowMs } = this.#world.queue;
-    // Of one that has come back this very second nobody can know: PD has not heard it yet.
+    // Nobody can know that a store has just returned: PD has no heartbeat from it yet.
     const serves = (other: string): boolean =>
       this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
     const without = (other: string): boolean => other !== name && this.#seemsAlive(other);

@@ -21,7 +21,7 @@ import { PD, World } from "./world.js";
 /** Virtual time in which a new cluster must be ready, and a hurt one whole again. */
 const BIRTH_MS = 3 * 60_000;
 const SETTLE_MS = 15 * 60_000;
-/** So long after healing somebody looks whether stores still wait for those that are gone. */
+/** This long after healing a simulated administrator checks whether stores still wait for those that are gone. */
 const PERSON_COMES_MS = 5 * 60_000;
 
 /**
@@ -71,7 +71,7 @@ interface SimContext {
   readonly until: Until;
 }
 
-/** Runs the simulation of a seed. A violation is returned in the report, not thrown. `trace` hears the trace, line by line. */
+/** Runs the simulation of a seed. A violation is returned in the report, not thrown. `trace` receives the trace, line by line. */
 export async function runClusterWorld(
   seed: number,
   scenario: ClusterScenario = "chaos",
@@ -258,7 +258,7 @@ async function loseNodeForLong(sim: SimContext): Promise<void> {
   turnOn();
 }
 
-/** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not heard of it. */
+/** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not learned of it. */
 async function loseClaims(sim: SimContext, withFinalizers: boolean): Promise<void> {
   const { world, deployment, until } = sim;
   const { server, groundTruth, spec } = world;

@@ -146,7 +146,7 @@ export class World {
     return logger;
   }
 
-  /** A process may exit when its disk fails, when PD is away at its first start, and permanently when its data are lost or it was let go. */
+  /** A process may exit when its disk fails, when PD is unreachable at its first start, and permanently when its data are lost or it was decommissioned. */
   onFailure(name: string, error: RheaError): void {
     const what = `${name} exits with ${error.code}: ${error.message}`;
     const { names, members } = this.groundTruth.look();

@@ -1,4 +1,4 @@
-/** Runs simulations in a process of their own, with a planted bug or without, so that a campaign uses more than one core. */
+/** Runs simulations in a process of their own, with a mutant or without, so that a campaign uses more than one core. */
 import { execFile, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -55,7 +55,7 @@ function programOf(world: keyof Reports, mutant: Mutant | undefined): readonly s
 }
 
 /**
- * Runs simulations. `onReport` hears of each as it ends and may answer "stop".
+ * Runs simulations. `onReport` is called for each as it ends and may return "stop".
  * @throws Error when the process ends badly, with what it wrote.
  */
 export async function runPart<World extends keyof Reports>(
@@ -93,7 +93,7 @@ export async function runPart<World extends keyof Reports>(
     throw new Error(`${PROGRAMS[world]} ${words.join(" ")} ended with ${String(code)}\n${complaints}`);
 }
 
-/** Picks planted bugs by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list whose turn it is by the day. */
+/** Picks mutants by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list whose turn it is by the day. */
 export function chosenMutants<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
   const wanted = process.env["RHEA_MUTANTS"];
   if (wanted === undefined) return all.filter((_, i) => i % 3 === new Date().getUTCDate() % 3);
@@ -102,7 +102,7 @@ export function chosenMutants<T extends { readonly name: string }>(all: readonly
   return all.filter(({ name }) => names.includes(name));
 }
 
-/** By name of a planted bug, the seed that caught it when somebody last looked. One that is out of date only costs a simulation. */
+/** By name of a mutant, the seed that caught it in the last recorded run. One that is out of date only costs a simulation. */
 const LAST_CAUGHT = JSON.parse(readFileSync(`${ROOT}sim/src/mutants/last-caught.json`, "utf8")) as Record<
   string,
   number
@@ -114,7 +114,7 @@ function simulationOf(mutant: Mutant): keyof Reports {
   return OPERATOR_MUTANTS.includes(mutant) ? "cluster" : "raft";
 }
 
-/** Looks for a planted bug in its own kind of simulations; undefined if none of the promised seeds catches it. */
+/** Looks for a mutant in its own kind of simulations; undefined if none of the promised seeds catches it. */
 export async function catchMutant(
   mutant: Mutant,
   signal: AbortSignal,
@@ -134,7 +134,7 @@ export async function catchMutant(
   return caught;
 }
 
-/** Runs the test of a planted bug with that bug in the product; gives what mocha said, in TAP. */
+/** Runs the test of a mutant with that bug in the product; gives what mocha said, in TAP. */
 export function runTestWith(mutant: TestedMutant): Promise<string> {
   const [file, title] = mutant.test;
   // Mocha must import the test: what it requires does not pass the loader.

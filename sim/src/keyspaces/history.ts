@@ -9,7 +9,7 @@ export interface Mark {
 
 export interface SentRequest {
   readonly request: Request;
-  /** The latest that anybody had heard of when it was sent. */
+  /** The latest revision that any client had observed when it was sent. */
   readonly floor: Mark;
 }
 
@@ -35,10 +35,10 @@ export interface LeaseNotes {
   revokedAt?: number;
 }
 
-/** Of one keyspace. */
+/** The recorded history of one keyspace. */
 export class Notes {
   readonly life: number;
-  /** By revision: when anybody first heard of it, or of a later one. */
+  /** By revision: when any client first observed it, or a later one. */
   readonly heardMs: number[] = [];
   /** The complete event log, recorded by a watcher that compaction never overtakes. */
   readonly eventLog: Change[] = [];

@@ -13,7 +13,7 @@ import { Port } from "./ports.js";
 
 /** Longer than a tenant's time slice, so that even a short entry sometimes needs two. */
 const PREEMPTION = { ms: 10, everyReads: 10 } as const;
-/** The log is short, so that a replica that was away needs a snapshot. */
+/** The log is short, so that a replica that was unreachable needs a snapshot. */
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 16 };
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];
@@ -23,7 +23,7 @@ type Phase = "gentle" | "chaos" | "healed";
 
 export interface KeyspaceCluster extends SmallCluster {
   readonly histories: readonly KeyspaceHistory[];
-  /** Of all incarnations of all stores. */
+  /** The etcd endpoints of all incarnations of all stores. */
   readonly ports: readonly Port[];
   /** The clients'. */
   readonly scheduler: Scheduler;

@@ -21,7 +21,7 @@ import { NativeClient } from "./native-client.js";
 import { deleteKeyspace, playRecreation } from "./recreation.js";
 import { Watcher } from "./watchers.js";
 
-/** `sliced`: the stores' clocks go on while they work, so an entry is applied over several time slices. */
+/** `sliced`: the stores' clocks advance while they work, so an entry is applied over several time slices. */
 export const PACES = ["instant", "sliced"] as const;
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, ...WHOLE_CLUSTER_FAULTS, ...KEYSPACE_FAULTS };

@@ -22,15 +22,15 @@ interface Hearer {
 
 export interface Line {
   send(request: Uint8Array): void;
-  /** Ends the call here; the store hears of it later. */
+  /** Ends the call here; the store learns of it later. */
   cancel(status?: Status): void;
 }
 
-/** Of one incarnation of a store. */
+/** The simulated etcd endpoint of one incarnation of a store. */
 export class Port {
   readonly node: string;
   readonly #life: Incarnation;
-  /** Held from the start, so that no garbage collection decides when a keyspace's share of time begins anew. */
+  /** Held from the start, so that no garbage collection decides when a keyspace's share of time is reset. */
   readonly #sessions: ReadonlyMap<string, Session>;
   readonly #lines = new Set<Line>();
   #closing: Deferred | undefined;
@@ -93,7 +93,7 @@ export class Port {
     return line;
   }
 
-  /** Takes no new calls, and gives the others so long. */
+  /** Takes no new calls, and gives running ones `graceMs` to finish. */
   close(graceMs: number): Promise<void> {
     this.#closing = deferred();
     if (this.#lines.size === 0) this.#closing.resolve();

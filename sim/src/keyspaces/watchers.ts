@@ -1,4 +1,4 @@
-/** etcd's clients that watch: at any store, asking for progress, and going on elsewhere from where they were. */
+/** Simulated etcd watch clients. Each connects to a random store, requests progress notifications, and resumes from its last revision after a disconnect. */
 import { InvariantError, sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { WatchRequest, WatchResponse } from "@rhea/proto/etcd";
@@ -10,7 +10,7 @@ import { CODE, type Line, type Port } from "./ports.js";
 import { keysOf, kvOf } from "./wire.js";
 
 const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
-/** By its client, or for reading too slowly. */
+/** Legitimate reasons for a stream to end: its client disconnected, or read too slowly. */
 const FAIR_ENDS = /the connection is lost|compaction has overtaken/;
 
 /** It starts when constructed. */
@@ -20,9 +20,9 @@ export class Watcher {
   /** It watches all keys, and no compaction passes it. */
   readonly #isRecorder: boolean;
   readonly #keys: Keys;
-  /** The keyspace that it believes to watch. A replica that lags may still have an earlier one. */
+  /** The history of the keyspace incarnation that it expects to be watching. A replica that lags may still have an earlier one. */
   #notes: Notes;
-  /** In each keyspace: the first revision that it has not had. 0: it takes what comes from now on. */
+  /** In each keyspace: the first revision that it has not received. 0: it watches from the current revision. */
   readonly #next = new Map<Notes, number>();
   #isClosed = false;
 
@@ -35,7 +35,7 @@ export class Watcher {
     this.#keepWatching().catch(site.onViolation);
   }
 
-  /** Says what it has not had yet. */
+  /** Describes the revision that it still waits for; empty if it has caught up. */
   get missing(): string {
     const { latest, name } = this.#history;
     const next = this.#next.get(latest) ?? 1;

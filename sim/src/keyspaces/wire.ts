@@ -18,7 +18,7 @@ import type { Keys, Kv, Request, Response, Step } from "./model.js";
 
 export const keysOf = ({ key, end }: Keys) => ({ key: Buffer.from(key), rangeEnd: Buffer.from(end) });
 
-/** A value that ends in `+N` travels as N bytes. */
+/** A value that ends in `+N` is sent as N bytes. */
 const padded = (value: string): Buffer => Buffer.from(value.padEnd(Number(value.split("+")[1] ?? 0)));
 
 export function kvOf({ key, value, createRevision, modRevision, version, lease }: KeyValue): Kv {

@@ -85,7 +85,7 @@ export class Contenders {
     for (const { name, lock } of locks) {
       await lock.lock();
       this.#onGrant(one, name, lock);
-      // Whether the cluster hears of it only matters to the next one's wait.
+      // Whether the cluster learns of it only matters to the next one's wait.
       await lock.unlock().catch(() => undefined);
     }
   }

@@ -25,7 +25,7 @@ const pauseClient: LockFault = ({ queue, random, count }, { all }) => {
 
 const cutClient: LockFault = ({ random, stores, partitions, later, count }, { all }) => {
   const { node } = random.pick(all);
-  // One way only: its commands are applied, and it hears of them late or never.
+  // One way only: its commands are applied, and the responses arrive late or never.
   const isDeaf = random.chance(0.5);
   later(100, 1_500, partitions.block(stores().map((store) => (isDeaf ? [store.node, node] : [node, store.node]))));
   count("clientCut");

@@ -19,7 +19,7 @@ const KINDS: Partial<Record<number, Moment>> = {
 };
 const POLL_MS = 20;
 
-/** Hears of the commands of merges as stores apply them. */
+/** Observes merge commands as stores apply them. */
 export class Moments {
   /** `node/region`, where a store has applied a commit from its log. */
   readonly commits = new Set<string>();

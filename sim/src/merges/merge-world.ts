@@ -16,10 +16,10 @@ import { Owners } from "./owners.js";
 import { LOG_ENTRIES, nameOf, play, SCENARIOS } from "./scenarios.js";
 
 const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 4096, maxLogEntries: LOG_ENTRIES };
-/** So many seeds in a row play every scenario. */
+/** This many seeds in a row play every scenario. */
 export const SEEDS_PER_ROUND = 4;
 const LEAST_REGIONS = 3;
-/** A scenario is played again if the merge did not get to its moment; so many of them in a simulation at most. */
+/** A scenario is played again if the merge did not get to its moment; this many of them in a simulation at most. */
 const ENCORES = 8;
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
 const BESIDE = ["loss", "slowDisk", "pause", "clockJump", "reset", "transfer", "transfer", "move"] as const;

@@ -19,7 +19,7 @@ import {
 } from "./merge-context.js";
 import type { MergeContext, Moment, Pair } from "./merge-context.js";
 
-/** A short log: who is away for a second needs a snapshot. */
+/** A short log: a replica that is unreachable for a second needs a snapshot. */
 export const LOG_ENTRIES = 8;
 
 /** Says whether it was done. */
@@ -100,7 +100,7 @@ const INJECTORS = {
   },
   split: (site, pair) => straySplit(site, either(site, pair)),
   peerRemoved: (site, pair) => strayOnFollower(site, either(site, pair), StepKind.REMOVE_PEER),
-  /** For so long that a merge that waits for it is taken back, and the logs go on without it. */
+  /** For so long that a merge that waits for it is taken back, and the logs advance without it. */
   followerAway: (site, pair) => isolate(site, bystander(site, pair), 3_500, 4_500),
   pdDown(site) {
     WHOLE_CLUSTER_FAULTS.pdDown(site);
@@ -166,7 +166,7 @@ export async function play(site: MergeContext, pair: Pair, scenario: Scenario): 
   moments.listener = undefined;
 }
 
-/** Sometimes the merged region goes on to a second merge, or splits at the old border, before the store that was away has heard of the first. */
+/** Sometimes the merged region proceeds to a second merge, or splits at the old border, before the store that was unreachable has learned of the first. */
 async function awaitReturn(site: MergeContext, pair: Pair): Promise<void> {
   const { random, moments, count } = site;
   const away = holders(site, pair.target).find(

@@ -1,4 +1,4 @@
-/** Planted bugs in cuts and change tracking. */
+/** Mutants in cuts and change tracking. */
 import type { TestedMutant } from "./mutant.js";
 
 const WORLDS = ["sim/src/backups/backup-world.test.ts", "restore every point"] as const;

@@ -1,4 +1,4 @@
-/** Planted bugs of region merges, which merge worlds look for. */
+/** Mutants of region merges, which merge simulations look for. */
 import type { Mutant } from "./mutant.js";
 
 const APPLY = "store/src/region/apply.ts";

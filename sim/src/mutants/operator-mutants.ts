@@ -1,10 +1,10 @@
-/** Planted bugs of the operator. */
+/** Mutants of the operator. */
 import type { Mutant } from "./mutant.js";
 
 const KUBERNETES = "operator/src/platforms/kubernetes";
 const PD_VIEW = "operator/src/platforms/pd-view.ts";
 
-/** They are looked for in cluster worlds. */
+/** They are looked for in cluster simulations. */
 export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: "writesSpec",

@@ -1,4 +1,4 @@
-/** Planted bugs that only whole stores with PD show. */
+/** Mutants (injected bugs) that only a simulation of complete stores with PD can detect. */
 import { MERGE_MUTANTS } from "./merge-mutants.js";
 import type { Mutant } from "./mutant.js";
 
@@ -6,7 +6,7 @@ const PROPOSALS = "store/src/region/proposals.ts";
 const REGISTRATION = "store/src/pd-client/registration.ts";
 const RECORDS_LOSS = "pd/src/service/records-loss.ts";
 
-/** They are looked for in store worlds. */
+/** They are looked for in store simulations. */
 export const STORE_MUTANTS: readonly Mutant[] = [
   {
     name: "writeMeetsSplit",

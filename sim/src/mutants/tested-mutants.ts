@@ -1,4 +1,4 @@
-/** Planted bugs that worlds meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
+/** Mutants that simulations meet seldom or never: most are about real processes and folders, about time, or about what an error says. */
 import type { TestedMutant } from "./mutant.js";
 
 /** Most were found from outside once. */

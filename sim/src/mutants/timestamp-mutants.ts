@@ -1,11 +1,11 @@
-/** Planted bugs in timestamps. */
+/** Mutants in timestamps. */
 import type { TestedMutant } from "./mutant.js";
 
 const WORLDS = ["sim/src/timestamps/timestamp-world.test.ts", "above all that were received before it"] as const;
 const ORACLE = "pd/src/timestamps/oracle.ts";
 const ORACLE_TEST = "pd/src/timestamps/oracle.test.ts";
 
-/** The few timestamp worlds of `npm test` must notice each, or a test of the races that they seldom meet. */
+/** The few timestamp simulations of `npm test` must notice each, or a test of the races that they seldom meet. */
 export const TIMESTAMP_MUTANTS: readonly TestedMutant[] = [
   {
     name: "startsAtOwnClock",

@@ -1,4 +1,4 @@
-/** Planted bugs in two-phase commit, which the transaction simulation must catch. */
+/** Mutants in two-phase commit, which the transaction simulation must catch. */
 import type { Mutant } from "./mutant.js";
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [

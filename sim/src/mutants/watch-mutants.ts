@@ -1,9 +1,9 @@
-/** Planted bugs in watches. */
+/** Mutants in watches. */
 import type { TestedMutant } from "./mutant.js";
 
 const WATCH_WORLDS = ["sim/src/watches/watch-world.test.ts", "each write once and in order"] as const;
 
-/** The few watch worlds of `npm test` must notice each. */
+/** The few watch simulations of `npm test` must notice each. */
 export const WATCH_MUTANTS: readonly TestedMutant[] = [
   {
     name: "resumeRepeats",

@@ -23,7 +23,7 @@ const ACCOUNTS = ["/a", "/b", "/c"];
 interface Move {
   readonly keys: readonly [string, string];
   readonly amount: number;
-  /** A number: it was acknowledged, as the one after so many of its first account. */
+  /** A number: it was acknowledged, after that many earlier moves of its first account. */
   fate: number | "refused" | "unknown";
 }
 

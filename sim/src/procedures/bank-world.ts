@@ -18,7 +18,7 @@ const CHAOS_MS = 10_000;
 const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-/** Its commands are applied, and it hears of them late or never. */
+/** Its commands are applied, and the responses arrive late or never. */
 function deafenClient({ random, stores, partitions, later, count }: SimCluster, { nodes }: BankClients): void {
   const node = random.pick(nodes);
   later(100, 1_500, partitions.block(stores().map((store) => [store.node, node])));

@@ -11,7 +11,7 @@ export interface DiskFaultSetting extends RaftContext {
 
 /** Frames written after a flipped byte at least: the newest two may be cut silently, as a crash tears them. */
 const FRAMES_AFTER_FLIP = 4;
-/** How long a store with an older image tries to take part. */
+/** How long a store with an older image tries to rejoin. */
 const STALE_DISK_MS = 500;
 
 /** Damages the disk of a store that runs, and restarts it. */

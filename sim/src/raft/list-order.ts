@@ -29,7 +29,7 @@ function checkKey(operations: readonly ListOperation[], final: readonly string[]
   if (places.size < final.length) return "an append took effect twice";
   const invokedAt = new Map<string, number>();
   for (const { op, invokedAt: at } of operations) if (op.kind === "append") invokedAt.set(op.item, at);
-  /** For each length: when the youngest of so many items was asked for. */
+  /** For each length: when the latest append in that prefix was invoked. */
   const youngest = [0];
   for (const [i, item] of final.entries()) youngest.push(Math.max(youngest[i] ?? 0, invokedAt.get(item) ?? 0));
 

@@ -101,7 +101,7 @@ export class Repairer {
     return nodes.toSorted((a, b) => b.term - a.term)[0];
   }
 
-  /** Whether a member can never take part again. */
+  /** Whether a member can never participate again. */
   #isGone(groupId: number, { storeId }: PeerInfo): boolean {
     const store = this.#setting.stores().find((each) => each.storeId === storeId);
     return store === undefined || store.isLost || store.condemned.has(groupId);
@@ -163,7 +163,7 @@ export class Repairer {
 
   /**
    * Whether a majority of the voters has applied the newest configuration. Before that those who were removed may still be asked for their votes:
-   * a leader that removes itself can be gone before anybody else hears that its change is committed.
+   * a leader that removes itself can be gone before anybody else learns that its change is committed.
    */
   #isSettled(groupId: number, { index, conf }: KnownMembers): boolean {
     const having = conf.voters.filter((peerId) =>

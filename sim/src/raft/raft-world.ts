@@ -219,7 +219,7 @@ class RaftWorld {
     if (!store.leads(groupId) || !this.#nemesis.isActive || !random.chance(0.5)) return;
     count("leaderStruckInJoint");
     if (random.chance(0.5)) {
-      // The new half is on its own with the leader: before the others hear that the change is committed.
+      // The new half is on its own with the leader: before the others learn that the change is committed.
       const isNew = ({ peerId }: PeerInfo): boolean => !conf.votersOutgoing.includes(peerId);
       this.#nemesis.divide([store.node, ...peers.filter(isNew).map(({ storeId }) => `s${storeId}`)], 150, 500);
       return;

@@ -29,7 +29,7 @@ export interface RegisterState {
   readonly lists: Record<string, string[]>;
 }
 
-/** What a machine tells and needs. */
+/** A state machine's callbacks and dependencies. */
 export interface MachineSetting {
   readonly groupId: number;
   readonly disk: Disk;

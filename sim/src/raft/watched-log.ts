@@ -65,7 +65,7 @@ export class LogAccount {
     this.#noteAll();
   }
 
-  /** Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` hears of installs that are durable. */
+  /** Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` is called for installs that are durable. */
   watch(log: RaftLog, nodeOf: (groupId: number) => WatchedNode | undefined, onInstall: () => void): RaftLog {
     const own = this.#life;
     return {

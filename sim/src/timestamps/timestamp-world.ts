@@ -1,6 +1,6 @@
 /**
  * A simulation in which clients take timestamps while PD's leaders die, pause and are cut off, and wall clocks jump. Then PD, an hour ahead of
- * every clock, loses its records or gets an old copy of them. Timestamps must rise throughout.
+ * every clock, loses its metadata or gets an old copy of it. Timestamps must rise throughout.
  */
 import type { Admin } from "@rhea/client";
 import { createSimAdmin } from "../world/clients.js";

@@ -19,11 +19,11 @@ import { compareReplicas, isConverged } from "../world/world-checks.js";
 import { TransactionClients } from "./clients.js";
 import { StepFaults } from "./step-faults.js";
 
-/** The log is short, so that intents also travel in snapshots. */
+/** The log is short, so that intents are also sent in snapshots. */
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 16, maxLogEntries: 32 };
 const CHAOS_MS = 2_500;
 const BACKUP_INTERVAL_MS = 900;
-/** The workload goes on after the faults until this many more transactions have committed across regions. */
+/** The workload continues after the faults until this many more transactions have committed across regions. */
 const COMMITS_AFTER_HEALING = 5;
 /** Engine key prefixes (docs/internals/formats.md). */
 const NAMESPACE = { values: "d", intents: "t", records: "x" };

@@ -62,7 +62,7 @@ export class Watcher implements Observation {
     this.#habits = { delays: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
   }
 
-  /** Of its present client. */
+  /** The network node of its current client. */
   get node(): string {
     return `${this.name}-${this.#lives}`;
   }

@@ -1,4 +1,4 @@
-/** The writers of a watch simulation: they use every call that changes values, and note for each key what they were told. */
+/** The writers of a watch simulation: they use every call that changes values, and record the responses for each key. */
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
@@ -69,7 +69,7 @@ export class Writers {
     this.#isStopping = true;
   }
 
-  /** Writes `count` keys and deletes them as one range; `onDelete` is told when that call begins. */
+  /** Writes `count` keys and deletes them as one range; `onDelete` is called when that call begins. */
   crowd(base: string, count: number, onDelete: () => void): void {
     const client = this.#sim.random.pick(this.#clients);
     const value = `v${this.#values++}`;

@@ -45,7 +45,7 @@ export const ADMIN_FAULTS = {
     if (fromStoreId === pinStoreOf(site)) return; // the pin would move too
     attempt(site, "move", admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
   },
-  /** Ended before the store is empty, most of the time; else it is let go and replaced. */
+  /** Ended before the store is empty, most of the time; else it is decommissioned and replaced. */
   drain(site) {
     const { queue, random, stores, admin, later, count } = site;
     const store = random.pick(stores());
@@ -65,7 +65,7 @@ export const ADMIN_FAULTS = {
           if (code === "PD_RECORDS_LOST" || code === "NOT_FOUND") store.mayEnd = false;
           else if (code !== "OPERATION_REFUSED") queue.plan(500, cancel);
           else {
-            // It is a tombstone, and hears so at its next start.
+            // It is a tombstone, and learns that at its next start.
             store.kill();
             store.start();
           }
@@ -76,7 +76,7 @@ export const ADMIN_FAULTS = {
   },
 } satisfies Record<string, Fault>;
 
-/** A refused call is not a violation: leaders move, epochs differ, PD is away. */
+/** A refused call is not a violation: leaders move, epochs differ, PD is unreachable. */
 export function attempt({ count }: SimCluster, name: string, call: Promise<unknown>): void {
   call.then(
     () => count(name),

@@ -1,4 +1,4 @@
-/** The clients of a store simulation: real ones, each with one call at a time, and the history of what they were told. */
+/** The clients of a store simulation: real ones, each with one call at a time, and the history of their responses. */
 import { RheaError, type Scheduler, type TimerHandle } from "@rhea/common";
 import { createAdmin, createClient, type Admin, type RheaClient } from "@rhea/client";
 import {
@@ -28,7 +28,7 @@ export interface ClientsOptions {
   readonly net: Pick<SimNet, "processNet">;
   /** Ms that a client sleeps after a call that failed, beside its pause: waiting calls are dear. Default 0. */
   readonly backoffMs?: number;
-  /** Of a call; default 4,000. */
+  /** The timeout of a call; default 4,000. */
   readonly timeoutMs?: number;
   /** They read more, and from all replicas in turn. Default: from leaders. */
   readonly readsAnywhere?: boolean;
@@ -36,11 +36,11 @@ export interface ClientsOptions {
   readonly clientCount?: number;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
-  /** Of their names and values; default none. */
+  /** The prefix of their names and values; default none. */
   readonly prefix?: string;
   /** Ms between two calls of a client, on average. */
   readonly pauseMs: number;
-  /** Once there are so many operations, clients are calmer. */
+  /** Once there are this many operations, clients slow down. */
   readonly wanted: number;
   onViolation(error: Error): void;
 }
@@ -141,7 +141,7 @@ export class Clients {
     return "";
   }
 
-  /** Describes what is wrong with what they were told, if anything. */
+  /** Describes what is wrong with the responses that they received, if anything. */
   judge(): string | undefined {
     const verdict = checkLinearizable(this.history, registerModel);
     if (!verdict.ok) return `not linearizable: key ${verdict.key}\n${verdict.witness}`;

@@ -12,7 +12,7 @@ export interface SimContext {
   readonly random: SimRandom;
   readonly net: SimNet;
   readonly partitions: Partitions;
-  /** Hears what all processes log. */
+  /** Receives the logs of all processes. */
   readonly logger: Logger;
   /** Bugs and broken invariants, never planned faults. The first one ends the simulation. */
   readonly violations: Error[];

@@ -1,6 +1,6 @@
 /**
  * An entry names the version that its commands were checked for, so their keys lie in that version's range. Clients notice a breach only when
- * the very command is also sent again; this notices each one.
+ * the same command is also sent again; this notices each one.
  */
 import { InvariantError, isInRange, toLatin1 } from "@rhea/common";
 import { Command, EntryPayload } from "@rhea/proto";

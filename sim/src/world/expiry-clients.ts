@@ -92,7 +92,7 @@ export class ExpiryClients {
     return "";
   }
 
-  /** Describes what is wrong with what they were told of the registers, if anything. */
+  /** Describes what is wrong with the responses for the registers, if anything. */
   judge(): string | undefined {
     const verdict = checkLinearizable(this.#history, registerModel);
     return verdict.ok ? undefined : `not linearizable: key ${verdict.key}\n${verdict.witness}`;

@@ -7,7 +7,7 @@ import type { RangeMs, SimContext } from "./context.js";
 
 /** What differs between the kinds of simulations. */
 export interface Timing {
-  /** If nobody is elected or nothing old committed for so long, the scenario is over. */
+  /** If nobody is elected or nothing old committed for this long, the scenario is over. */
   readonly patienceMs: number;
   /** From the last election to the end of the scenario. */
   readonly stayMs: RangeMs;

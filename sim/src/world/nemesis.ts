@@ -77,7 +77,7 @@ export class Nemesis {
     });
   }
 
-  /** Told of every new leader: during a storm none lasts. */
+  /** Called for every new leader: during a storm none lasts. */
   onLeader(store: SimStore, groupId: number, term: number): void {
     const { queue, random } = this.#site;
     this.#ledTerms.set(`${store.node}/${groupId}`, term);
@@ -88,7 +88,7 @@ export class Nemesis {
     else queue.plan(random.fraction() ** 2 * 30, () => this.#cutOff(store));
   }
 
-  /** Told of every commit, with the least term among its entries. */
+  /** Called for every commit, with the least term among its entries. */
   onCommitted(store: SimStore, groupId: number, term: number): void {
     this.#figureEight.onCommitted(store.node, groupId, term);
     // It commits what an earlier leader wrote: the moment at which counting replicas would be wrong.

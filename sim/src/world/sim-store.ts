@@ -36,7 +36,7 @@ export interface StoreSetting extends SimContext {
 export class SimStore extends SimProcess<RunningStore> {
   /** Given by PD; 0 before. */
   storeId = 0;
-  /** Its disk was lost or set back, or its cluster let it go: it may end permanently. */
+  /** Its disk was lost or set back, or its cluster decommissioned it: it may end permanently. */
   mayEnd = false;
   /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
   hasStrayDrain = false;

@@ -21,7 +21,7 @@ import { checkWorld, compareReplicas, compareWithPd, isConverged } from "./world
 export interface WorldOptions {
   /** What is common in it; default: a bit of everything. */
   readonly focus?: Focus | undefined;
-  /** Hears what all processes log; default nobody. */
+  /** Receives the logs of all processes; default none. */
   readonly logger?: Logger;
 }
 
@@ -33,7 +33,7 @@ export interface WorldReport extends Outcome {
 const STORES = 4;
 /** The first region has its replicas within this time. */
 const BIRTH_LIMIT_MS = 30_000;
-/** Chaos lasts at least so long, and until the clients have begun so many operations. */
+/** Chaos lasts at least this long, and until the clients have begun this many operations. */
 const CHAOS_MS = 10_000;
 const OPERATIONS = 1_000;
 /** Slow simulations and unlucky nemeses need longer. */

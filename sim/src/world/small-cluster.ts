@@ -11,7 +11,7 @@ import { outcomeOf, type Outcome, type SimContext } from "./context.js";
 import { isConverged } from "./world-checks.js";
 
 interface SmallClusterOptions {
-  /** With a fourth store regions move, and travel in snapshots. */
+  /** With a fourth store regions move, and are sent in snapshots. */
   readonly storeCount: number;
   readonly raft: StoreSetting["raft"];
   readonly flags?: StoreSetting["flags"];

@@ -86,7 +86,7 @@ function createCluster(sim: SimContext, prefix: string, memberCount: number): Cl
   return { pd, stores, processes: [...members, ...stores], clients };
 }
 
-/** Decides anew whose process each machine runs: mostly those of one cluster, or any. */
+/** Decides again whose process each machine runs: mostly those of one cluster, or any. */
 function exchange({ queue, random, count }: SimContext, a: Cluster, b: Cluster): void {
   const favourite = random.pick([a, b, "any"]);
   for (const [i, ofA] of a.processes.entries()) {

@@ -76,7 +76,7 @@ export interface StoreEngineOptions {
   /** Whether heartbeats to PD are currently failing. */
   readonly isPdAway?: () => boolean;
   /**
-   * Gets the log's last frame, and returns the last frame from before any starts that never joined a group. Peers are told that one until this process
+   * Gets the log's last frame, and returns the last frame from before any starts that never joined a group. Peers receive that one until this process
    * joins.
    */
   readonly noteFoundFrame?: (frame: number) => Promise<number>;
@@ -120,7 +120,7 @@ export interface StoreEngineOptions {
   readonly onRecovering?: (segment: number, segments: number) => void;
   /** The process must stop: a disk failed or an invariant broke. Called once. */
   readonly onFatal: (error: RheaError) => void;
-  /** Hears what consensus does; for the simulator. */
+  /** Observes Raft events; for the simulator. */
   readonly observer?: RaftObserver;
 }
 
@@ -130,7 +130,7 @@ export type RegionState =
   | "live"
   /** Uninitialized: created by a leader's message, it reserves its range and waits for a snapshot. */
   | "awaiting"
-  /** Cannot go on; PD replaces it. */
+  /** The peer has failed; PD replaces it. */
   | "error"
   /** Its member was removed; its data are being cleared. */
   | "destroyed";
@@ -155,7 +155,7 @@ export interface RegionHandle {
   readonly appliedIndex: number;
   /**
    * Replicates one command through this peer, which must lead. The session fields may be absent: then a retry would apply twice.
-   * Throws NOT_LEADER, SERVER_BUSY, KEY_NOT_IN_REGION and what the command itself can end with; `details.maybeApplied` tells an unknown outcome.
+   * Throws NOT_LEADER, SERVER_BUSY, KEY_NOT_IN_REGION and what the command itself can end with; `details.maybeApplied` indicates an unknown outcome.
    */
   execute(command: CommandInit): Promise<CommandResult>;
   /** Reads linearizably (also on followers), or at once with `stale`. Throws LEADER_NOT_AVAILABLE, KEY_NOT_IN_REGION, INVALID_ARGUMENT. */
@@ -203,7 +203,7 @@ export interface StoreEngine {
   readonly host: RaftHost;
   /** The cluster's feature level, like etcd's cluster version: newer formats are not written. Starts at 1 and is persisted. */
   readonly featureLevel: number;
-  /** Tells that all stores and PD members of the cluster speak `level`, permanently. Resolves when it is durable and counts. */
+  /** Records that all stores and PD members of the cluster support `level`, permanently. Resolves when it is durable and in effect. */
   raiseFeatureLevel(level: number): Promise<void>;
   /** All peers of this store that are live or awaiting their snapshot, by start key. */
   regions(): RegionHandle[];

@@ -28,7 +28,7 @@ export function markToWire(query: Query, mark: Mark): ChangeMarkInit {
 }
 
 export class ChangePage {
-  /** Of all changes that it has examined. */
+  /** Total size of the changes examined so far. */
   seenBytes = 0;
   readonly #query: Query;
   readonly #from: Mark;

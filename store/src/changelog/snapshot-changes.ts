@@ -21,7 +21,7 @@ import { rangeHistoriesOf } from "./range-history.js";
 /** What a snapshot's manifest says of the changes in it. */
 export interface SentChanges extends RecordingLease {
   readonly from: Mark;
-  /** Of a merged region: the ranges that have changes before `from`, which is the merge. */
+  /** For a merged region: the ranges that have changes before `from`, which is the merge. */
   readonly before?: readonly SentRangeHistory[];
 }
 

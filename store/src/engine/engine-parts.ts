@@ -11,7 +11,7 @@ export interface EngineParts {
   readonly options: StoreEngineOptions;
   readonly limits: StoreLimits;
   readonly log: RaftLog;
-  /** Up to which frame others are told that the log is durable. */
+  /** The last log frame that is reported to other stores as durable. */
   readonly durableFrame: () => number | undefined;
   readonly overlay: Overlay;
   readonly level: ActiveFeatureLevel;

@@ -55,7 +55,7 @@ export async function openLevelKv(options: LevelKvOptions): Promise<KvEngine> {
   return new LevelKv(db, options.directory, new RowCache(cacheBytes / 2));
 }
 
-/** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and go on with what its log has. */
+/** LevelDB takes a directory without CURRENT for a new one: it would delete all tables, and continue with what its log has. */
 async function refuseOrphanedTables(directory: string): Promise<void> {
   const file = `${directory}/CURRENT`;
   if (existsSync(file)) return;

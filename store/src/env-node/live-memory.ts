@@ -6,7 +6,7 @@ import type { LiveMemory } from "@rhea/etcd";
 const isFull = ({ detail }: PerformanceEntry & { detail?: unknown }): boolean =>
   (detail as { kind: number }).kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 
-/** Tells of each full collection. Keeps no process alive. */
+/** Reports live memory after each full garbage collection. Keeps no process alive. */
 export function watchLiveMemory(onMeasured: (live: LiveMemory) => void): void {
   const observer = new PerformanceObserver((list) => {
     if (!list.getEntries().some(isFull)) return;

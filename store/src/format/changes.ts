@@ -13,7 +13,7 @@ export interface Mark {
 /** What happened to one key. */
 export interface KeyChange extends Mark {
   readonly kind: ChangeKind;
-  /** Of a put. */
+  /** The value written by a put. */
   readonly value: Buffer | undefined;
   /** Undefined: there was none. `omitted`: it was not recorded. */
   readonly previous: Buffer | "omitted" | undefined;

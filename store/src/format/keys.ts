@@ -33,7 +33,7 @@ const CHANGE_CHUNK = `${LOCAL}w`;
 export const FEATURE_LEVEL_KEY = `${LOCAL}f`;
 /** Present while the cluster is being restored. */
 export const RESTORE_GATE_KEY = `${LOCAL}b`;
-/** Always the same: the tables of a merged region are told by their ids (`sessions/region-sessions.ts`). */
+/** Always the same: the tables of a merged region are distinguished by their ids (`sessions/region-sessions.ts`). */
 const FIRST_TABLE = "\x00\x00\x00\x00";
 
 function bigEndian(id: number): string {

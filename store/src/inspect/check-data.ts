@@ -21,7 +21,7 @@ export interface DataCheckOptions {
   readonly kv: KvEngine;
   readonly disk: Disk;
   readonly retainedDirectory: string;
-  /** Of the store's log; undefined: it is not at hand. */
+  /** The Raft groups in the store's log; undefined if the log is unavailable. */
   readonly groups: readonly LoggedGroup[] | undefined;
 }
 

@@ -48,7 +48,7 @@ export class Findings {
     }
   }
 
-  /** Visits the rows of a range. Where the engine cannot go on, the rest of the range is a finding. */
+  /** Visits the rows of a range. Where the engine cannot continue, the rest of the range is a finding. */
   async scan(subject: Subject, kv: KvEngine, range: KvRange, visit: (row: KvEntry) => void | Promise<void>) {
     await this.attempt(subject, "a file of the engine", async () => {
       for await (const rows of inSlices(kv.iterate(range), SLICE_ROWS)) {

@@ -20,7 +20,7 @@ export interface StoppedRegion {
   readonly peerId: number;
   /** `awaiting`: it has no data yet. `landing`: a snapshot was replacing its data, and the next start completes that. */
   readonly state: "live" | "awaiting" | "landing" | "removed" | "damaged";
-  /** Of a damaged one. */
+  /** The cause, if the replica is damaged. */
   readonly why?: string;
   readonly record?: RegionRecord | undefined;
   readonly applied?: StoredRegion["applied"] | undefined;

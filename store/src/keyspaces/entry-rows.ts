@@ -10,7 +10,7 @@ import { PackedLayer } from "../overlay/packed-layer.js";
 const LOOSE_ROWS = 1_024;
 
 export class EntryRows {
-  /** Of all that were put. */
+  /** The number of rows put so far. */
   count = 0;
   bytes = 0;
   readonly #overlay: Overlay;

@@ -57,7 +57,7 @@ export interface KvEngine {
   iterate(range: KvRange): KvIterator;
   /** Pins the state of this moment. */
   snapshot(): KvSnapshot;
-  /** Deletes [start, end) in slices, each a batch of its own, so that other work goes on in between; durable when resolved. */
+  /** Deletes [start, end) in slices, each a batch of its own, so that other work can run in between; durable when resolved. */
   clearRange(start: string, end: string): Promise<void>;
   /** Gives the disk space of what was deleted in [start, end) back now, in the background; without it that comes with later writes, or not at all. */
   reclaim(start: string, end: string): Promise<void>;

@@ -37,7 +37,7 @@ export class BatchMarkers {
   readonly #kv: KvEngine;
   #sequence: number;
   #previous: readonly number[];
-  /** Of the next batch. */
+  /** The splits in the next batch. */
   #splits: Split[] = [];
   /** The oldest marker that counts. What is before it is deleted once a durable marker says so. */
   #first: number;

@@ -3,7 +3,7 @@
 export interface Layer {
   /** Keys that it writes or deletes. */
   readonly size: number;
-  /** Of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
+  /** Size of the keys and values that it holds now. Markers are kept by this count, so what was overwritten must not be in it. */
   readonly bytes: number;
   has(key: string): boolean;
   /** Undefined for a key that it has: deleted. */
@@ -62,7 +62,7 @@ export function joinLayers(layers: readonly Layer[]): Layer[] {
   return fewer;
 }
 
-/** Of the first key that is not below `bound`. */
+/** The position of the first key that is not below `bound`. */
 export function placeIn(layer: Layer, bound: string): number {
   let [low, high] = [0, layer.size];
   while (low < high) {

@@ -120,7 +120,7 @@ export class PdClient {
     });
   }
 
-  /** Tells PD that leaders are being handed away. */
+  /** Tells PD that this store is transferring its leaders away. */
   drainLeaders(): void {
     this.#isDraining = true;
     void this.#sendStats();
@@ -171,7 +171,7 @@ export class PdClient {
     return !this.#isClosed;
   }
 
-  /** Runs one stream until it ends; rejects with what ended it. A PD without records also hears which stores are known here. */
+  /** Runs one stream until it ends; rejects with what ended it. A PD that has lost its metadata is also sent the stores known here. */
   #serve(isRecorded: boolean): Promise<void> {
     const { pd, store, addresses, learners, timestamps, engine } = this.#options;
     const stream = pd.heartbeats();
@@ -249,7 +249,7 @@ export class PdClient {
     const isFirst = engine.sizeChecker.limit.bytes === Infinity;
     engine.sizeChecker.limit = { bytes: config.regionMaxBytes ?? Infinity, keys: config.regionMaxKeys ?? Infinity };
     engine.hotRanges.configure(config.loadSplitKeysPerSecond ?? 0, config.loadSplitAfterMs ?? 0);
-    // Until now sizes were told only where they were measured.
+    // Until now sizes were reported only where they were measured.
     if (isFirst) this.#send({ regions: this.#reports.full() });
     onConfig?.(config);
   }
@@ -315,7 +315,7 @@ export class PdClient {
   }
 }
 
-/** Joins; false where PD has lost its records: it cannot accept the store, but must hear what it holds to get them back. */
+/** Joins; false where PD has lost its metadata: it cannot accept the store, but must receive its reports to rebuild the metadata. */
 async function tryJoin(join: () => Promise<void>): Promise<boolean> {
   try {
     await join();

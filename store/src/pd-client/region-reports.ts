@@ -23,7 +23,7 @@ interface Reported {
   fingerprint: string;
   /** When the counters were taken last; monotonic ms. */
   sinceMs: number;
-  /** They were not zero: PD takes them for the present until it hears others. */
+  /** The last reported counters were nonzero. PD treats them as current until the next report. */
   hadTraffic: boolean;
   /** All peers were caught up, which stays true while the group is quiesced. */
   isWhole: boolean;
@@ -49,7 +49,7 @@ export class RegionReports {
     this.#changed.add(regionId);
   }
 
-  /** Everything that this store leads; after it nothing is left to tell. Read it at once and to its end. */
+  /** Everything that this store leads; after it nothing is left to report. Read it at once and to its end. */
   *full(): Generator<RegionStatsInit, void> {
     this.#changed.clear();
     for (const region of this.#engine.regions()) {
@@ -146,7 +146,7 @@ export class RegionReports {
   }
 }
 
-/** A guess is never told as above `limit`, for PD would split by it. A limit that is not known yet may be any. */
+/** An estimate is never reported above `limit`, because PD would split by it. A limit that is not known yet may be any. */
 function sizeOf(load: RegionLoad, limit: Extent): RegionStatsInit {
   const told = (size: number, most: number): number =>
     load.sizeError !== undefined ? size : Math.min(Math.ceil(size), most === Infinity ? 0 : most);

@@ -18,7 +18,7 @@ const BEGUN = "cluster-has-begun";
 
 /**
  * Gets a store id for a store that has none and writes its identity. Without a cluster id it joins the cluster that answers. Throws DISK_LOST if PD knows a store of this name: then this disk
- * was lost, and going on would mean a second vote.
+ * was lost, and continuing would mean a second vote.
  */
 export async function registerStore(
   pd: PdCalls,
@@ -50,7 +50,7 @@ export async function registerStore(
   await createIdentity(places, { clusterId, name: who.name, storeId: firstId, uuid: rng.bytes(16).toString("hex") });
 }
 
-/** Repeats `attempt` for as long as PD has lost its records: a person brings them back, and nothing is wrong with this store. */
+/** Repeats `attempt` for as long as PD has lost its metadata: an administrator rebuilds it, and nothing is wrong with this store. */
 export async function whenPdHasRecords(
   pd: Pick<PdChannel, "pause">,
   attempt: () => Promise<void>,
@@ -96,7 +96,7 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   const noted = engine.hasHistory() ? undefined : await readPreparing(options);
   const info = await pd.call(PdMethods.ClusterInfo, { header }, CALL_MS);
   if (info.restore) engine.restoreGate.set(true);
-  // A PD that has lost the bootstrap record has also lost this store's incarnations, so it cannot vouch for the disk.
+  // A PD that has lost the bootstrap record has also lost this store's incarnations, so it cannot verify the disk.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
     if (info.bootstrapped && noted === undefined) return noteBeginning(options);

@@ -38,7 +38,7 @@ export type StartupAction =
       readonly markCorrupt: boolean;
     };
 
-/** The error of a peer that may not go on. */
+/** The error of a peer that must stop. */
 export function peerFault(regionId: number, reason: string): RheaError {
   return new RheaError("CORRUPTION", `region ${regionId}: ${reason}; remove this peer and add it again`, {
     details: { regionId },

@@ -37,7 +37,7 @@ export function lengthOf(value: unknown): number {
 
 export class Meter {
   steps = 0;
-  /** Of the statement that began last. */
+  /** The source line of the statement that began last. */
   line = 0;
   /** Set: the call has failed. Each further step throws, so no `catch` gets anywhere. */
   overrun: string | undefined;

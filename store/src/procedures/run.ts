@@ -12,7 +12,7 @@ import { Realm } from "./realm.js";
 export interface Row {
   readonly key: string;
   readonly value: Buffer | undefined;
-  /** Of a row that was written; default: it does not expire. */
+  /** The TTL of a written row; default: it does not expire. */
   readonly ttlMs?: number | undefined;
 }
 

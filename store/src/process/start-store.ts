@@ -84,7 +84,7 @@ export interface RunningStore {
   readonly users: Pick<UserCache, "tenants">;
   /** Whether PD (or the fake) has accepted the store. */
   readonly hasJoined: () => boolean;
-  /** Stops taking part at once and releases the directories: for a store that was refused. */
+  /** Stops participating in Raft at once and releases the directories: for a store that was refused. */
   abandon(): Promise<void>;
   /** Transfers leadership, stops serving, flushes, and releases the directories. */
   close(): Promise<void>;
@@ -175,7 +175,7 @@ interface Claimed {
   readonly isNew: boolean;
 }
 
-/** What PD has told of stores, users, learners and timestamps, kept on disk for starts without PD. */
+/** The stores, users, learners and timestamps received from PD, cached on disk for starts without PD. */
 interface Caches {
   readonly addresses: AddressCache;
   readonly users: UserCache;
@@ -436,7 +436,7 @@ function initialRegions(fakePd: FakePd | undefined, storeId: number): InitialReg
   return (fakePd?.regions ?? []).filter(({ voters }) => voters.some((voter) => voter.storeId === storeId));
 }
 
-/** With every field, as PD would tell of it. */
+/** Fills in every field of a store, as in a response from PD. */
 function fullStore(store: StoreInit): Store {
   return Store.decode(Store.encode(store).finish());
 }

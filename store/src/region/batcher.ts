@@ -29,7 +29,7 @@ export class Batcher {
   #isScheduled = false;
   readonly #pauses = new Set<() => void>();
   #batch = this.#newBatch();
-  /** Of the newest batch. */
+  /** The number of rounds in the newest batch. */
   #rounds = 0;
   #costMs = 0;
   /** Runs while the next batch waits. */

@@ -4,7 +4,7 @@ import type { Command } from "@rhea/proto";
 import type { SessionLookup } from "../sessions/session-table.js";
 import type { RegionView } from "./view.js";
 
-/** How far a client's clock may be ahead. Its sessions stay for so much longer. */
+/** How far a client's clock may be ahead. Its sessions are retained that much longer. */
 const MAX_AHEAD_MS = 86_400_000;
 
 /** The first result of a repeated command, or why there is none. */

@@ -30,7 +30,7 @@ export class RegionTime {
     return Math.floor(this.#offsetMs + this.#clock.monotonicMs());
   }
 
-  /** Takes the timestamp of an applied entry. `isOwn`: it was made here, so the time that the entry took on its way is counted already. */
+  /** Takes the timestamp of an applied entry. `isOwn`: it was proposed here, so its replication delay is counted already. */
   advance(stamp: number, isOwn: boolean): void {
     this.#stamp = Math.max(this.#stamp, stamp);
     if (this.#stamp === 0) return;

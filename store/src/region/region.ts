@@ -143,9 +143,9 @@ export class Region implements RegionView, OverlayParticipant {
   sequenceFloor: number;
   state: RegionState;
   node: RaftNode | undefined;
-  /** Why this peer cannot go on. */
+  /** Why this peer has failed. */
   fault: RheaError | undefined;
-  /** Direct engine work on the range is going on: apply, reads and snapshots wait for it. */
+  /** Direct engine work on the range is in progress: apply, reads and snapshots wait for it. */
   exclusive: Promise<void> | undefined;
   /** Set if a snapshot install or range deletion was interrupted. Data is partly missing until that operation is redone. */
   unfinished: "snapshot" | "deletion" | undefined;

@@ -31,7 +31,7 @@ export interface ParkedRead {
   readonly resume: (read: Read) => ReplySink | undefined;
 }
 
-/** A read on its way to a response. */
+/** A read that awaits its response. */
 export interface PendingRead {
   readonly id: number;
   readonly sink: ReplySink;
@@ -39,7 +39,7 @@ export interface PendingRead {
   readonly epoch: Epoch | undefined;
   /** Monotonic. It is not served later than this. */
   readonly deadlineMs?: number;
-  /** Once it has waited for time to pass through the log: the region time at its first attempt. */
+  /** The region's replicated clock at the first attempt. Set if the read had to wait for a log entry to advance that clock past a key's expiry. */
   readonly requestedAt?: number;
 }
 
@@ -63,13 +63,13 @@ export function afterEachResponse(sink: ReplySink, then: () => void): ReplySink 
 
 /** A read that has passed ReadIndex. Its range and epoch are checked when it is served. */
 export interface ReadyRead {
-  /** A scan or multi-get: it may go on over several event-loop iterations, and holds its rows meanwhile. */
+  /** A scan or multi-get: it may span several event-loop iterations, and holds its rows meanwhile. */
   readonly mayTakeLong: boolean;
   /** Answers it: at once, or when the promise resolves. */
   serve(): Promise<void> | undefined;
 }
 
-/** A command on its way through the log. */
+/** A command that waits to be committed and applied. */
 export interface PendingCommand {
   readonly id: number;
   readonly sink: ReplySink;
@@ -80,10 +80,10 @@ export interface PendingCommand {
   readonly user?: number;
 }
 
-/** What travels in memory with an entry that was proposed here: the leader decodes nothing twice. */
+/** In-memory context of a locally proposed entry, so that the leader decodes nothing twice. */
 export class ProposedEntry {
   readonly stamp: number;
-  /** What the commands were checked for. */
+  /** The region epoch that the commands were validated against. */
   readonly epoch: Epoch;
   /** The feature level under which the entry is applied. */
   readonly featureLevel: number;

@@ -9,7 +9,7 @@ import { descriptorFromBase64, descriptorToBase64, type RegionDescriptor } from 
 import type { MergeState } from "../format/merge-state.js";
 import { sealedJson, unsealedJson, type ApplyState } from "../format/region-record.js";
 
-/** Names of the files, as they travel. */
+/** File names in a snapshot transfer. */
 export const SNAPSHOT_FILES = { manifest: "manifest", data: "data" } as const;
 /** Stands before the client id in a session's key. */
 export const SESSION_PREFIX = "S";

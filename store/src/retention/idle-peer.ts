@@ -32,7 +32,7 @@ export interface IdleWait {
   onUnknown(): void;
 }
 
-/** Resolves to the epoch at which an idle peer may end, or to undefined when it takes part or has ended otherwise. */
+/** Resolves to the epoch at which an idle peer may be destroyed, or to undefined when it participates in Raft or has ended otherwise. */
 export async function waitUntilDestroyable(peer: SuspectPeer, wait: IdleWait): Promise<Epoch | undefined> {
   let sinceMs = wait.clock.monotonicMs();
   for (

@@ -36,7 +36,10 @@ export class OtherStores {
     this.#options = options;
   }
 
-  /** What `stores`, and the stores that their responses name, hold of a range. `onRegion`: is told of every region in a response, also of those that prove nothing. */
+  /**
+   * What `stores`, and the stores that their responses name, hold of a range. `onRegion` is called for every region in a response, including those that
+   * prove nothing.
+   */
   async holdings(
     range: KeyRange,
     stores: readonly number[],
@@ -98,7 +101,7 @@ export class OtherStores {
       if ((await connection.storeId) !== storeId) return undefined;
       // 0: an older store does not say.
       if (answer.clusterId !== 0 && answer.clusterId !== clusterId) return undefined;
-      // A list that is cut short does not tell what the store lacks.
+      // A truncated list does not show what the store lacks.
       if (answer.more) return undefined;
       const { routes, unsureRegions } = answer;
       const regions = routes.flatMap(({ region }) => (region === null ? [] : [descriptorFromProto(region)]));

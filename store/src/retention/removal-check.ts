@@ -40,7 +40,7 @@ export class RemovalChecks {
 
   /**
    * Resolves to the epoch at which a quorum confirms the removal, or to undefined when it contradicts or the peer ends otherwise. As long as nobody
-   * knows, it goes on asking, ever more rarely. `stores`: where members are said to be.
+   * knows, it retries with backoff. `stores`: where members are said to be.
    */
   confirm(peer: SuspectPeer, stores: readonly number[]): Promise<Epoch | undefined> {
     const { regionId } = peer;

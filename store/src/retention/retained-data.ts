@@ -278,7 +278,7 @@ export class RetainedData {
     if (place === "files") await this.#removeFiles(retained.id);
   }
 
-  /** Removes files that no record names: of data that were let go, or that a crash kept from being finished. */
+  /** Removes files that no record names: those of dropped data, and those left incomplete by a crash. */
   async #removeStrayFiles(): Promise<void> {
     await this.#orWarn(async () => {
       const { env, directory } = this.#options;

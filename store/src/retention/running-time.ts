@@ -15,7 +15,7 @@ export class RunningTime {
     this.#sinceMs = clock.monotonicMs();
   }
 
-  /** Goes on from what an earlier process stored. */
+  /** Resumes from the value that an earlier process stored. */
   resume(storedMs: number): void {
     this.#baseMs = Math.max(this.#baseMs, storedMs);
     this.#sinceMs = this.#clock.monotonicMs();

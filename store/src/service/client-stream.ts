@@ -46,7 +46,7 @@ const OUT_OF_MEMORY = new RheaError(
   "this user's outstanding operations have used up their memory at the store; retry later",
   { details: { retryAfterMs: 100 } },
 );
-/** How often a stream that cannot go on tries again, and shows its client that the store lives. */
+/** How often a blocked stream retries, and shows its client that the store is alive. */
 const RETRY_MS = 50;
 /** Estimated time outside the stream's steps: in raft, apply, the engine and the network. */
 const COST_MS = {

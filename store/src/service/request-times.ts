@@ -23,7 +23,7 @@ export class RequestTimes implements Flushable {
     this.#replies = replies;
   }
 
-  /** Where an operation that came at `sinceMs` is answered, so that it counts in `times` (undefined: nowhere) on its way to `sink`. */
+  /** Wraps `sink` to record the latency since `sinceMs` in `times`, if given. */
   timed(times: Durations | undefined, sinceMs: number, sink: StreamSink): ReplySink {
     if (times === undefined) return sink;
     const newest = this.#newest.get(times);

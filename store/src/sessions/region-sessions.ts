@@ -218,7 +218,7 @@ export class RegionSessions {
 
 const idIn = (position: number, id: string): string => `${String(position).padStart(POSITION_DIGITS, "0")}:${id}`;
 
-/** A part is stored like a session, so that it travels with them in splits, snapshots, retained data and digests. */
+/** A part is stored like a session, so that it is included in splits, snapshots, retained data and digests. */
 function recordOf({ start, since, isMerged }: Part): SessionRecord {
   return { ...emptySession(), use: 1, usedAt: since, floor: Number(isMerged), results: new Map([[0, start]]) };
 }

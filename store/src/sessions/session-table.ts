@@ -29,7 +29,7 @@ const END_OF_TIME = 2 ** 52;
 const OLD_CLIENT_BYTES = 16 << 20;
 const OLD_SMALL_RESULT_BYTES = 1_024;
 /**
- * Each user's watermark is stored like a session, so that it travels with them in splits, snapshots and digests: under the user's number in
+ * Each user's watermark is stored like a session, so that it is included in splits, snapshots and digests: under the user's number in
  * digits, which is shorter than a client's id.
  */
 const CLIENT_ID_BYTES = 16;
@@ -48,7 +48,7 @@ export type SessionLookup =
   | { readonly kind: "acknowledged" }
   /** Another part of the same list was applied, or the whole of it: a merged table cannot tell (`region-sessions.ts`). */
   | { readonly kind: "divided" }
-  /** Issued before the watermark: whether it was applied cannot be told. */
+  /** Issued before the watermark: whether it was applied is unknown. */
   | { readonly kind: "expired" };
 
 interface Session extends SessionRecord {

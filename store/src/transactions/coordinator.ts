@@ -130,7 +130,7 @@ function proposeCommit(
   });
 }
 
-/** Only the record tells: a successful result may be that of an earlier attempt, from the session table. */
+/** Only the transaction record is authoritative: a successful result may be that of an earlier attempt, from the session table. */
 function outcomeAtApply(region: Region, { id, primaryKey }: Attempt): Outcome {
   try {
     const record = readRecord(region, toLatin1(primaryKey));

@@ -49,7 +49,7 @@ export interface Comparison {
   /** `replaced`: the divergent replicas are quarantined. See {@link Classification} for the others. */
   readonly verdict: "equal" | "replaced" | "disputed";
   readonly place: PinnedPosition;
-  /** Of a replica that is right. */
+  /** The row count of a correct replica. */
   readonly rows: number;
   readonly bytes: number;
   readonly replicas: readonly ClassifiedReplica[];

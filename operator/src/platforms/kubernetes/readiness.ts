@@ -1,4 +1,4 @@
-/** Tells the readiness of Rhea's container from that of its pod. */
+/** Distinguishes the readiness of Rhea's container from that of its pod. */
 import { rheaContainerName, rheaContainerStatus, type Pod } from "../../kube/index.js";
 import { isReady } from "../conditions.js";
 

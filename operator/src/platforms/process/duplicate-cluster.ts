@@ -11,7 +11,7 @@ const TIMEOUT_MS = 1_000;
 /**
  * Probes the recorded PD addresses. Called at startup, if nothing runs on this directory.
  *
- * @throws {RheaError} OPERATION_REFUSED if PD of this very cluster answers there
+ * @throws {RheaError} OPERATION_REFUSED if PD of the same cluster answers there
  */
 export async function refuseDuplicateCluster({ root, commands }: Layout, state: OperatorState): Promise<void> {
   const { clusterId } = state;

@@ -25,7 +25,7 @@ export interface ProcessEntry {
   /** The process that was started last, gone or not. */
   readonly process?: ProcessIdentity & {
     readonly startedAt: number;
-    /** Of the program it runs; absent if an earlier version started it. */
+    /** The build id of the program it runs; absent if an earlier version started it. */
     readonly buildId?: string | undefined;
   };
   /** The settings it was started with that a user can change. */

@@ -10,7 +10,7 @@ import { mebibytes } from "../placement.js";
 
 /** The result has at most this share of the limits. The halves of a split have more than all of them together, so they stay apart until a quarter is deleted. */
 const FILL_RATIO = 0.75;
-/** So long after a merge or an election a leader has measured and reported size and load, ms. */
+/** This long after a merge or an election a leader has measured and reported size and load, ms. */
 const MEASURE_MS = 15_000;
 
 export const mergeChecker: Checker = (region, context) => {

@@ -19,7 +19,7 @@ import { TOLERANCE_RATIO } from "./balance-regions.js";
 
 /** A range with more pieces is left to balancing. */
 const MAX_PIECES = 1024;
-/** So many pieces may stay on one store in any case: an ordinary split in two copies no data. */
+/** This many pieces may stay on one store in any case: an ordinary split in two copies no data. */
 const PIECES_TOGETHER = 2;
 /** Pieces that have not reported, or are busy, are waited for this long after the split, ms. */
 const WAIT_MS = 10_000;

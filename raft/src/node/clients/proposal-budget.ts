@@ -20,7 +20,7 @@ export class ProposalBudget {
     return this.#bytes;
   }
 
-  /** Whether one more proposal of so many bytes fits; one alone always does. */
+  /** Whether one more proposal of this many bytes fits; one alone always does. */
   hasCapacity(bytes: number): boolean {
     return this.#count === 0 || (this.#count < this.#maxCount && this.#bytes + bytes <= this.#maxBytes);
   }

@@ -32,7 +32,7 @@ export function removePeerGoal(present: CurrentConfig, peerId: PeerId): DesiredC
   if (existing?.role === "voter" && voters.length === 1) {
     throw refused(present, `peer ${peerId} is its only voter: add another first`);
   }
-  // The other one may never hear that this committed, and could not be elected without the vote of the peer that is gone.
+  // The other one may never learn that this committed, and could not be elected without the vote of the peer that is gone.
   if (existing?.role === "voter" && voters.length === 2 && peerId === self) {
     throw refused(present, `peer ${peerId} leads it and is one of two voters: transfer leadership to the other first`);
   }

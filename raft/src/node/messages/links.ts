@@ -18,7 +18,7 @@ const BATCH_DELAY_MS = 4;
 
 export interface LinksOptions {
   readonly host: RaftHostOptions;
-  /** Of one group to one follower. */
+  /** The limit from one group to one follower. */
   readonly maxInflightBytes: number;
   readonly identities: Handshaker;
   /** Where a store is reached. */

@@ -30,7 +30,7 @@ export class LogPositionGossip {
     this.#options = options;
   }
 
-  /** After each tick. */
+  /** Called after each tick. `start`: whether the stale-disk check may have let any group start, and whether it has finished for all. */
   onTick(tick: number, start: { readonly hasStarted: boolean; readonly isSettled: boolean }): void {
     const { admission, tickMs } = this.#options;
     if (admission === undefined) return;

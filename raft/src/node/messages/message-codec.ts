@@ -17,7 +17,7 @@ import type { SnapshotPosition } from "../../snapshot/api.js";
 import type { GroupDescription, PeerInfo } from "../api.js";
 import { peerFromWire, peerToWire } from "../members/membership.js";
 
-// Fixed: these numbers are on the wire. Heartbeats and their responses travel as items and have none.
+// Fixed: these numbers are on the wire. Heartbeats and their responses are sent as items and have none.
 const WIRE_TYPES = {
   prop: 2,
   app: 3,

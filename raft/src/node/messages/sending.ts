@@ -16,7 +16,7 @@ export const NO_DESCRIPTION: GroupDescription = {
 /** The group's side of a message. */
 export interface Sender {
   readonly groupId: number;
-  /** Where its log begins; travels with heartbeats. */
+  /** Where its log begins; sent with heartbeats. */
   readonly truncatedIndex: number;
   /** On a heartbeat: whether the leader offers to quiesce. */
   readonly offersQuiesce: boolean;

@@ -76,7 +76,7 @@ export class DigestSet<E extends QuiescePoint> {
     return out.subarray(0, at);
   }
 
-  /** Compares with another set's digest and tells for each bucket that is not empty on both sides whether it is the same. */
+  /** Compares with another set's digest and reports for each bucket that is not empty on both sides whether it is the same. */
   compare(digest: Uint8Array, visit: (bucket: number, isSame: boolean) => void): void {
     const view = new DataView(digest.buffer, digest.byteOffset, digest.byteLength);
     const seen = new Uint8Array(BUCKETS);

@@ -41,7 +41,7 @@ export class FollowerSet<G> {
     this.entries.remove(groupId);
   }
 
-  /** The group woke by itself: its leader is to be told. */
+  /** The group woke by itself: its leader must be notified. */
   leave(entry: FollowerEntry<G>): void {
     entry.isQuiesced = false;
     this.#left.add(entry.groupId);

@@ -1,8 +1,8 @@
-/** Decides when groups save snapshots by themselves: after a time, or after so much log; spread, so that not all save at once. */
+/** Decides when groups save snapshots by themselves: after a time, or after an amount of log growth; spread, so that not all save at once. */
 import type { Environment, TimerHandle } from "@rhea/common";
 
 const POLL_MS = 1_000;
-/** A save that failed is not tried again for so long. Ms. */
+/** Delay before a failed save is retried. */
 const RETRY_MS = 60_000;
 /** Thresholds of the log are up to this much higher, differently for each snapshot. */
 const SPREAD = 0.25;

@@ -36,7 +36,7 @@ export class Deliveries {
     return delivery?.term === term ? delivery : undefined;
   }
 
-  /** Whether the core, of which this is the status, waits for this very delivery. */
+  /** Whether the core, of which this is the status, waits for this exact delivery. */
   isAwaited(delivery: Delivery, status: RaftStatus | undefined): boolean {
     if (status?.state !== "leader" || this.of(delivery.to, status.term) !== delivery) return false;
     return status.progress.get(delivery.to)?.state === "snapshot";

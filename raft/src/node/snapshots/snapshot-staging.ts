@@ -35,7 +35,7 @@ export class SnapshotStaging {
   }
 
   /**
-   * Makes an empty staging directory for a snapshot of so many bytes that comes, and returns its name.
+   * Makes an empty staging directory for an incoming snapshot of the given size, and returns its name.
    * @throws RheaError DISK_FULL if it would not leave some space, with all others that are in progress
    */
   async receive(bytes: number): Promise<string> {

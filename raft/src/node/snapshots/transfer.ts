@@ -16,7 +16,7 @@ const WINDOW = { firstBytes: 1024 * 1024, afterBreakBytes: 16 * 1024, share: 1 /
 const SILENCE_MS = 15_000;
 /** Before the next connection; doubled while nothing moves. */
 const PAUSE_MS = { least: 20, most: 1_000 } as const;
-/** A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot so many times again. */
+/** A receiver that has lost what it had (it restarted, or is an older one) gets the same snapshot again, at most this many times. */
 const MAX_RESTARTS = 3;
 
 export interface SentFile {

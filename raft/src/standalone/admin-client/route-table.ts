@@ -12,7 +12,7 @@ export interface RouteTable {
   configuration(groupId: number): Configuration | undefined;
   /** Takes a leader's address that a process gave in a response; undefined: it does not lead. */
   updateLeader(groupId: number, leader: PeerInfo | undefined): void;
-  /** The leader as last heard; undefined if unknown. */
+  /** The last known leader; undefined if unknown. */
   selectLeader(groupId: number): PeerInfo | undefined;
   /** Asks who leads. Calls for one group at the same time share one question. Rejects as `CliService.getLeader`; NOT_FOUND for a group that is not known. */
   refreshLeader(groupId: number, timeoutMs?: number): Promise<PeerInfo>;

@@ -35,7 +35,7 @@ import {
 } from "./requests.js";
 import type { Selector } from "./selectors.js";
 
-/** A change of an object, as watches tell it. */
+/** A change of an object, as watches report it. */
 export interface HistoryEntry {
   readonly version: number;
   readonly plural: string;
@@ -81,7 +81,7 @@ export class ApiServer {
     this.#timestamp = timestamp;
   }
 
-  /** Hears every change, at once. */
+  /** Calls `listener` synchronously on every change. */
   onChange(listener: (entry: HistoryEntry) => void): void {
     this.#listeners.add(listener);
   }

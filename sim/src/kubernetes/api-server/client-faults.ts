@@ -4,7 +4,7 @@
 export interface ConnectionFaults {
   /** One way, ms. */
   latencyMs: readonly [number, number];
-  /** Probability that a call fails, 0..1. Of those that fail, how: see {@link FAILURES}. */
+  /** Probability that a call fails, 0..1. For the kinds of failure, see {@link FAILURES}. */
   failureRate: number;
   /** Probability that a write with a precondition, or an apply, meets a conflict that is not there the next time. */
   conflictRate: number;

@@ -141,7 +141,7 @@ function mergeList(
   return result;
 }
 
-/** What is left of a value when its manager lets go of it: what others own, and parts that nobody owned. */
+/** What is left of a value when its manager releases it: what others own, and parts that nobody owned. */
 function without(field: string, live: unknown, owned: OwnedFields, others: readonly OwnedFields[]): unknown {
   if (owned.children.size === 0) return others.length > 0 ? live : undefined;
   if (Array.isArray(live)) {

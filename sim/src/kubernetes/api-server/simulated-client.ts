@@ -38,7 +38,7 @@ export interface SimulatedClientOptions {
   readonly process: { readonly scheduler: Scheduler; readonly isAlive: boolean };
   readonly faults: ConnectionFaults;
   readonly fieldManager: string;
-  /** Hears of every call; may kill the process there and then. `stage`: before it is sent, or after the server has done it. */
+  /** Invoked for every call; may kill the process there and then. `stage`: before it is sent, or after the server has done it. */
   readonly onCall?: (call: CallInfo, stage: "before" | "after", outcome?: Error) => void;
 }
 
@@ -69,7 +69,7 @@ function createCaller({ queue, random, process, faults, onCall }: SimulatedClien
     if (given?.signal?.aborted === true) return Promise.reject(givenUp());
     if (process.isAlive) onCall?.(info, "before");
     return new Promise<R>((resolve, reject) => {
-      if (!process.isAlive) return; // a dead process asks nothing and hears no answer
+      if (!process.isAlive) return; // a dead process sends and receives nothing
       const finish = (settle: () => void): void => {
         deadline.cancel();
         given?.signal?.removeEventListener("abort", onAbort);

@@ -26,7 +26,7 @@ export interface Program {
   isReady(): boolean;
   /** SIGTERM. */
   terminate(): void;
-  /** Told that the process has ended, for whatever reason. */
+  /** Called when the process has ended, for whatever reason. */
   onEnd(): void;
 }
 

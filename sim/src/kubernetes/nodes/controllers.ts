@@ -1,4 +1,4 @@
-/** The scheduler and the small controllers: protection of claims, garbage collection. One pass looks at everything, soon after a change. */
+/** Simulates kube-scheduler, PVC protection and garbage collection. Each reconcile checks all objects, soon after a change. */
 import { RESOURCES, type PersistentVolumeClaim, type Pod } from "@rhea/operator/kube";
 import type { EventQueue, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
@@ -59,7 +59,7 @@ export function startControllers(setting: ControllerSetting): void {
   });
 }
 
-/** Binds pods to nodes. Returns whether one had to be left. */
+/** Binds pods to nodes. Returns whether any is unschedulable. */
 function schedule(setting: ControllerSetting): boolean {
   const { server, queue, volumes } = setting;
   const pods = server.list(RESOURCES.pods);
@@ -131,7 +131,7 @@ function chooseNode(
   return { node: random.pick(best).metadata?.name ?? "", claims };
 }
 
-/** Lets claims go that are to be deleted and no pod uses. */
+/** Removes the finalizers of terminating PVCs that no pod uses. */
 function protectClaims(server: ApiServer): void {
   for (const { metadata } of server.list(RESOURCES.persistentVolumeClaims)) {
     if (metadata?.deletionTimestamp === undefined) continue;
@@ -151,7 +151,7 @@ function protectClaims(server: ApiServer): void {
   }
 }
 
-/** Deletes what has owners and none of them exists. */
+/** Deletes objects whose owners are all gone. */
 function collectGarbage(server: ApiServer): void {
   const alive = new Set<string>();
   for (const resource of NAMESPACED) for (const { metadata } of server.list(resource)) alive.add(metadata?.uid ?? "");

@@ -38,14 +38,14 @@ export interface Run {
   lastExit: { readonly code: number; readonly atMs: number } | undefined;
 }
 
-/** What the simulation sets and hears. */
+/** The simulation's options and callbacks. */
 export interface KubeletSetting extends ContainerSetting {
   readonly server: ApiServer;
   readonly machines: Machines;
   readonly volumes: Volumes;
   /** Images that cannot be pulled. */
   readonly badImages: ReadonlySet<string>;
-  /** Heard when a process begins, with all runs that have one. */
+  /** Called when a process begins, with all runs that have one. */
   readonly onStart: (run: Run) => void;
 }
 
@@ -70,7 +70,7 @@ export class Kubelets {
       const pod = this.#podOf(run);
       if (pod === undefined) this.#end(run);
       else if (pod.metadata?.deletionTimestamp !== undefined) {
-        run.isStopping = false; // it looks again
+        run.isStopping = false; // the kubelet checks again
         this.#stop(run);
       } else {
         this.#report(run);
@@ -168,7 +168,7 @@ export class Kubelets {
     if (pod?.metadata?.uid === uid) this.#world.server.remove(RESOURCES.pods, { namespace, name }, MANAGER);
   }
 
-  /** The object is gone: what runs without one is ended, as soon as its kubelet hears of it. */
+  /** The object is gone: what runs without one is ended, as soon as its kubelet learns of it. */
   #onGone(pod: Pod): void {
     const run = this.runs.get(pod.metadata?.uid ?? "");
     if (run === undefined || !this.#world.machines.isReachable(run.node)) return;

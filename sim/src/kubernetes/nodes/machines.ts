@@ -1,4 +1,7 @@
-/** The nodes and their controller: a node that is not heard of is marked, tainted, and its pods are marked for deletion; they are gone when it is back, or permanently. */
+/**
+ * The nodes and their controller: a node that stops reporting is marked, tainted, and its pods are marked for deletion; they are gone when it is back,
+ * or permanently.
+ */
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";

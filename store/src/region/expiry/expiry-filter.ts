@@ -9,9 +9,9 @@ import type { RegionTime } from "../region-time.js";
 export class ExpiryFilter {
   /** Set if a returned row has expired by local time but not yet by the log. The caller must advance region time and retry. */
   isBehind = false;
-  /** Of the row opened last: the time that it has left; 0 if it is hidden or never expires. */
+  /** The remaining TTL of the row opened last; 0 if it is hidden or never expires. */
   ttlMs = 0;
-  /** Of the hidden rows, which had to be read all the same. */
+  /** Size of the expired rows, which had to be read anyway. */
   expiredBytes = 0;
   readonly #time: RegionTime;
   readonly #stamp: number;

@@ -52,7 +52,7 @@ function placesOf({ peers }: RegionDescriptor): string {
 }
 
 /**
- * The target after the commit. The version of a key's region only ever rises. So does its confVer, by which retained data tell that members were reset by force.
+ * The target after the commit. The version of a key's region only ever rises. So does its confVer, which data retention uses to detect a forced membership reset.
  */
 export function mergedDescriptor(target: RegionDescriptor, source: RegionDescriptor): RegionDescriptor {
   const [left, right] = isJustBefore(source, target) ? [source, target] : [target, source];

@@ -96,7 +96,7 @@ function commit(localView: View, command: Command, context: ApplyContext): Decis
   return { ...decision, changes: [...local, { key: recordKey(command), value: record }] };
 }
 
-/** Each region has its own clock, so an expiry travels as a TTL. */
+/** Each region has its own clock, so an expiry is sent as a TTL. */
 function writeOf(change: Change | undefined, nowMs: number): KeyValueInit {
   if (change === undefined) return {};
   const { value, expiresAt = nowMs } = change;

@@ -141,7 +141,7 @@ export class PinnedStates {
     });
   }
 
-  /** The others only hear that this replica was not compared, as if it were away. */
+  /** The other stores only learn that this replica was not compared, as if it were unreachable. */
   #logUnreadable({ descriptor: { regionId } }: Entry, why: string): void {
     const what = `region ${regionId}: its data here could not be read for a comparison: ${why}: check the disk`;
     this.#env.logger.log("error", what, { regionId });

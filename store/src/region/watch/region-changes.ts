@@ -109,7 +109,7 @@ export class RegionChanges {
       previous: withPrevious ? { until, fromStep } : lease?.previous,
     };
     if (lease === undefined) this.#segments = [this.#newSegment(this.#region.regionId)];
-    // All that an ancestor's log has of this region is too old when the next one began so long ago.
+    // An ancestor's change log has expired for this region once the next log is older than `forMs`.
     const oldestNeeded = this.#segments.findLastIndex(({ keys, fromStamp }) => !keys && fromStamp + forMs < stamp);
     this.#segments.splice(0, Math.max(0, oldestNeeded));
     this.#region.markRecordDirty();

@@ -30,7 +30,7 @@ export class LocalBackups {
   readonly #platform: Platform;
   readonly #jobs: LocalJobs;
   readonly #onEvent: (line: string) => void;
-  /** Of the RheaBackup documents. */
+  /** The names of the RheaBackup documents. */
   #names: readonly string[] = [];
   #conditions: readonly BackupCondition[] = [];
   #status: ClusterBackupStatus | undefined;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RHEA_CLUSTER_SCHEMA } from "./gen/rhea-cluster.js";
-import { KUBERNETES_FIELDS, fieldsWithoutLocalEffect } from "./local-fields.js";
+import { KUBERNETES_FIELDS, fieldsWithoutLocalEffect, resolveLocalCluster } from "./local-fields.js";
 import { valueAt } from "./rules.js";
 
 describe("fields without local effect", () => {
@@ -8,6 +8,13 @@ describe("fields without local effect", () => {
     const spec = { version: "1", stores: { replicas: 3, storage: { size: "1Gi", className: "fast" }, resources: {} } };
     assert.deepEqual(fieldsWithoutLocalEffect({ spec }), ["version", "stores.storage.className", "stores.resources"]);
     assert.deepEqual(fieldsWithoutLocalEffect({ spec: { stores: { replicas: 3, storage: { size: "1Gi" } } } }), []);
+  });
+
+  it("include etcd.enabled, which keyspace ports do not need", () => {
+    const keyspacePorts = [{ keyspace: "a", port: 2400 }];
+    const spec = { stores: { replicas: 3, storage: { size: "1Gi" } }, etcd: { enabled: false, keyspacePorts } };
+    assert.deepEqual(fieldsWithoutLocalEffect({ spec }), ["etcd.enabled"]);
+    assert.deepEqual(resolveLocalCluster({ metadata: { name: "demo" }, spec }, 1).etcd?.keyspacePorts, keyspacePorts);
   });
 
   it("are fields of the CRD", () => {

@@ -31,6 +31,7 @@ export const KUBERNETES_FIELDS: readonly string[] = [
   "tls",
   "users",
   "dataGrants",
+  "etcd.enabled",
   "etcd.allowedNamespaces",
   "etcd.service",
   "etcd.dnsNames",
@@ -61,5 +62,9 @@ export function fieldsWithoutLocalEffect(cluster: RheaCluster): readonly string[
 
 /** As {@link resolveCluster}, for local processes. Their stores have no labels, so with an isolation level no region would ever get another voter. */
 export function resolveLocalCluster(cluster: RheaCluster, generation: number): DesiredCluster {
-  return { ...resolveCluster(cluster, generation), isolationLevel: "" };
+  // Local stores always serve etcd, so keyspacePorts must not depend on etcd.enabled.
+  const { spec } = cluster;
+  const local =
+    spec.etcd === undefined ? cluster : { ...cluster, spec: { ...spec, etcd: { ...spec.etcd, enabled: true } } };
+  return { ...resolveCluster(local, generation), isolationLevel: "" };
 }

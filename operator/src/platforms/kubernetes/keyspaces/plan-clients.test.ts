@@ -4,6 +4,17 @@ import { KEYSPACES } from "./observed.js";
 import { KeyspaceFixture, infoOf } from "./testing/keyspace-fixture.js";
 
 const SETTINGS = { maxRequestBytes: 10_485_760, maxTxnOps: 1_024, passwordLogin: true, clientNames: ["app"] };
+const BRAINPOOL_CA = `-----BEGIN CERTIFICATE-----
+MIIBezCCASKgAwIBAgIUK52Fonw5/Y3oh8+rpGXZGpwJyYwwCgYIKoZIzj0EAwIw
+EjEQMA4GA1UEAwwHY29tcGFueTAgFw0yNjEyMzAwMjA1MzFaGA8yMTI2MTIwNjAy
+MDUzMVowEjEQMA4GA1UEAwwHY29tcGFueTBaMBQGByqGSM49AgEGCSskAwMCCAEB
+BwNCAARdoK/Ez8ikDcSnw6k3QUEjWngs3T7HeSIerP4bVgg0haXIfc6b1qjhu05U
+BmnhuRVg7Ya8+EJwdffhEm+aAix7o1MwUTAdBgNVHQ4EFgQUDVGXfeD4E5L6jk2A
+7snSbNKNMV4wHwYDVR0jBBgwFoAUDVGXfeD4E5L6jk2A7snSbNKNMV4wDwYDVR0T
+AQH/BAUwAwEB/zAKBggqhkjOPQQDAgNHADBEAiAhuisiIqDNtv4wPN6uI2X2xiTU
+dzJWoIyP7XbRK9qHzAIgJ09p2TM+cBUHvKZpt8jG27ZDuMO67i9kJjll3qX80lI=
+-----END CERTIFICATE-----
+`;
 
 /** Only a cluster at feature level 8 reports a weight. */
 async function start(weight?: number): Promise<KeyspaceFixture> {
@@ -32,6 +43,12 @@ describe("a RheaKeyspace's client settings", () => {
     await fixture.reconcile();
     fixture.api.edit(KEYSPACES, "a", { spec: { clientCA: fixture.secret()["tls.crt"], passwordLogin: false } });
     assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["ClientCaInvalid", [1, false]]);
+  });
+
+  it("refuse a CA with which the stores would close every connection to the keyspace's port", async () => {
+    const fixture = await start(1);
+    fixture.api.edit(KEYSPACES, "a", { spec: { clientCA: BRAINPOOL_CA } });
+    assert.deepEqual([await fixture.reconcile(), accessOf(fixture)], ["ClientCaInvalid", [1, true]]);
   });
 
   it("are reported on an older cluster, which still serves the keyspace", async () => {

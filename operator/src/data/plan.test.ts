@@ -116,6 +116,20 @@ describe("the RheaData planner", () => {
     assert.equal(apply(release(true), { manager: "rheactl", isForced: true }), "1 deleted");
   });
 
+  it("leaves rheactl's keys alone when an object that never took them over is deleted", () => {
+    apply(declare({ a: "1" }), { manager: "rheactl" });
+    assert.match(apply(release(true)), /^Blocked: .* managed by rheactl/);
+    assert.equal(stored(), "app/a=1");
+  });
+
+  it("releases only its own keys without a grant, and names no other manager", () => {
+    const ungranted: Intent = { kind: "release", deletesKeys: false, lacksGrant: true };
+    assert.match(apply(ungranted), /^Blocked: .* no grant/);
+    apply(declare({ a: "1" }));
+    assert.match(apply(ungranted, { manager: "another" }), /^Blocked: .* no grant/);
+    assert.equal(apply(ungranted), "1 retained");
+  });
+
   it("refuses what exceeds one transaction, counting unchanged and pruned keys", () => {
     assert.equal(apply(declare({ a: "", b: "", c: "", d: "" })), "4 created");
     assert.match(apply(declare({ a: "", e: "" })), /^TooLarge: it needs 7 keys.* holds 6/);

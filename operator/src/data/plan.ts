@@ -19,8 +19,15 @@ import type { Transaction, TransactionLimits, Values } from "./store.js";
 const OVERHEAD_BYTES = 48;
 const NAMED_KEYS = 3;
 
-/** `release`: the object is deleted, and gives up its keys. */
-export type Intent = Declaration | { readonly kind: "release"; readonly deletesKeys: boolean };
+/** The object is deleted, and gives up its keys. */
+interface Release {
+  readonly kind: "release";
+  readonly deletesKeys: boolean;
+  /** The applier has no grant for the prefix, so it may change only an inventory that it manages. */
+  readonly lacksGrant?: boolean;
+}
+
+export type Intent = Declaration | Release;
 
 /** An object, and who is applying it. */
 export interface Applier extends DataRef {
@@ -90,7 +97,7 @@ export function planData(input: PlanInput): DataPlan | Refusal {
   const keys = dataKeys(applier, intent, inventory);
   const claims = new Map(recordsOf(keys).map((record) => [record, decodeClaims(record, values.get(record))]));
   const state = { ...input, inventory, keys, claims };
-  const conflict = findConflict(state);
+  const conflict = findManagerConflict(state) ?? findKeyConflict(state);
   if (conflict !== undefined) return conflict;
 
   const changes = keys.flatMap((key) => changeOf(state, key) ?? []);
@@ -114,14 +121,21 @@ function ownerOf({ claims }: State, key: string): Claim | undefined {
   return claims.get(record)?.find(({ keys }) => keys.includes(leaf));
 }
 
-function findConflict(state: State): Refusal | undefined {
-  const { applier, intent, inventory, values } = state;
+function findManagerConflict({ applier, intent, inventory }: State): Refusal | undefined {
   const manager = inventory?.manager ?? "";
-  if (applier.isForced !== true && !["", CLI_MANAGER, applier.manager].includes(manager))
-    return refusal(
-      "Blocked",
-      `RheaData ${applier.name} with this prefix is managed by ${manager}: change or delete it there`,
-    );
+  if (manager === applier.manager || applier.isForced === true) return undefined;
+  if (intent.kind === "release" && intent.lacksGrant === true)
+    return refusal("Blocked", `RheaData ${applier.name} has no grant for its prefix, and owns no keys there`);
+  // Only applying takes over from rheactl. An object that was never applied must not delete rheactl's keys.
+  if (manager === "" || (manager === CLI_MANAGER && intent.kind === "apply")) return undefined;
+  return refusal(
+    "Blocked",
+    `RheaData ${applier.name} with this prefix is managed by ${manager}: change or delete it there`,
+  );
+}
+
+function findKeyConflict(state: State): Refusal | undefined {
+  const { applier, intent, values } = state;
   if (intent.kind === "release") return undefined;
   const existing: string[] = [];
   for (const [key, { value }] of intent.entries) {

@@ -211,6 +211,15 @@ describe("RheaData on Kubernetes @slow", function () {
     assert.equal(String(await sim.finish(sim.kv.get("other/a"))), "1");
   });
 
+  it("writes no record for a deleted object that came with the finalizer but was never granted", async () => {
+    const metadata = { ...keyOf("copied"), finalizers: ["rheakv.io/data"] };
+    const spec = { clusterName: CLUSTER.name, clusterNamespace: NAMESPACE, prefix: "other/" };
+    sim.world.server.apply(RESOURCES.rheaData, { metadata, spec }, KUBECTL);
+    await sim.reports("copied", "NotGranted");
+    await sim.remove("copied");
+    assert.equal(await sim.finish(sim.kv.get(".rheadata/other/@copied")), undefined);
+  });
+
   it("ignores the late transaction of a deposed operator", async () => {
     await apply("stale", { data: { a: "1" } });
     const watch = await sim.finish(sim.kv.watch({ key: "team/stale/a" }));

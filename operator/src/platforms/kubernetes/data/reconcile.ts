@@ -86,7 +86,7 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
   const { store, watch } = connections.open(objectKey(object), target);
   const { name, namespace = "" } = keyOf(object);
   const { prefix } = object.spec;
-  await watch.start(store, prefix);
+  if (!isDeleted(object)) await watch.start(store, prefix);
   return syncData({
     store,
     rng,
@@ -109,7 +109,8 @@ async function readIntent(context: Context, { isGranted }: Target): Promise<Inte
     throw new RheaError("KUBE_CONFLICT", `RheaData ${key.name} was deleted during its reconcile`);
   context.object = object;
   const { spec, metadata } = object;
-  if (isDeleted(object)) return { kind: "release", deletesKeys: isGranted && spec.deletionPolicy === "Delete" };
+  if (isDeleted(object))
+    return { kind: "release", deletesKeys: isGranted && spec.deletionPolicy === "Delete", lacksGrant: !isGranted };
   const sources = (spec.sources ?? [])
     .map(sourceRefOf)
     .map(({ kind, name }) =>

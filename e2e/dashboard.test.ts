@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import type { RheaClient } from "@rhea/client";
+import { nodeRng } from "@rhea/common/env-node";
+import { CLI_MANAGER, declarationOf, nativeStore, syncData } from "@rhea/operator";
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { launchBrowser } from "./harness/browser.js";
@@ -186,6 +188,16 @@ describe("the dashboard", function () {
     await see('"id": 9007199254740993');
     await see("worker-7");
     await checkAccessibility();
+  });
+
+  it("names the RheaData that owns a key, and not its neighbour's", async () => {
+    const spec = { clusterName: "demo", prefix: "flags/", data: { beta: "on" } };
+    const applier = { name: "features", prefix: spec.prefix, manager: CLI_MANAGER };
+    await syncData({ store: nativeStore(kv), rng: nodeRng, applier, loadIntent: () => declarationOf(spec, []) });
+    await kv.put("flags/manual", "on");
+    await open("keys?prefix=flags/");
+    await seeRow(/flags\/betaRheaData features/);
+    await seeRow(/flags\/manual–/);
   });
 
   it("pages through binary keys under a binary prefix", async () => {

@@ -199,7 +199,7 @@ export interface Keyspaces extends Page<KeyspaceRow> {
 }
 
 export interface KeyPage {
-  /** `owners` are the users with a write grant for the key. Only administrators can see grants. */
+  /** `owners` has the key's RheaData, or else the users with a write grant for it. Only administrators can see grants. */
   readonly rows: readonly { key: string; ttlMs: number | undefined; owners: readonly string[] }[];
   /** The first key of the next page. */
   readonly next: string | undefined;

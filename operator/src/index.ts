@@ -13,5 +13,13 @@ export type {
 } from "./api/index.js";
 export { createCa, describeCertificate, issue, type KeyPair } from "./certificates/index.js";
 export { dataDocuments, readManifests, type DataDocument, type RheaDataStatus } from "./api/index.js";
-export { CLI_MANAGER, declarationOf, describePlan, nativeStore, previewData, syncData } from "./data/index.js";
+export {
+  CLI_MANAGER,
+  dataOwners,
+  declarationOf,
+  describePlan,
+  nativeStore,
+  previewData,
+  syncData,
+} from "./data/index.js";
 export type { Change, DataPlan, DataStore, Intent, Refusal } from "./data/index.js";

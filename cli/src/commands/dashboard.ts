@@ -1,6 +1,7 @@
 /** `rheactl dashboard`, which `kubectl rhea dashboard` also runs. */
 import { once } from "node:events";
 import { startDashboard } from "@rhea/dashboard";
+import { dataOwners } from "@rhea/operator";
 import type { Target } from "../environment.js";
 import { renderRecord, write } from "../output.js";
 import { interruptible, type CommandContext } from "./context.js";
@@ -28,6 +29,7 @@ export async function dashboard(context: CommandContext, options: { readonly lis
       connectAdmin: () => cli.connectAdmin(target),
       connectClient: () => cli.connect(target),
       commandLine: (args) => ["rheactl", ...connectionFlags(target), ...args],
+      dataOwners,
       dial: target.dial,
       ...cli.dashboard,
     });

@@ -12,6 +12,8 @@ export interface DashboardOptions {
   readonly connectClient: () => Promise<RheaClient>;
   /** Turns the arguments of a `rheactl` command into the unquoted words that run it on this cluster. */
   readonly commandLine: (args: readonly string[]) => readonly string[];
+  /** Names the RheaData that owns each key, if any. */
+  readonly dataOwners?: (client: RheaClient, keys: readonly string[]) => Promise<readonly (string | undefined)[]>;
   /** Absent if the program has no access to the operator. */
   readonly operatorStatus?: (() => Promise<OperatorStatus>) | undefined;
   /** Maps a store's status address to that of a tunnel: `host:port` or `unix:PATH`. */

@@ -65,6 +65,7 @@ export function createRoutes(
       return keysView(
         { client: await client(), query, signal, command },
         monitor.info.value?.config?.users?.list ?? [],
+        options.dataOwners,
       );
     },
     value: async (query, signal) => valueView({ client: await client(), query, signal, command }),

@@ -1,5 +1,6 @@
 import { connect, connectAdmin } from "@rhea/client/env-node";
 import { startDashboard, type Dashboard } from "@rhea/dashboard";
+import { dataOwners } from "../data/index.js";
 import type { LocalCluster } from "../platforms/process/index.js";
 
 /** Serves the dashboard of `npm start` and `rhea` on a free port. `rheactl` is how the user invokes that command. */
@@ -9,6 +10,7 @@ export function startLocalDashboard(cluster: LocalCluster, rheactl: string): Pro
     name: cluster.status().name,
     connectAdmin: async () => connectAdmin({ pd: cluster.status().pd }),
     connectClient: () => connect({ pd: cluster.status().pd, stores: stores().map(({ address }) => address) }),
+    dataOwners,
     commandLine: (args) => [rheactl, "--data-dir", cluster.dataDir, ...args],
     async operatorStatus() {
       const { cluster: status, name, problems } = cluster.status();

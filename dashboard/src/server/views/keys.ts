@@ -4,6 +4,7 @@ import { RheaError } from "@rhea/common";
 import type { KeyDetail, KeyPage } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import { escapeKey, isPrintable, parseKey } from "../key-text.js";
+import type { DashboardOptions } from "../options.js";
 
 const PAGE_SIZE = 50;
 const MAX_VALUE_BYTES = 64 << 10;
@@ -15,7 +16,8 @@ interface KeyRequest {
   readonly command: CommandBuilder;
 }
 
-function ownersOf(key: Buffer, users: readonly User[]): string[] {
+function ownersOf(key: Buffer, users: readonly User[], dataOwner: string | undefined): string[] {
+  if (dataOwner !== undefined) return [`RheaData ${dataOwner}`];
   return users
     .filter(({ grants }) => grants.some(({ access, prefix }) => access === "write" && key.indexOf(prefix) === 0))
     .map(({ name }) => name);
@@ -25,14 +27,19 @@ function ownersOf(key: Buffer, users: readonly User[]): string[] {
 export async function keysView(
   { client, query, signal, command }: KeyRequest,
   users: readonly User[],
+  dataOwners: DashboardOptions["dataOwners"],
 ): Promise<KeyPage> {
   const [prefix, start] = ["prefix", "start"].map((name) => parseKey(query.get(name) ?? ""));
   const entries = await client.scan({ prefix, start, limit: PAGE_SIZE + 1, returnValue: false, signal });
+  const declaredBy = await dataOwners?.(
+    client,
+    entries.map(({ key }) => key.toString()),
+  );
   const next = entries[PAGE_SIZE];
   return {
     rows: entries
       .slice(0, PAGE_SIZE)
-      .map(({ key, ttlMs }) => ({ key: escapeKey(key), ttlMs, owners: ownersOf(key, users) })),
+      .map(({ key, ttlMs }, at) => ({ key: escapeKey(key), ttlMs, owners: ownersOf(key, users, declaredBy?.[at]) })),
     next: next && escapeKey(next.key),
     put: command("Write a key", "put", "greeting", "hello"),
   };

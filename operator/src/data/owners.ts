@@ -1,0 +1,26 @@
+import type { RheaClient } from "@rhea/client";
+import { RheaError } from "@rhea/common";
+import { claimPath, decodeClaims, type Claim } from "./records.js";
+
+/** The caller has no grant for the record, its key would be too long, or something else was written there. */
+const NO_RECORD: readonly string[] = ["PERMISSION_DENIED", "KEY_TOO_LARGE", "OPERATION_REFUSED"];
+
+/** For the dashboard: the name of the RheaData that owns each key, as far as the client may read the ownership records. */
+export async function dataOwners(
+  client: Pick<RheaClient, "get">,
+  keys: readonly string[],
+): Promise<(string | undefined)[]> {
+  const paths = keys.map(claimPath);
+  const reads = [...new Set(paths.map(({ record }) => record))].map(
+    async (record): Promise<[string, readonly Claim[]]> => {
+      try {
+        return [record, decodeClaims(record, await client.get(record))];
+      } catch (error) {
+        if (!NO_RECORD.includes(RheaError.from(error).code)) throw error;
+        return [record, []];
+      }
+    },
+  );
+  const claims = new Map(await Promise.all(reads));
+  return paths.map(({ record, leaf }) => claims.get(record)?.find((claim) => claim.keys.includes(leaf))?.name);
+}

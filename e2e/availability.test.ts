@@ -14,7 +14,7 @@ import { killAll, until } from "./harness/process.js";
 
 const REGIONS = 4;
 /** For a call while a leader is replaced; on a quiet machine that takes a second. */
-const PATIENCE_MS = 30_000;
+const WAIT_LIMIT_MS = 30_000;
 const keyOf = (region: number): string => `k${region}`;
 
 describe("stores that stop, hang or fill up", function () {
@@ -31,12 +31,12 @@ describe("stores that stop, hang or fill up", function () {
   /** A store has the same address in every life of it. */
   const start = ({ name, address }: { name: string; address?: string }, reserveBytes = 0): Promise<Member> => {
     const flags = ["--pd", pd.address, "--disk.reserve-bytes", String(reserveBytes)];
-    return ready(launchMember("store", join(folder, name), flags, address), PATIENCE_MS);
+    return ready(launchMember("store", join(folder, name), flags, address), WAIT_LIMIT_MS);
   };
   const routes = async (): Promise<readonly RegionRoute[]> => (await client().admin.regions()).routes;
   const writeAll = (value: string) =>
     Promise.all(
-      Array.from({ length: REGIONS }, (_, region) => client().put(keyOf(region), value, { timeoutMs: PATIENCE_MS })),
+      Array.from({ length: REGIONS }, (_, region) => client().put(keyOf(region), value, { timeoutMs: WAIT_LIMIT_MS })),
     );
   const leaderships = (store: Member): number => store.process.said().split("becameLeader {").length - 1;
   /** Every region has three replicas, and PD knows its leader. */
@@ -56,11 +56,11 @@ describe("stores that stop, hang or fill up", function () {
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "rhea-availability-"));
-    pd = await ready(launchMember("pd", join(folder, "pd-0"), []), PATIENCE_MS);
+    pd = await ready(launchMember("pd", join(folder, "pd-0"), []), WAIT_LIMIT_MS);
     // A port that the system has chosen may go to any connection while its store is away.
     for (const [i, address] of (await freeAddresses(3)).entries())
       stores.push(await start({ name: `s-${i}`, address }));
-    kv = await connect({ pd: [pd.address], timeoutMs: PATIENCE_MS });
+    kv = await connect({ pd: [pd.address], timeoutMs: WAIT_LIMIT_MS });
     await whole();
     for (let region = 1; region < REGIONS; region++) {
       await until("a split", async () => {
@@ -117,7 +117,7 @@ describe("stores that stop, hang or fill up", function () {
       return (stores[0] = await start(first, reserveBytes));
     };
     const full = await restart(2 * bavail * bsize);
-    await full.process.says(/short of disk space/, PATIENCE_MS);
+    await full.process.says(/short of disk space/, WAIT_LIMIT_MS);
     await whole();
     for (const route of await routes()) {
       const regionId = route.region?.regionId ?? 0;

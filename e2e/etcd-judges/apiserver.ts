@@ -8,7 +8,7 @@ import { hear, reportOf, say, total, withCluster } from "./judge.js";
 
 const FIRST = ["store-0", "store-1", "store-2"];
 const ADDED = ["store-3", "store-4"];
-const PATIENCE_MS = 120_000;
+const WAIT_LIMIT_MS = 120_000;
 
 interface Change {
   readonly name: string;
@@ -18,11 +18,15 @@ interface Change {
 async function restart(cluster: KeyspaceCluster, store: string): Promise<void> {
   const admin = await cluster.admin();
   const { storeId } = await cluster.infoOf(store);
-  await admin.evictLeaders(storeId, { ttlMs: 2 * PATIENCE_MS });
-  await until(`${store} leads nothing`, async () => (await cluster.infoOf(store)).leaderCount === 0, PATIENCE_MS);
+  await admin.evictLeaders(storeId, { ttlMs: 2 * WAIT_LIMIT_MS });
+  await until(`${store} leads nothing`, async () => (await cluster.infoOf(store)).leaderCount === 0, WAIT_LIMIT_MS);
   await cluster.stop([store], "SIGTERM");
   await cluster.start([store]);
-  await until(`${store} has caught up`, async () => (await cluster.infoOf(store)).pendingPeerCount === 0, PATIENCE_MS);
+  await until(
+    `${store} has caught up`,
+    async () => (await cluster.infoOf(store)).pendingPeerCount === 0,
+    WAIT_LIMIT_MS,
+  );
   await admin.releaseLeaders(storeId);
 }
 
@@ -39,9 +43,9 @@ async function remove(cluster: KeyspaceCluster, keyspace: string, store: string)
   const admin = await cluster.admin();
   const { storeId } = await cluster.infoOf(store);
   await admin.drainStore(storeId);
-  await until(`${store} is empty`, async () => (await cluster.infoOf(store)).regionCount === 0, PATIENCE_MS);
+  await until(`${store} is empty`, async () => (await cluster.infoOf(store)).regionCount === 0, WAIT_LIMIT_MS);
   // PD refuses while the store still has what is left of a peer.
-  await until(`${store} is removed`, () => admin.removeStore(storeId).catch(() => undefined), PATIENCE_MS);
+  await until(`${store} is removed`, () => admin.removeStore(storeId).catch(() => undefined), WAIT_LIMIT_MS);
   await cluster.stop([store], "SIGTERM");
 }
 

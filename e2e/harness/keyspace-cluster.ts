@@ -12,7 +12,7 @@ import { until } from "./process.js";
 
 const PD = "pd-0";
 const NAME = "etcd";
-const PATIENCE_MS = 60_000;
+const WAIT_LIMIT_MS = 60_000;
 /** Of all clusters of this process: one that is starting does not listen yet. */
 const takenPorts = new Set<number>();
 
@@ -97,7 +97,7 @@ export class KeyspaceCluster {
       const { routes } = await (await this.admin()).regions();
       return routes[0]?.region?.peers.filter(({ role }) => role === PeerRole.VOTER).length === 3;
     };
-    await until("the first region has three voters", isWhole, PATIENCE_MS);
+    await until("the first region has three voters", isWhole, WAIT_LIMIT_MS);
   }
 
   /** Resolves when the stores among them are ready. */
@@ -114,7 +114,7 @@ export class KeyspaceCluster {
     await starting;
     for (const store of members.filter((member) => member !== PD)) {
       const probe = () => fetch(`http://${this.#ports.get(store)?.status ?? ""}/readyz`).then(({ ok }) => ok);
-      await until(`${store} is ready`, probe, PATIENCE_MS);
+      await until(`${store} is ready`, probe, WAIT_LIMIT_MS);
       this.#ready.add(store);
     }
   }
@@ -138,7 +138,7 @@ export class KeyspaceCluster {
   }
 
   async create(name: string, settings: KeyspaceSettingsInit = {}): Promise<KeyspaceInfo> {
-    return (await this.admin()).keyspaces.create(name, { settings }, { timeoutMs: PATIENCE_MS });
+    return (await this.admin()).keyspaces.create(name, { settings }, { timeoutMs: WAIT_LIMIT_MS });
   }
 
   /** What PD knows of a store. */
@@ -160,7 +160,7 @@ export class KeyspaceCluster {
       const voters = region.peers.map(({ storeId }) => nameOf(storeId));
       return { regionId: region.regionId, leader: nameOf(leader.storeId), voters };
     };
-    return until(`keyspace ${keyspace} has a leader and three voters`, look, PATIENCE_MS);
+    return until(`keyspace ${keyspace} has a leader and three voters`, look, WAIT_LIMIT_MS);
   }
 
   async moveLeader(keyspace: string, to: string): Promise<void> {
@@ -198,7 +198,7 @@ export class KeyspaceCluster {
         .catch((error: unknown) => (refusal = error));
       return false;
     };
-    await until(`${change.kind} of keyspace ${keyspace}`, push, PATIENCE_MS / 2).catch((cause: unknown) => {
+    await until(`${change.kind} of keyspace ${keyspace}`, push, WAIT_LIMIT_MS / 2).catch((cause: unknown) => {
       throw new Error(`${String(cause)}; ${String(refusal)}`, { cause });
     });
   }

@@ -7,7 +7,7 @@ import type { AdmissionController, Tenant } from "@rhea/common/admission";
 import {
   KEYSPACE_SETTINGS,
   KeyspaceMethods,
-  flawOfKeyspaceName,
+  keyspaceNameProblem,
   type KeyspaceInfoInit,
   type KeyspaceRoute,
   type LocateKeyspaceResponseInit,
@@ -170,7 +170,7 @@ export class Keyspaces implements Authenticator, Front {
   }
 
   enter(keyspace: string, route?: Partial<KeyspaceRoute>): Session {
-    const flaw = flawOfKeyspaceName(keyspace);
+    const flaw = keyspaceNameProblem(keyspace);
     if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
     return this.#session(keyspace, { user: "", authority: "", hasSharedCa: false }, route);
   }

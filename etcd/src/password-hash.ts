@@ -17,7 +17,7 @@ export const isScryptHash = (hash: Uint8Array): boolean => hash.length === SCRYP
 export const fitsBcrypt = (password: string): boolean => Buffer.byteLength(password) <= BCRYPT.maxPasswordBytes;
 
 /** Why a store does not accept this as a bcrypt hash, as the predicate of a sentence; undefined if it does. */
-export function flawOfBcryptHash(hash: Uint8Array, maxCost: number = BCRYPT.maxCost): string | undefined {
+export function bcryptHashProblem(hash: Uint8Array, maxCost: number = BCRYPT.maxCost): string | undefined {
   const cost = Number(BCRYPT_FORMAT.exec(toLatin1(hash))?.[1]);
   if (Number.isNaN(cost)) return "is not a bcrypt hash";
   if (cost >= BCRYPT.minCost && cost <= maxCost) return undefined;

@@ -34,7 +34,7 @@ export {
   DEFAULT_KEYSPACE,
   KEYSPACE_LOAD_LIMITS,
   KEYSPACE_SETTINGS,
-  flawOfKeyspaceName,
+  keyspaceNameProblem,
   keyspaceAt,
   keyspaceRange,
 } from "./keyspaces.js";
@@ -64,4 +64,4 @@ export { toBytes } from "./to-bytes.js";
 export type { RequestPart } from "./request-parts.js";
 export { STORE_REPORT_MS } from "./report-interval.js";
 export * from "../gen/rhea.js";
-export { flawOfCall, flawOfName } from "./procedure-call.js";
+export { callProblem, nameProblem } from "./procedure-call.js";

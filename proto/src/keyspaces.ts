@@ -23,7 +23,7 @@ export const KEYSPACE_SETTINGS = {
 export const KEYSPACE_LOAD_LIMITS = { rows: 1_024, revision: 2 ** 52 } as const;
 
 /** Why a text cannot name a keyspace; undefined if it can. */
-export function flawOfKeyspaceName(name: string): string | undefined {
+export function keyspaceNameProblem(name: string): string | undefined {
   if (NAME.test(name)) return undefined;
   return `${JSON.stringify(name.slice(0, 80))} cannot name a keyspace: use 1 to 63 lower-case letters, digits and inner hyphens`;
 }

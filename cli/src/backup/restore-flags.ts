@@ -1,7 +1,7 @@
 /** Turns the flags of `restore` into a request. */
 import type { RestoreRequest, RestoreScope } from "@rhea/backup";
 import { RheaError, toLatin1 } from "@rhea/common";
-import { flawOfKeyspaceName } from "@rhea/proto";
+import { keyspaceNameProblem } from "@rhea/proto";
 import { numberWithin, optionalNumber } from "../commands/context.js";
 import type { RepositoryFlags } from "./repository-flags.js";
 
@@ -45,7 +45,7 @@ function scopeOf({ prefix, toPrefix, keyspace, as, owner, ifAbsent, skipIfRestor
   if (keyspace === undefined) return { kind: "cluster" };
   if (skipIfRestored === true && owner === undefined)
     refuse("--skip-if-restored needs --owner to recognise the keyspace");
-  const flaw = flawOfKeyspaceName(keyspace) ?? flawOfKeyspaceName(as ?? keyspace);
+  const flaw = keyspaceNameProblem(keyspace) ?? keyspaceNameProblem(as ?? keyspace);
   return flaw === undefined ? { kind: "keyspace", from: keyspace, to: as ?? keyspace, owner } : refuse(flaw);
 }
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { RheaError, decodeText } from "@rhea/common";
 import { parseUntrustedCertificate } from "@rhea/rpc";
-import { KEYSPACE_SETTINGS, TENANT_WEIGHT, flawOfKeyspaceName, type KeyspaceSettingsInit } from "@rhea/proto";
+import { KEYSPACE_SETTINGS, TENANT_WEIGHT, keyspaceNameProblem, type KeyspaceSettingsInit } from "@rhea/proto";
 import { numberWithin } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { sizeBytes } from "../commands/size.js";
@@ -23,7 +23,7 @@ export interface SettingsOptions {
 
 /** Those that are not given are undefined. Throws INVALID_ARGUMENT, also for the name. */
 export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
-  const flaw = flawOfKeyspaceName(name);
+  const flaw = keyspaceNameProblem(name);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
   const { quota, weight, history, progressInterval, clientCa, clientNames, passwordLogin, maxRequestBytes, maxTxnOps } =
     options;

@@ -7,7 +7,7 @@ import {
   KeyspaceState,
   PdMethods,
   StoreState,
-  flawOfKeyspaceName,
+  keyspaceNameProblem,
   keyspaceAt,
   type KeyspaceAuthInit,
   type KeyspaceInfo,
@@ -127,7 +127,7 @@ async function callAnyStore(
   request: ManageKeyspaceRequestInit,
   options: ReturnType<WithTimeout>,
 ): Promise<KeyspaceInfo> {
-  const problem = flawOfKeyspaceName(request.name ?? "");
+  const problem = keyspaceNameProblem(request.name ?? "");
   if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const endMs = clock.monotonicMs() + options.timeoutMs;
   await checkWeights(pd, [[`keyspace ${request.name ?? ""}`, request.settings]], options);

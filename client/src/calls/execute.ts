@@ -1,6 +1,6 @@
 /** `execute`: calls a stored procedure, a JavaScript function that every replica runs. One that escapes the sandbox can make replicas diverge. */
 import { RheaError, asBuffer, toLatin1 } from "@rhea/common";
-import { CommandKind, flawOfCall } from "@rhea/proto";
+import { CommandKind, callProblem } from "@rhea/proto";
 import { encodeKey, encodeValue, type Key } from "../keys.js";
 import type { CallOptions } from "../options.js";
 import type { CallContext } from "./call-context.js";
@@ -35,7 +35,7 @@ export function createExecuteCalls(ctx: CallContext): ExecuteCalls {
       if (!Array.isArray(keys)) throw new RheaError("INVALID_ARGUMENT", "execute: keys is no list");
       const entries = Array.from(keys, (key: Key) => ({ key: encodeKey(key) }));
       const [procedure, value] = [{ name, version }, encodeValue(args, "args")];
-      const problem = flawOfCall(procedure, entries.length, value);
+      const problem = callProblem(procedure, entries.length, value);
       if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${problem}`);
       const call = {
         name: "execute",

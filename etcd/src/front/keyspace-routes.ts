@@ -1,6 +1,6 @@
 /** Parses the store settings by which a port or a TLS server name (SNI) selects a keyspace. */
 import { RheaError } from "@rhea/common";
-import { flawOfKeyspaceName } from "@rhea/proto";
+import { keyspaceNameProblem } from "@rhea/proto";
 
 export interface KeyspaceRoutes {
   /** Dedicated ports, by keyspace. */
@@ -17,7 +17,7 @@ const invalid = (setting: string, text: string, why: string) =>
 
 function split(setting: string, entry: string): [keyspace: string, value: string] {
   const [keyspace = "", ...rest] = entry.split("=");
-  const problem = flawOfKeyspaceName(keyspace);
+  const problem = keyspaceNameProblem(keyspace);
   if (problem !== undefined) throw invalid(setting, entry, problem);
   return [keyspace, rest.join("=")];
 }
@@ -51,7 +51,7 @@ export function parseKeyspaceRoutes(
     const host = serverName.toLowerCase().replace(/\.$/, "");
     const [label = "", ...rest] = host.split(".");
     return (
-      byHost.get(host) ?? (rest.join(".") === domain && flawOfKeyspaceName(label) === undefined ? label : undefined)
+      byHost.get(host) ?? (rest.join(".") === domain && keyspaceNameProblem(label) === undefined ? label : undefined)
     );
   };
   return { ports, keyspaceOf };

@@ -6,7 +6,7 @@ import {
   KeyspaceInfo,
   KeyspaceMethods,
   ManageKeyspaceRequest,
-  flawOfKeyspaceName,
+  keyspaceNameProblem,
   toBytes,
   type ManageKeyspaceRequestInit,
 } from "@rhea/proto";
@@ -44,7 +44,7 @@ export class Management {
     const bytes = toBytes(ManageKeyspaceRequest, init);
     const request = ManageKeyspaceRequest.decode(bytes);
     const { name, action } = request;
-    const flaw = flawOfKeyspaceName(name);
+    const flaw = keyspaceNameProblem(name);
     if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
     try {
       checkManagement(request, this.#host.featureLevel());

@@ -1,6 +1,6 @@
 /** Decides whether a TLS client may connect to a keyspace. The replica checks the resulting identity again for every call. */
 import { RheaError } from "@rhea/common";
-import { KeyspaceState as Phase, flawOfKeyspaceName, type KeyspaceRecord } from "@rhea/proto";
+import { KeyspaceState as Phase, keyspaceNameProblem, type KeyspaceRecord } from "@rhea/proto";
 import type { ClientCertificate } from "../call.js";
 import { NO_CERTIFICATE, accessProblem, classifyCa, type AccessPolicy, type Identity } from "../state/client-access.js";
 import { digestOf } from "../state/keyspace-state.js";
@@ -38,7 +38,7 @@ export class TlsAccess {
   ): Promise<{ keyspace: string; identity: Identity }> {
     const keyspace = selected ?? certificate?.issuer;
     if (keyspace === undefined) throw denied(`the client sent no certificate; ${ROUTE_ADVICE}`);
-    if (flawOfKeyspaceName(keyspace) !== undefined)
+    if (keyspaceNameProblem(keyspace) !== undefined)
       throw denied(`the certificate's issuer names no keyspace; ${ROUTE_ADVICE}`);
     const local = this.#local(keyspace);
     let identity = local && identify(local, selected, certificate);

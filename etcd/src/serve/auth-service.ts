@@ -13,7 +13,7 @@ import {
   PermissionType,
   StoredUser,
 } from "@rhea/proto/etcd";
-import { BCRYPT, fitsBcrypt, flawOfBcryptHash, isScryptHash } from "../password-hash.js";
+import { BCRYPT, fitsBcrypt, bcryptHashProblem, isScryptHash } from "../password-hash.js";
 import type { Reply } from "../replies/reply.js";
 import { MAX_PERMISSIONS, ROOT } from "../state/auth-store.js";
 import { roleNamed, userNamed } from "../state/auth-commands.js";
@@ -100,7 +100,7 @@ function* hashOf(context: CallContext, given: { password: string; hashedPassword
   if (password !== "") throw invalid("came with a password: send only one of them");
   const hash = Buffer.from(hashedPassword, "base64");
   // All keyspaces share a store's hashing queue, so only the cluster's administrators may set slower hashes.
-  const flaw = flawOfBcryptHash(hash, BCRYPT.cost);
+  const flaw = bcryptHashProblem(hash, BCRYPT.cost);
   if (flaw !== undefined) throw invalid(`${flaw} once decoded from base64`);
   return hash;
 }

@@ -1,7 +1,7 @@
 /** What the cluster's administrator does to a keyspace's users and roles. Needs feature level 8. */
 import { KeyspaceState as Phase, type KeyspaceAuth, type ManageKeyspaceRequest } from "@rhea/proto";
 import { PermissionType, StoredRole, StoredUser, type Permission } from "@rhea/proto/etcd";
-import { flawOfBcryptHash, isScryptHash } from "../password-hash.js";
+import { bcryptHashProblem, isScryptHash } from "../password-hash.js";
 import { CODE, EtcdError, decode } from "../status.js";
 import type { Work } from "../work.js";
 import { AuthStore, MAX_PERMISSIONS } from "./auth-store.js";
@@ -60,7 +60,7 @@ function* saveAll(accounts: AuthStore, keyspace: string, auth: KeyspaceAuth): Wo
 }
 
 function requireBcrypt(keyspace: string, user: string, hash: Uint8Array): void {
-  const flaw = flawOfBcryptHash(hash);
+  const flaw = bcryptHashProblem(hash);
   if (flaw !== undefined)
     throw invalid(keyspace, `the password of user ${JSON.stringify(user)} ${flaw}: give it a new one`);
 }

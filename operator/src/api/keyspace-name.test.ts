@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { flawOfKeyspaceName } from "@rhea/proto";
+import { keyspaceNameProblem } from "@rhea/proto";
 import fc from "fast-check";
 import { keyspaceNameOf, reservedNameProblem } from "./keyspace-name.js";
 
@@ -19,7 +19,7 @@ describe("the name of a RheaKeyspace's keyspace", () => {
     fc.assert(
       fc.property(part, part, part, (a, b, c) => {
         const name = keyspaceNameOf(object(`${a}-${b}`, c));
-        assert.equal(flawOfKeyspaceName(name), undefined);
+        assert.equal(keyspaceNameProblem(name), undefined);
         assert.notEqual(name, keyspaceNameOf(object(a, `${b}-${c}`)));
         assert.match(reservedNameProblem(object("db", name)) ?? "", /reserved/);
         assert.equal(reservedNameProblem(object("db", `${a}-${b}`)), undefined);

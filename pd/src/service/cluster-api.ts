@@ -75,14 +75,14 @@ export async function bootstrap(
   const recorded = record?.firstRegion ?? null;
   const current = recorded === null ? undefined : coordinator.cluster.regions.get(recorded.regionId);
   return {
-    won: recorded !== null && isSameOffer(regionFromProto(recorded), region),
+    won: recorded !== null && isSameBootstrapRegion(regionFromProto(recorded), region),
     region: current === undefined ? recorded : regionToProto(current),
     restore: record?.restore ?? null,
   };
 }
 
 /** Whether it is the same region that was recorded: after PD was wiped its ids may have been given to another store. */
-function isSameOffer(recorded: RegionDescriptor, { regionId, peers: [peer] }: RegionDescriptor): boolean {
+function isSameBootstrapRegion(recorded: RegionDescriptor, { regionId, peers: [peer] }: RegionDescriptor): boolean {
   const [first] = recorded.peers;
   return recorded.regionId === regionId && first?.peerId === peer?.peerId && first?.storeId === peer?.storeId;
 }

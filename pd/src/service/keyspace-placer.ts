@@ -3,7 +3,7 @@
  * PD's next leader.
  */
 import { RheaError, type Scheduler } from "@rhea/common";
-import { KEYSPACES_LEVEL, flawOfKeyspaceName } from "@rhea/proto";
+import { KEYSPACES_LEVEL, keyspaceNameProblem } from "@rhea/proto";
 import { isJoint, type Cluster, type RegionView } from "../cluster/index.js";
 import type { OperationTable } from "../operations/index.js";
 import { planKeyspaceSplit, placementOf } from "../schedule/index.js";
@@ -67,7 +67,7 @@ export class KeyspacePlacer {
 
   #requirePlaceable(name: string): void {
     const { cluster, loss } = this.#pd;
-    const problem = flawOfKeyspaceName(name);
+    const problem = keyspaceNameProblem(name);
     if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
     if (cluster.featureLevel < KEYSPACES_LEVEL) {
       const levels = `keyspaces need feature level ${KEYSPACES_LEVEL}, the cluster is at ${cluster.featureLevel}`;

@@ -22,7 +22,7 @@ import { PD, World } from "./world.js";
 const BIRTH_MS = 3 * 60_000;
 const SETTLE_MS = 15 * 60_000;
 /** This long after healing a simulated administrator checks whether stores still wait for those that are gone. */
-const PERSON_COMES_MS = 5 * 60_000;
+const MANUAL_INTERVENTION_MS = 5 * 60_000;
 
 /**
  * `chaos`: a bit of everything; `rollouts` and `losses` have more of that. `idleHour`: nothing happens, for an hour. `claimsMarked`: somebody deletes
@@ -200,7 +200,7 @@ async function disturb(sim: SimContext, common: readonly string[]): Promise<void
     await wait(sim, random.between(0, paceMs));
   }
   world.heal();
-  queue.plan(PERSON_COMES_MS, () => endWaits(world));
+  queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(world));
   const replicas = leastStores(first) + random.int(3);
   const other: RheaClusterSpec = {
     ...first,

@@ -30,13 +30,13 @@ export function checkKeyspace({
   unsure,
 }: Pick<KeyspaceHistory, "name" | "lives" | "unsure">): string | undefined {
   for (const notes of lives.values()) {
-    const [wrong] = flawsOf(notes, unsure);
+    const [wrong] = findProblems(notes, unsure);
     if (wrong !== undefined) return `keyspace ${name}, life ${notes.life}: ${wrong}`;
   }
   return undefined;
 }
 
-function* flawsOf(notes: Notes, unsure: readonly SentRequest[]): Generator<string> {
+function* findProblems(notes: Notes, unsure: readonly SentRequest[]): Generator<string> {
   const replay = replayOf(notes);
   const { newest, loggedRevision, isDeleted, answers, observations, leases } = notes;
   if (!isDeleted && newest > loggedRevision)
@@ -45,9 +45,9 @@ function* flawsOf(notes: Notes, unsure: readonly SentRequest[]): Generator<strin
   for (const answer of answers) {
     const { revision } = answer;
     if (hasWritten(answer) && claimed.size === claimed.add(revision).size) yield `two writes got revision ${revision}`;
-    yield* flawsOfAnswer(replay, answer);
+    yield* answerProblems(replay, answer);
   }
-  for (const observation of observations) yield* flawsOfObservation(replay, observation);
+  for (const observation of observations) yield* observationProblems(replay, observation);
   for (const [id, { revokedAt = Infinity }] of leases) {
     const outlives = replay.states.slice(revokedAt).some((state) => [...state.values()].some((kv) => kv.lease === id));
     if (outlives) yield `lease ${id} has keys after its revocation at ${revokedAt}`;
@@ -76,7 +76,7 @@ function hasWritten({ request, response: { succeeded, results } }: CompletedRequ
   return stepsOf(request, succeeded).some(({ kind }, at) => kind !== "range" && results[at]?.count !== 0);
 }
 
-function* flawsOfAnswer({ notes, states, changes }: Replay, answer: CompletedRequest): Generator<string> {
+function* answerProblems({ notes, states, changes }: Replay, answer: CompletedRequest): Generator<string> {
   const { request, response, floor, revision } = answer;
   const cameAt = revision - Number(hasWritten(answer));
   const what = (): string => `${brief(request)} with revision ${revision}`;
@@ -89,7 +89,7 @@ function* flawsOfAnswer({ notes, states, changes }: Replay, answer: CompletedReq
     yield `${what()} was acknowledged, but that revision is ${brief(changes[revision])}`;
 }
 
-function* flawsOfObservation({ notes, changes }: Replay, observation: Observation): Generator<string> {
+function* observationProblems({ notes, changes }: Replay, observation: Observation): Generator<string> {
   const { from, to, key, end } = observation;
   const due = changes.slice(from, to + 1).flatMap((own) => own.filter(({ kv }) => covers(observation, kv.key)));
   const seen = observation.changes.filter(({ kv }) => kv.modRevision <= notes.loggedRevision);

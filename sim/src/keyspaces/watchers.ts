@@ -11,7 +11,7 @@ import { keysOf, kvOf } from "./wire.js";
 
 const PROGRESS = toBytes(WatchRequest, { progressRequest: {} });
 /** Legitimate reasons for a stream to end: its client disconnected, or read too slowly. */
-const FAIR_ENDS = /the connection is lost|compaction has overtaken/;
+const EXPECTED_ERRORS = /the connection is lost|compaction has overtaken/;
 
 /** It starts when constructed. */
 export class Watcher {
@@ -76,7 +76,7 @@ export class Watcher {
           asking.cancel();
           const isGone = code === CODE.notFound && this.#history.absence.fromMs < Infinity;
           if (code !== CODE.unavailable && !isGone) this.#fail(`ends with ${code}: ${message}`);
-          const isFair = FAIR_ENDS.test(message) || (requiresLeader && message === "etcdserver: no leader");
+          const isFair = EXPECTED_ERRORS.test(message) || (requiresLeader && message === "etcdserver: no leader");
           if (isCreated && port.isOpen && this.#history.absence.fromMs === Infinity && !isFair)
             this.#fail(`ends though its connection is up: ${message}`);
           count("watchResumed");

@@ -20,7 +20,7 @@ const RAFT = { tickMs: 25, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 export const SEEDS_PER_ROUND = 4;
 const LEAST_REGIONS = 3;
 /** A scenario is played again if the merge did not get to its moment; this many of them in a simulation at most. */
-const ENCORES = 8;
+const EXTRA_SCENARIOS = 8;
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
 const BESIDE = ["loss", "slowDisk", "pause", "clockJump", "reset", "transfer", "transfer", "move"] as const;
 
@@ -65,7 +65,11 @@ export async function runMergeWorld(seed: number): Promise<WorldReport> {
 async function playScenarios(site: MergeContext): Promise<void> {
   const { seed, random, stores, violations } = site;
   const scenarios = SCENARIOS.filter((_, i) => i % SEEDS_PER_ROUND === seed % SEEDS_PER_ROUND);
-  for (let left = scenarios.length + ENCORES; left > 0 && scenarios.length > 0 && violations.length === 0; left--) {
+  for (
+    let left = scenarios.length + EXTRA_SCENARIOS;
+    left > 0 && scenarios.length > 0 && violations.length === 0;
+    left--
+  ) {
     await waitFor(site, 10_000, () => site.partitions.isClear && isConverged(stores(), "members") === "");
     for (let i = 0; i < 10 && regionsOf(site).length < LEAST_REGIONS; i++) await splitAt(site, drawKey(random));
     if (random.chance(0.4)) FAULTS[random.pick(BESIDE)](site);

@@ -65,7 +65,7 @@ export const STORE_MUTANTS: readonly Mutant[] = [
         find: "if (!engine.hasHistory()) {\n    if (info.bootstrapped",
         replace: "if (engine.storeId > 0) {\n    if (info.bootstrapped",
       },
-      { file: REGISTRATION, find: "if (await hasSeenBeginning(options)) return;", replace: "" },
+      { file: REGISTRATION, find: "if (await hasBootstrapMarker(options)) return;", replace: "" },
       { file: REGISTRATION, find: "if (won && !engine.hasHistory())", replace: "if (won)" },
       {
         file: RECORDS_LOSS,

@@ -82,7 +82,7 @@ class RaftWorld {
       restMs: shape.restMs,
       move: (storeId) => this.#ports.set(storeId, (this.#ports.get(storeId) ?? 7410) + 1),
     });
-    this.#scenario = new FigureEight(sim, { patienceMs: 900, stayMs: [50, 300] });
+    this.#scenario = new FigureEight(sim, { waitLimitMs: 900, stayMs: [50, 300] });
     sim.net.tap = (from, to, path, message, isAnswer) => this.#tap(from, to, path, message, isAnswer);
   }
 

@@ -8,7 +8,7 @@ import type { RangeMs, SimContext } from "./context.js";
 /** What differs between the kinds of simulations. */
 export interface Timing {
   /** If nobody is elected or nothing old committed for this long, the scenario is over. */
-  readonly patienceMs: number;
+  readonly waitLimitMs: number;
   /** From the last election to the end of the scenario. */
   readonly stayMs: RangeMs;
 }
@@ -41,14 +41,14 @@ export class FigureEight {
     this.end();
     this.#scenario = { groupId, step: 0 };
     this.#isolated(leader);
-    this.#unlessItMovesOn(this.#timing.patienceMs, () => this.end());
+    this.#unlessItMovesOn(this.#timing.waitLimitMs, () => this.end());
   }
 
   onLeader(node: string, groupId: number, term: number): void {
     const scenario = this.#scenario;
     if (scenario?.groupId !== groupId) return;
     const { random, count } = this.#setting;
-    const { patienceMs, stayMs } = this.#timing;
+    const { waitLimitMs, stayMs } = this.#timing;
     const act = random.chance(0.1) ? random.pick(STEPS) : (STEPS[scenario.step] ?? "stays");
     scenario.step++;
     count(`figureEight${scenario.step}`);
@@ -58,7 +58,7 @@ export class FigureEight {
     else if (act === "atOldCommit") this.#awaited = { node, term };
     else if (isDelayed) this.#unlessItMovesOn(delayMs, () => this.#isolated(node));
     else this.#isolated(node);
-    this.#unlessItMovesOn(patienceMs, () => this.end());
+    this.#unlessItMovesOn(waitLimitMs, () => this.end());
   }
 
   /** Entries of `firstTerm` and later were committed there. */

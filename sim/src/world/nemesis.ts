@@ -35,7 +35,7 @@ export class Nemesis {
     this.#site = site;
     this.#isStormy = isStormy;
     this.#isSplitting = site.focus === "splits" || site.random.chance(0.4);
-    this.#figureEight = new FigureEight(site, { patienceMs: 3_500, stayMs: [100, 600] });
+    this.#figureEight = new FigureEight(site, { waitLimitMs: 3_500, stayMs: [100, 600] });
   }
 
   /** The faults that each run must have, and this one has not had yet. */

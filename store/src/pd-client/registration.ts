@@ -99,8 +99,8 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
   // A PD that has lost the bootstrap record has also lost this store's incarnations, so it cannot verify the disk.
   if (info.bootstrapped || !engine.hasHistory()) engine.host.admit();
   if (!engine.hasHistory()) {
-    if (info.bootstrapped && noted === undefined) return noteBeginning(options);
-    if (await hasSeenBeginning(options)) return;
+    if (info.bootstrapped && noted === undefined) return writeBootstrapMarker(options);
+    if (await hasBootstrapMarker(options)) return;
     const { regionId, peerId } = noted ?? (await newIds(options));
     const everything = { regionId, startKey: new Uint8Array(0), endKey: new Uint8Array(0) };
     const peers = [{ peerId, storeId: engine.storeId, role: PeerRole.VOTER }];
@@ -109,17 +109,17 @@ export async function joinCluster(options: JoinOptions): Promise<void> {
     if (restore) engine.restoreGate.set(true);
     // A leader elsewhere may have given this store a peer meanwhile.
     if (won && !engine.hasHistory()) await engine.createRegion({ ...everything, voters: peers });
-    if (!won) await noteBeginning(options);
+    if (!won) await writeBootstrapMarker(options);
   }
   await forgetPreparing(options);
 }
 
-async function hasSeenBeginning({ disk, dataDirectory }: JoinOptions): Promise<boolean> {
+async function hasBootstrapMarker({ disk, dataDirectory }: JoinOptions): Promise<boolean> {
   return (await disk.stat(`${dataDirectory}/${BEGUN}`)) !== undefined;
 }
 
-async function noteBeginning(options: JoinOptions): Promise<void> {
-  if (!(await hasSeenBeginning(options)))
+async function writeBootstrapMarker(options: JoinOptions): Promise<void> {
+  if (!(await hasBootstrapMarker(options)))
     await replaceFile(options.disk, options.dataDirectory, BEGUN, Buffer.alloc(0));
 }
 

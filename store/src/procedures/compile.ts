@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as Acorn from "acorn";
 import { RheaError, requireDecoded } from "@rhea/common";
-import { flawOfName } from "@rhea/proto";
+import { nameProblem } from "@rhea/proto";
 import type { Procedure } from "../base/api.js";
 import { PROPERTIES } from "./built-ins.js";
 import { isObject } from "./meter.js";
@@ -74,7 +74,7 @@ function compile({ file, text: given }: Source): Procedure {
   const { name, version, run } = exportsOf(program);
   if (name === undefined || version === undefined || run !== "function")
     refuse(file, 'it must have `export const name = "..."`, `export const version = 1` and `export function run`');
-  const flaw = flawOfName({ name, version });
+  const flaw = nameProblem({ name, version });
   if (flaw !== undefined) refuse(file, flaw);
   const bytes = Buffer.byteLength(code);
   if (bytes > MAX_CODE_BYTES)
@@ -125,7 +125,7 @@ function exportsOf({ body }: Acorn.Program): Record<string, unknown> {
   return found;
 }
 
-function flawOf(node: Node): string | undefined {
+function findProblem(node: Node): string | undefined {
   if (("async" in node && node.async) || ("generator" in node && node.generator) || ("await" in node && node.await))
     return "async functions and generators are not available: a procedure runs in one go";
   if ("operator" in node && node.operator.startsWith("**")) return "** is not available: machines round it differently";
@@ -135,9 +135,9 @@ function flawOf(node: Node): string | undefined {
       if (OF_NUMBER.has(node.name)) return `${node.name} is not available: write Number.${node.name}`;
       return ABSENT.has(node.name) || node.name === HOOKS ? `${node.name} is not available` : undefined;
     case "MemberExpression":
-      return flawOfMember(node);
+      return memberProblem(node);
     case "CallExpression":
-      return flawOfCallee(node.callee);
+      return calleeProblem(node.callee);
     case "ArrayPattern":
     case "ObjectPattern":
       return childrenOf(node).some(({ type }) => type === "RestElement")
@@ -160,13 +160,13 @@ function flawOf(node: Node): string | undefined {
   }
 }
 
-function flawOfCallee(callee: Node): string | undefined {
+function calleeProblem(callee: Node): string | undefined {
   if (callee.type !== "MemberExpression" || callee.computed || callee.property.type !== "Identifier") return undefined;
   const { name } = callee.property;
   return ABSENT_METHODS.has(name) ? `no method is called ${name} here; give one of your own another name` : undefined;
 }
 
-function flawOfMember({ object, property, computed }: Acorn.MemberExpression): string | undefined {
+function memberProblem({ object, property, computed }: Acorn.MemberExpression): string | undefined {
   if (computed || object.type !== "Identifier" || property.type !== "Identifier") return undefined;
   const kept = Object.hasOwn(PROPERTIES, object.name) ? PROPERTIES[object.name] : undefined;
   // Constants such as Number.MAX_SAFE_INTEGER are all there.
@@ -185,7 +185,7 @@ function childrenOf(node: Node): Node[] {
 
 /** The text of a node, with the calls of the hooks in it. */
 function emit(source: Source, node: Node, isWritten = false): string {
-  const flaw = flawOf(node);
+  const flaw = findProblem(node);
   if (flaw !== undefined) refuse(source.file, `${flaw} (see docs/guides/procedures.md)`, node.loc?.start.line);
   if (node.type === "ExportNamedDeclaration" && node.declaration) return emit(source, node.declaration);
   if (isWritten && node.type === "MemberExpression" && mayLengthen(node)) {

@@ -3,7 +3,7 @@
  * procedure that escapes it can make replicas diverge.
  */
 import { EMPTY_BYTES, RheaError, prefixedLatin1 } from "@rhea/common";
-import { PROCEDURE_LIMITS, flawOfCall, type Command } from "@rhea/proto";
+import { PROCEDURE_LIMITS, callProblem, type Command } from "@rhea/proto";
 import { DATA } from "../../format/keys.js";
 import { runProcedure, type Row } from "../../procedures/run.js";
 import { checkEntries } from "./checks.js";
@@ -17,7 +17,7 @@ const views = ({ entries }: Command): string[] => entries.map(({ key }) => prefi
 function check(command: Command): void {
   const { procedure, entries, value } = command;
   const flaw =
-    procedure === null ? "no procedure is named" : flawOfCall(procedure, entries.length, value ?? EMPTY_BYTES);
+    procedure === null ? "no procedure is named" : callProblem(procedure, entries.length, value ?? EMPTY_BYTES);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `execute: ${flaw}`);
   checkEntries(command, "execute");
 }

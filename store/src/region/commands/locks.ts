@@ -36,7 +36,7 @@ const release: Outcome = (held, asked) =>
   held !== undefined && isOwn(held, asked) && held.claim <= asked.claim ? "released" : "refused";
 
 /** What is wrong with the form of a command, if anything. */
-function flawOf(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCommand): string | undefined {
+function findProblem(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCommand): string | undefined {
   const { acquirerBytes, minLeaseMs, maxLeaseMs, contextBytes } = LOCK_LIMITS;
   if (acquirer.length !== acquirerBytes) return `an acquirer of ${acquirer.length} bytes instead of ${acquirerBytes}`;
   if (!Number.isSafeInteger(claim) || claim < 1) return `claim ${claim}; claims count from 1`;
@@ -47,13 +47,13 @@ function flawOf(kind: CommandKind, { acquirer, claim, leaseMs, context }: LockCo
 
 function check({ kind, key, lock }: Command): void {
   checkKey(key);
-  const flaw = lock === null ? "no acquirer" : flawOf(kind, lock);
+  const flaw = lock === null ? "no acquirer" : findProblem(kind, lock);
   if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", `a lock command has ${flaw}`);
 }
 
 function ruleFor(outcome: Outcome, grows: boolean) {
   const decide = (view: View, command: Command, moment: ApplyContext): Decision => {
-    if (command.lock === null || flawOf(command.kind, command.lock) !== undefined) return NOT_APPLIED;
+    if (command.lock === null || findProblem(command.kind, command.lock) !== undefined) return NOT_APPLIED;
     const key = lockKey(command);
     const stored = view(key);
     const held = stored && decodeLock(stored);

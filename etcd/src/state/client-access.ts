@@ -1,6 +1,7 @@
 /** Rules for clients that have no certificate of the keyspace's own CA. They are checked when a client connects, and again for every call. */
 import { X509Certificate } from "node:crypto";
 import type { KeyspaceCaller, KeyspaceRecord } from "@rhea/proto";
+import { ROOT } from "./auth-store.js";
 
 /** The `authority` of a TLS client without a certificate. It is no CA's digest, so older stores refuse it. */
 export const NO_CERTIFICATE = "none";
@@ -32,6 +33,8 @@ export function accessProblem({ settings, isAuthEnabled }: AccessPolicy, identit
   if (names.includes(identity.user) || names.includes("*")) return undefined;
   if (names.length > 0)
     return `the common name ${JSON.stringify(identity.user)} is not among the keyspace's client names`;
+  // Every keyspace has this user, so one team's certificate would open all keyspaces under the CA.
+  if (identity.user === ROOT) return "the certificate is from a shared CA: add root to the keyspace's client names";
   return isAuthEnabled
     ? undefined
     : "the certificate is from a shared CA: set the keyspace's client names, or enable auth";

@@ -5,16 +5,18 @@ import { Worker } from "node:worker_threads";
 import { watchBackgroundThreads } from "./background-threads.js";
 
 describe("background threads", () => {
-  it("get a lower priority than the event loop (skipped outside Linux)", async function () {
-    if (process.platform !== "linux") this.skip();
-    const own = getPriority();
-    const lowerPriorities = await watchBackgroundThreads();
-    const script = `const { parentPort } = require("node:worker_threads");
+  for (const isExempt of [false, true])
+    it(`get ${isExempt ? "the event loop's priority if exempt" : "a lower priority"} (skipped outside Linux)`, async function () {
+      if (process.platform !== "linux") this.skip();
+      const own = getPriority();
+      const threads = await watchBackgroundThreads();
+      const script = `const { parentPort } = require("node:worker_threads");
       parentPort.once("message", () => parentPort.postMessage(require("node:os").getPriority()));`;
-    const worker = new Worker(script, { eval: true, execArgv: [] });
-    await once(worker, "online");
-    await lowerPriorities();
-    worker.postMessage(undefined);
-    assert.deepEqual([await once(worker, "message"), getPriority()], [[Math.min(own + 7, 19)], own]);
-  });
+      const worker = new Worker(script, { eval: true, execArgv: [] });
+      if (isExempt) threads.exemptNew();
+      await once(worker, "online");
+      await threads.lowerNew();
+      worker.postMessage(undefined);
+      assert.deepEqual([await once(worker, "message"), getPriority()], [[isExempt ? own : Math.min(own + 7, 19)], own]);
+    });
 });

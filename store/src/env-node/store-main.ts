@@ -60,8 +60,8 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
   const routes = createPages(storeNow, env, phaseNow, processStats);
   const status = await startStatusServer({ address: config.statusAddress, hasDebugPages, routes });
   tuneV8(config, storeNow);
-  const lowerPriorities = await watchBackgroundThreads();
-  setInterval(() => void lowerPriorities(), THREAD_POLL_MS).unref();
+  const threads = await watchBackgroundThreads();
+  setInterval(() => void threads.lowerNew(), THREAD_POLL_MS).unref();
   const onPhase = (next: string): void => void (phase = next);
   // Dumps the raft state for debugging, without stopping the process.
   process.on("SIGUSR2", () => process.stdout.write(served.store?.engine.host.describe() ?? `${phase}\n`));
@@ -71,7 +71,7 @@ async function runStore(config: StoreConfig, procedures: readonly Procedure[], c
     procedures,
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     activeMs: () => performance.eventLoopUtilization().active,
-    bcrypt: bcryptInWorker(),
+    bcrypt: bcryptInWorker(threads.exemptNew),
     fakePd: config.fakePd === undefined ? undefined : parseFakePd(config.fakePd, readTextFile(config.fakePd)),
     statusAddress: status.address,
     openKv: (directory) => ballast.during(() => openStoreKv(config, directory)),

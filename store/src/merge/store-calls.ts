@@ -1,4 +1,4 @@
-/** Short-lived connections to other stores for one merge operation. A timeout or error yields undefined. */
+/** Calls to other stores for merges and transactions, over one channel per store. A timeout or error yields undefined. */
 import type { RpcChannel } from "@rhea/common";
 import type { StoreEngineOptions } from "../base/api.js";
 
@@ -16,13 +16,8 @@ export class StoreCalls {
     const address = this.#options.resolveStore(storeId);
     if (address === undefined) return undefined;
     try {
-      const channel = this.#channels.get(storeId) ?? this.#options.env.net.connect(address);
-      this.#channels.set(storeId, channel);
-      return await call(channel);
+      return await call(this.#channelTo(storeId, address));
     } catch {
-      // The store may be elsewhere the next time.
-      this.#channels.get(storeId)?.close();
-      this.#channels.delete(storeId);
       return undefined;
     }
   }
@@ -30,5 +25,15 @@ export class StoreCalls {
   close(): void {
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
+  }
+
+  /** A channel outlives a failed call: it reconnects by itself, and closing it would fail all other calls in flight. */
+  #channelTo(storeId: number, address: string): RpcChannel {
+    const known = this.#channels.get(storeId);
+    if (known?.address === address) return known;
+    known?.close();
+    const channel = this.#options.env.net.connect(address);
+    this.#channels.set(storeId, channel);
+    return channel;
   }
 }

@@ -113,7 +113,7 @@ export class StepRouter {
     const txn = { ...step, tokens: entries.flatMap(({ token }) => token ?? []) };
     const command = toBytes(Command, { kind: CommandKind.CMD_TRANSACTION, entries, txn });
     const request = { clusterId: this.#options.clusterId, command };
-    // Longer than the receiver's timeout, because a failed call closes the shared channel.
+    // Longer than the receiver's timeout, so that its error arrives first.
     const timeoutMs = timeoutFor(command, entries.length) + 250;
     const result = await (storeId === this.#options.storeId
       ? this.#propose(command)

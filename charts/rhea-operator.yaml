@@ -3011,7 +3011,8 @@ spec:
               clientNames:
                 description: Common names admitted from clientCA, or "*" for all.
                   If unset, its certificates are admitted only while the keyspace
-                  has auth enabled. CAs named after the keyspace are exempt.
+                  has auth enabled, and never as root. CAs named after the keyspace
+                  are exempt.
                 items:
                   maxLength: 253
                   pattern: ^([*]|[^*]+)$
@@ -3703,4 +3704,4 @@ spec:
           maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
-# checksum: 79d95dd247a56ba6cafc08e97c05413acb24b7b8ce387707adb9928e9e708787
+# checksum: 84dc2b332ae3fff6a2b443520a2e8b8d7803c5f16480b27d76ca3aa3a9899256

@@ -134,7 +134,7 @@ spec:
                   minLength: 1
                   maxLength: 36000
                 clientNames:
-                  description: Common names admitted from clientCA, or "*" for all. If unset, its certificates are admitted only while the keyspace has auth enabled. CAs named after the keyspace are exempt.
+                  description: Common names admitted from clientCA, or "*" for all. If unset, its certificates are admitted only while the keyspace has auth enabled, and never as root. CAs named after the keyspace are exempt.
                   type: array
                   x-kubernetes-list-type: atomic
                   maxItems: 64

@@ -33,7 +33,7 @@ export interface RheaKeyspaceSpec {
   readonly passwordLogin?: boolean;
   /** Up to six CA certificates in PEM, such as a company CA, trusted in addition to the operator's. Their clients must use the keyspace's own port or server name. */
   readonly clientCA?: string;
-  /** Common names admitted from clientCA, or "*" for all. If unset, its certificates are admitted only while the keyspace has auth enabled. CAs named after the keyspace are exempt. */
+  /** Common names admitted from clientCA, or "*" for all. If unset, its certificates are admitted only while the keyspace has auth enabled, and never as root. CAs named after the keyspace are exempt. */
   readonly clientNames?: readonly string[];
   /** Name of the Secret that the operator creates for clients. Immutable. Defaults to NAME-etcd. */
   readonly secretName?: string;
@@ -260,7 +260,7 @@ export const RHEA_KEYSPACE_SCHEMA: Readonly<Record<string, unknown>> = {
           "maxLength": 36000
         },
         "clientNames": {
-          "description": "Common names admitted from clientCA, or \"*\" for all. If unset, its certificates are admitted only while the keyspace has auth enabled. CAs named after the keyspace are exempt.",
+          "description": "Common names admitted from clientCA, or \"*\" for all. If unset, its certificates are admitted only while the keyspace has auth enabled, and never as root. CAs named after the keyspace are exempt.",
           "type": "array",
           "x-kubernetes-list-type": "atomic",
           "maxItems": 64,

@@ -155,4 +155,12 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
     breaks: "a renewal is acknowledged, and the lease ends as before",
     test: ["sim/src/mixed-campaign.test.ts", "linearizable with every command"],
   },
+  {
+    name: "commitIgnoresTerm",
+    file: "store/src/region/transactions/apply-guards.ts",
+    find: "txn.term !== entry.term",
+    replace: "false",
+    breaks: "a re-elected coordinator commits what another leader has reported as aborted",
+    test: ["store/src/transactions/transactions.test.ts", "refuses its commit in a later term"],
+  },
 ];

@@ -59,14 +59,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     caughtWithin: 100,
   },
   {
-    name: "commitIgnoresTerm",
-    file: "store/src/region/transactions/apply-guards.ts",
-    find: "txn.term !== entry.term",
-    replace: "false",
-    breaks: "a re-elected coordinator commits what another leader has reported as aborted",
-    caughtWithin: 100,
-  },
-  {
     name: "splitDropsIntents",
     file: "store/src/region/split.ts",
     find: "intents: parent.intents.slice(descriptor),",

@@ -7,7 +7,7 @@ function withDocuments(command: Command): Command {
     .requiredOption(
       "-f, --file <path>",
       "manifests with RheaData and their ConfigMaps and Secrets, repeatable; - is standard input",
-      (path: string, all: string[] = []) => [...all, path],
+      (path: string, all?: string[]) => [...(all ?? []), path],
     )
     .option(
       "--cluster-name <name>",

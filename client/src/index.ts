@@ -49,7 +49,15 @@ export type { RecoveredRegion, RecoveryAdmin, RecoveryOptions, RecoveryPlan, Rec
 export type { StoreKept } from "./admin/retained-data.js";
 export type { ComparedReplica, RegionComparison } from "./admin/compare-region.js";
 export { CLUSTER_SETTINGS, KEYSPACE_SETTINGS, KeyspaceState } from "@rhea/proto";
-export type { ClientCas, ClientCasInit, KeyspaceInfo, KeyspaceSettings, KeyspaceSettingsInit } from "@rhea/proto";
+export type {
+  ClientCas,
+  ClientCasInit,
+  ClientNames,
+  ClientNamesInit,
+  KeyspaceInfo,
+  KeyspaceSettings,
+  KeyspaceSettingsInit,
+} from "@rhea/proto";
 export type { KeyspaceAuthInit } from "@rhea/proto";
 export { keyspaceAt } from "@rhea/proto";
 export { peerRoleName, stepKindName, storeStateName } from "./admin/names.js";

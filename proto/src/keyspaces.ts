@@ -33,7 +33,7 @@ export function keyspaceRange(name: string): { readonly start: string; readonly 
   return { start: `${PREFIX}${name}/`, end: `${PREFIX}${name}0` };
 }
 
-/** The inverse of {@link keyspaceRange}; undefined for any other range. The keyspace need not exist. */
+/** The inverse of `keyspaceRange`; undefined for any other range. The keyspace need not exist. */
 export function keyspaceAt(start: string, end: string): string | undefined {
   if (!start.startsWith(PREFIX)) return undefined;
   const name = start.slice(PREFIX.length, -1);

@@ -43,17 +43,15 @@ export function viewOf({ stores, operations, ...scan }: ClusterState, limit: num
     // Over regions, not stores: each replica counts a write.
     perSecond: sumRates(regions.map(({ perSecond }) => perSecond)),
     stores: stores.map(storeView),
-    regions: regions
-      .slice(0, limit)
-      .map(({ regionId, start, leaderStoreId, health, bytes, keys, perSecond }) => ({
-        regionId,
-        startKey: keyText(fromLatin1(start)),
-        leaderStoreId,
-        health,
-        bytes,
-        keys,
-        perSecond,
-      })),
+    regions: regions.slice(0, limit).map(({ regionId, start, leaderStoreId, health, bytes, keys, perSecond }) => ({
+      regionId,
+      startKey: keyText(fromLatin1(start)),
+      leaderStoreId,
+      health,
+      bytes,
+      keys,
+      perSecond,
+    })),
     operations,
   };
 }

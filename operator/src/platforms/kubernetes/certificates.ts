@@ -75,13 +75,8 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const given = await givenAuthority(context);
   const ofUsers = userSecretsOf(context);
   const hasSecret = (name: string) => ofUsers.has(name);
-  const wanted = wantedLeaves(
-    objects,
-    context.observed,
-    context.plan.actions,
-    hasSecret,
-    deps.settings.clusterDomain,
-  ).map((leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf));
+  const leaves = wantedLeaves(objects, context.observed, context.plan.actions, hasSecret, deps.settings.clusterDomain);
+  const wanted = leaves.map((leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf));
   const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const caName = caSecretName(identity);
   const live = secretsOf(context, [caName, ...wanted.map(({ name }) => name)]);
@@ -99,8 +94,8 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
   const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
   const env = { nowMs: times.wallMs, policy, rng: deps.rng };
   const decide = (givenError?: string) => {
-    const leaves = new Map([...contents].filter(([name]) => name !== caName));
-    return planCertificates({ ...asked, ...env, given, givenError, ca: contents.get(caName), leaves });
+    const existing = new Map([...contents].filter(([name]) => name !== caName));
+    return planCertificates({ ...asked, ...env, given, givenError, ca: contents.get(caName), leaves: existing });
   };
   let plan = decide();
   const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");

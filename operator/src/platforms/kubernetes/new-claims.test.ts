@@ -15,7 +15,7 @@ const at = (ms: number) => new Date(ms).toISOString();
 /** Members with 10Gi and 20Gi, where the spec names 50Gi. A repair has waited for an hour. */
 function repairing(component: "pd" | "store", usedBytes = 0) {
   const storage = { size: "50Gi" };
-  const fixture = makeFixture({ pd: { storage: storage } });
+  const fixture = makeFixture({ pd: { storage } });
   for (const [ordinal, storage] of ["10Gi", "20Gi"].entries()) {
     const metadata = metadataOf(`data-demo-${component}-${ordinal}`);
     fixture.put(CLAIMS, { metadata, spec: { resources: { requests: { storage } } }, status: { phase: "Bound" } });

@@ -79,7 +79,9 @@ describe("Services", () => {
     assert.deepEqual(sources(), []);
     const namespaceSelector = { matchLabels: { a: "b" } };
     await change(fixture, { etcd: { clientNamespaceSelector: namespaceSelector } });
-    assert.deepEqual(sources(), [{ namespaceSelector }]);
+    const podSelector = { matchLabels: { "app.kubernetes.io/name": "rhea-operator" } };
+    const operator = { namespaceSelector: {}, podSelector };
+    assert.deepEqual(sources(), [{ namespaceSelector }, operator]);
     await change(fixture, { etcd: { service: null, clientNamespaceSelector: null } });
     assert.deepEqual(sources(), [{ namespaceSelector: {} }]);
   });

@@ -44,7 +44,7 @@ export class LeaseExpiry {
 
   tick(nowMs: number): void {
     const { state, group } = this.#deps;
-    if (group.leaderStoreId === 0) return;
+    if (group.leaderStoreId === 0 && !group.isLeader) return;
     if (nowMs - this.#sawLeaderAtMs >= OUTAGE_MS) this.#outageEndedAtMs = nowMs;
     this.#sawLeaderAtMs = nowMs;
     if (!group.isLeader) {

@@ -86,7 +86,8 @@ describe("a store with idle regions", () => {
     assert.equal([...reports.full()].length, COUNT);
     const uses = { raft: 0, chores: 0, leadership: 0 };
     for (const region of engine.internals()) {
-      watch(region.node ?? {}, ["upkeep", "passTick", "collect", "status"], () => uses.raft++);
+      const { group } = region.node as unknown as { group: object };
+      watch(group, ["maintain", "passTick", "ready", "status"], () => uses.raft++);
       watch(region, ["sessions", "expiries"], () => uses.chores++);
       watch(region, ["isLeader"], () => uses.leadership++);
     }

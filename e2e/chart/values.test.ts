@@ -149,7 +149,7 @@ describe("the chart (needs helm)", function () {
     const parent = parentChart({ alias: "kv", condition: "kv.enabled" }, { kv: { ...ON, ...NO_UID } });
     const objects = render({}, parent);
     assertNoUid(objects);
-    assert.equal(ofKind(objects, "CustomResourceDefinition").length, 4);
+    assert.equal(ofKind(objects, "CustomResourceDefinition").length, 5);
     assert.deepEqual(render({ kv: { enabled: false } }, parent), []);
   });
 
@@ -194,9 +194,9 @@ describe("the chart (needs helm)", function () {
     const options = "argocd.argoproj.io/sync-options";
     const gitops = { [options]: "Prune=false,Delete=false", "kustomize.toolkit.fluxcd.io/prune": "disabled" };
     const plain = parseAllDocuments(readFileSync(inClone("charts/rhea-operator.yaml"), "utf8"));
-    assert.deepEqual(annotations(render({})), Array(4).fill({ ...gitops, "helm.sh/resource-policy": "keep" }));
-    assert.deepEqual(annotations(plain.map((document) => document.toJS() as Manifest)), Array(4).fill(gitops));
-    assert.deepEqual(annotations(render({ crds: { keep: false } })), Array(4).fill(undefined));
+    assert.deepEqual(annotations(render({})), Array(5).fill({ ...gitops, "helm.sh/resource-policy": "keep" }));
+    assert.deepEqual(annotations(plain.map((document) => document.toJS() as Manifest)), Array(5).fill(gitops));
+    assert.deepEqual(annotations(render({ crds: { keep: false } })), Array(5).fill(undefined));
     const [merged] = annotations(render({ crds: { annotations: { [options]: "ServerSideApply=true" } } }));
     assert.equal(merged?.[options], "Prune=false,Delete=false,ServerSideApply=true");
   });

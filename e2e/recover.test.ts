@@ -77,7 +77,8 @@ describe("rheactl recover", function () {
     assert.match(second.out + second.err, /1 of 3 +a [^]*never return: (b, c|c, b)[^]*add 2 empty stores/);
     const before = lastNumber;
     await checkData();
-    assert.ok(lastNumber <= before + 1_001);
+    // A retried repair adds the margin again. The default would add at least three million.
+    assert.ok(lastNumber < before + 1_000_000, `${lastNumber} after ${before}`);
 
     for (const { code, err } of await Promise.all(["b", "c"].map((name) => launchStore(name).ended)))
       assert.equal(code, 7, err);

@@ -14,6 +14,11 @@ const schema = new protobuf.Root();
 schema.resolvePath = (_origin, name) => FOLDER + name;
 schema.loadSync(readdirSync(FOLDER)).resolveAll();
 const TYPES = (schema.lookup("rhea") as protobuf.Namespace).nestedArray.filter((item) => item instanceof protobuf.Type);
+// In a type without fields, protobufjs wrongly refuses unknown groups. A field that never occurs avoids that.
+const UNUSED_ID = 2 ** 29 - 2;
+for (const type of TYPES) if (type.fieldsArray.length === 0) type.add(new protobuf.Field("unused", UNUSED_ID, "bool"));
+schema.resolveAll();
+const fieldsOf = (type: protobuf.Type) => type.fieldsArray.filter(({ id }) => id !== UNUSED_ID);
 
 const codecOf = ({ name }: protobuf.Type): Codec =>
   (generated as unknown as Record<string, Codec>)[name] ?? assert.fail(name);
@@ -51,7 +56,7 @@ function anyField({ type, resolvedType, map, repeated }: protobuf.Field): fc.Arb
 }
 
 function anyMessage(type: protobuf.Type): fc.Arbitrary<Fields> {
-  const fields = type.fieldsArray.map((field) => [field.name, fc.option(anyField(field), { freq: 10 })] as const);
+  const fields = fieldsOf(type).map((field) => [field.name, fc.option(anyField(field), { freq: 10 })] as const);
   return fc.record(Object.fromEntries(fields), { requiredKeys: [] });
 }
 
@@ -66,7 +71,7 @@ function plain(type: protobuf.Type, message: object): Fields {
     if (map) return { ...(value as object) };
     return repeated ? (value as unknown[]).map(one) : one(value);
   };
-  return Object.fromEntries(type.fieldsArray.map((field) => [field.name, valueOf(field)]));
+  return Object.fromEntries(fieldsOf(type).map((field) => [field.name, valueOf(field)]));
 }
 
 /** Whether a field that holds one message occurs twice, at any depth of valid bytes. */
@@ -152,6 +157,10 @@ describe("the generated codecs, against those of protobufjs", () => {
       assertDecodedAlike(type, groups);
       assertDecodedAlike(type, protobuf.Writer.create().uint32(82).bytes(groups).finish());
     }
+  });
+
+  it("skip an unknown group in every type", () => {
+    for (const type of TYPES) assertDecodedAlike(type, Uint8Array.of(3 * 8 + 3, 3 * 8 + 4));
   });
 
   it("write a double of -0 alike", () => {

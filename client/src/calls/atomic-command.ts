@@ -36,6 +36,7 @@ export function crossRegionOperation(
   return new Operation({
     name,
     routeKey: keys.reduce((highest, key) => (key > highest ? key : highest)),
+    isReadOnly,
     encode: (operation) => (isReadOnly ? setCommand(operation, body) : encodeCommand(ctx, operation, body)),
     decode: commandResult,
     ...outcome,

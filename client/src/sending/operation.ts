@@ -56,6 +56,8 @@ export interface OperationInit {
   readonly routeKey: string;
   /** For writes: fills in `command` and `identity` before the first attempt that fits a region. Throwing rejects the call. */
   readonly encode?: ((operation: Operation) => void) | undefined;
+  /** Marks an encoded command that changes nothing, so that it is retried and reported as a read. */
+  readonly isReadOnly?: boolean;
   /** The read, where it does not depend on the region. */
   readonly read?: ReadInit | undefined;
   /** Makes the read for a region (a scan page ends where its region ends). */
@@ -82,6 +84,7 @@ export class Operation {
   readonly name: string;
   readonly routeKey: string;
   readonly encode: ((operation: Operation) => void) | undefined;
+  readonly isWrite: boolean;
   readonly read: ReadInit | undefined;
   readonly readFor: ((operation: Operation, route: Route) => ReadInit) | undefined;
   readonly span: Span | undefined;
@@ -147,6 +150,7 @@ export class Operation {
     this.name = init.name;
     this.routeKey = init.routeKey;
     this.encode = init.encode;
+    this.isWrite = init.encode !== undefined && init.isReadOnly !== true;
     this.read = init.read;
     this.readFor = init.readFor;
     this.span = init.span;
@@ -158,10 +162,6 @@ export class Operation {
     this.decode = init.decode;
     this.resolve = init.resolve;
     this.reject = init.reject;
-  }
-
-  get isWrite(): boolean {
-    return this.encode !== undefined;
   }
 
   /** Changes a write's timestamp. Returns false if an attempt may have been applied: a store that has forgotten it would apply the write twice. */

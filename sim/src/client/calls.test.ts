@@ -242,12 +242,13 @@ describe("calls on several keys", () => {
 });
 
 describe("transactions", () => {
-  it("all commit when 50 contend for two keys", async () => {
+  it("all commit when 200 contend for two keys @slow", async function () {
+    this.timeout(120_000);
     const { client, time } = await makeWorld(["m"]);
     const swap = (value: string) => client.atomic().get("a").get("z").put("a", value).put("z", value).commit();
-    const results = await time.finish(Promise.all(Array.from({ length: 50 }, (_, i) => swap(String(i)))));
+    const results = await time.finish(Promise.all(Array.from({ length: 200 }, (_, i) => swap(String(i)))));
     for (const { values } of results) assert.deepEqual(values[0], values[1]);
-    assert.equal(new Set(results.map(({ values }) => String(values[0]))).size, 50);
+    assert.equal(new Set(results.map(({ values }) => String(values[0]))).size, 200);
     const expected = await time.finish(client.get("a"));
     const claim = () => client.atomic().check("a", expected).delete("a").delete("z").commit({ timeoutMs: 400 });
     const claims = await time.finish(Promise.all(Array.from({ length: 50 }, claim)));
@@ -261,6 +262,16 @@ describe("transactions", () => {
     const entries = Array.from({ length: 16_384 }, (_, i) => ({ key: i === 0 ? "z" : `a${i}`, update }));
     assert.equal(await time.finish(client.compareAndPutAll(entries, { ttlMs: 600_000 })), true);
     assert.deepEqual(await time.finish(client.multiGet(["a16383", "z"])), [update, update]);
+  });
+
+  it("report a possible write after a timeout only if they write", async () => {
+    const { client, proxy, time } = await makeWorld(["m"]);
+    const read = () => client.atomic().get("a").get("z");
+    proxy.intercept = () => wireError("DEADLINE_EXCEEDED");
+    const maybeApplied = async (transaction: ReturnType<typeof read>) =>
+      (await time.finish(rejection(transaction.commit({ timeoutMs: 500 })))).details.maybeApplied;
+    assert.equal(await maybeApplied(read()), undefined);
+    assert.equal(await maybeApplied(read().put("a", "1")), true);
   });
 
   it("refuse an option in the wrong place", async () => {

@@ -3,6 +3,10 @@ import type { Health, RegionState, Status } from "../../api.js";
 import type { CommandBuilder } from "../commands.js";
 import type { Monitor, Snapshot } from "../monitor.js";
 
+/** Stores keep serving without PD, so missing heartbeats do not prove an outage. */
+const ONLY_PD_VIEW =
+  "This is PD's view. If the stores are running, check their logs, and that PD is reachable and has free disk space.";
+
 export function countRegions({ regions }: Snapshot, state: RegionState): number {
   return regions.filter(({ health }) => health === state).length;
 }
@@ -17,7 +21,7 @@ function healthOf(snapshot: Snapshot, command: CommandBuilder): Health {
     regions.length === 0 && { message: "The cluster has no regions yet: start its stores" },
     Boolean(info.restore) && { message: "Clients are refused until the restore has finished" },
     noQuorum > 0 && {
-      message: `Regions without a quorum: ${share(noQuorum)}`,
+      message: `Regions without a quorum: ${share(noQuorum)}. ${ONLY_PD_VIEW}`,
       command: command("If the stores are lost for good, preview a recovery", "recover", "--dry-run"),
     },
   ].filter((problem) => problem !== false);

@@ -1,5 +1,5 @@
 // Which tests each command runs. Every test belongs to exactly one suite.
-import { readdirSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../setup.mjs";
 import { workspaces } from "../setup/workspaces.mjs";
@@ -29,7 +29,7 @@ const QUICK_E2E = "e2e/rheactl.test.ts";
 function suitesOf(file) {
   if (/^sim\/src\/.*(?:campaign|-world)\.test\.ts$/.test(file)) return ["sim"];
   if (file.startsWith("e2e/") && file !== QUICK_E2E) return ["e2e"];
-  return ["quick", "slow"];
+  return readFileSync(join(ROOT, file), "utf8").includes(SLOW) ? ["quick", "slow"] : ["quick"];
 }
 
 /**

@@ -11,7 +11,10 @@ describe("the test suites", () => {
   it("have every committed test file once (needs git) @slow", () => {
     const { stdout } = spawnSync("git", ["ls-files", "-co", "--exclude-standard", "*.test.*"], { cwd: ROOT });
     assert.deepEqual(["quick", "sim", "e2e"].flatMap(filesOf).sort(), String(stdout).trim().split("\n").sort());
-    assert.deepEqual(filesOf("slow"), filesOf("quick"));
+    // The slow suite loads only files with the tag, so it would miss one in a shared suite.
+    const tagged = spawnSync("git", ["grep", "-l", "--untracked", "@slow", "--", "*.ts", "*.test.mjs"], { cwd: ROOT });
+    const longer = ["slow", "sim", "e2e"].flatMap(filesOf);
+    for (const file of String(tagged.stdout).trim().split("\n")) assert.ok(longer.includes(file), file);
   });
 
   it("are all run by CI", () => {

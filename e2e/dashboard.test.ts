@@ -193,7 +193,7 @@ describe("the dashboard", function () {
   it("names the RheaData that owns a key, and not its neighbour's", async () => {
     const spec = { clusterName: "demo", prefix: "flags/", data: { beta: "on" } };
     const applier = { name: "features", prefix: spec.prefix, manager: CLI_MANAGER };
-    await syncData({ store: nativeStore(kv), rng: nodeRng, applier, loadIntent: () => declarationOf(spec, []) });
+    await syncData({ store: nativeStore(kv), rng: nodeRng, applier, loadDesired: () => declarationOf(spec, []) });
     await kv.put("flags/manual", "on");
     await open("keys?prefix=flags/");
     await seeRow(/flags\/betaRheaData features/);

@@ -19,7 +19,7 @@ export { parseAt, resolvePoint } from "./repository/resolve.js";
 export { verifyPoint } from "./repository/verify.js";
 export { cutSource, type CutSourceOptions } from "./cut/cut-source.js";
 export type { Margins } from "./restore/counters.js";
-export { foldPoint } from "./restore/fold.js";
+export { materializePoint } from "./restore/materialize.js";
 export type { KeyCounts } from "./restore/keys.js";
 export { previewRestore, type KeyChanges, type RestorePreview } from "./restore/preview.js";
 export type { KeyspaceStep } from "./restore/keyspaces.js";

@@ -14,11 +14,11 @@ export interface FoundCluster extends Omit<Target, "dial" | "timeoutMs"> {
   readonly source: string;
 }
 
-/** Flags and places to look. */
+/** The inputs of cluster discovery. */
 export interface ClusterSearch {
   /** `--pd`: addresses separated by commas. */
   readonly pd?: string | undefined;
-  /** `--cluster-file`: a cluster.json, wherever it lies. */
+  /** `--cluster-file`: the path of a cluster.json. */
   readonly clusterFile?: string | undefined;
   /** `--data-dir`: the data directory of an `npm start`. */
   readonly dataDir?: string | undefined;
@@ -122,7 +122,7 @@ function readTls(tls: unknown, path: string): { tls?: TlsFiles } {
 }
 
 /** TLS files from flags or environment variables. Without any, the cluster file's apply. */
-function givenTls(search: ClusterSearch): { tls?: TlsFiles } {
+function explicitTls(search: ClusterSearch): { tls?: TlsFiles } {
   const { RHEA_CA_FILE, RHEA_CERT_FILE, RHEA_KEY_FILE } = search.env;
   const from = (flag: string | undefined, variable: string | undefined): string | undefined => {
     const file = flag ?? variable;
@@ -147,9 +147,9 @@ function isAddressList(value: unknown): value is string[] {
   return Array.isArray(value) && value.every((each) => typeof each === "string");
 }
 
-function upwards(from: string): string[] {
+function ancestors(from: string): string[] {
   const parent = dirname(from);
-  return parent === from ? [from] : [from, ...upwards(parent)];
+  return parent === from ? [from] : [from, ...ancestors(parent)];
 }
 
 /**
@@ -157,7 +157,7 @@ function upwards(from: string): string[] {
  * parents and the project. A given `--cluster-id` wins over any source; so do TLS files by flag or variable over the cluster file's. Throws INVALID_ARGUMENT when nothing is found, INVALID_CONFIG for a broken file.
  */
 export function findCluster(search: ClusterSearch): FoundCluster {
-  const tls = givenTls(search);
+  const tls = explicitTls(search);
   const withId = (found: FoundCluster): FoundCluster => ({
     ...found,
     clusterId: search.clusterId ?? found.clusterId,
@@ -182,7 +182,7 @@ export function findCluster(search: ClusterSearch): FoundCluster {
     const clusterId = id === "" ? undefined : Number(id);
     return withId({ pd: splitAddresses(pd, "RHEA_PD"), stores: [], clusterId, source: "RHEA_PD" });
   }
-  for (const directory of [...upwards(search.cwd), search.projectRoot]) {
+  for (const directory of [...ancestors(search.cwd), search.projectRoot]) {
     const found = readClusterFile(join(directory, DATA_DIR, FILE));
     if (found !== undefined) return withId(found);
   }

@@ -5,7 +5,7 @@ import { ERROR_CODES, RheaError } from "@rhea/common";
 import { COMPLETE, renderCandidates } from "./completion/candidates.js";
 import type { CliEnvironment } from "./environment.js";
 import { checkRepeatedFlags, expandPaths } from "./flag-rules.js";
-import { warn } from "./notes.js";
+import { warn } from "./diagnostics.js";
 import { OUTPUT_FORMATS, renderRecord, type OutputFormat } from "./output.js";
 
 /** Thrown to exit with this code and no message, for example with a child process's code. */

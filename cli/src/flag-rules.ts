@@ -46,7 +46,7 @@ export async function expandPaths(command: Command, cwd: string): Promise<void> 
 }
 
 /** The flags of `rheactl` that were given to choose a cluster or connect to it. */
-function givenConnectionFlags(program: Command): string[] {
+function explicitConnectionFlags(program: Command): string[] {
   const names = ["pd", "cluster-file", "data-dir", "cluster-id", "ca-file", "cert-file", "key-file"];
   return program.options
     .filter((option) => names.includes(option.name()) && program.getOptionValue(option.attributeName()) !== undefined)
@@ -55,7 +55,7 @@ function givenConnectionFlags(program: Command): string[] {
 
 /** Reports connection flags that the command will not use. Throws INVALID_ARGUMENT if it would reach another cluster than they name. */
 export function checkConnectionFlags(program: Command, isClusterFixed: boolean, warn: (message: string) => void): void {
-  const given = givenConnectionFlags(program);
+  const given = explicitConnectionFlags(program);
   if (given.length === 0) return;
   if (isClusterFixed)
     throw new RheaError(

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { optionalNumber, wholeNumber } from "./commands/context.js";
 import type { CliEnvironment } from "./environment.js";
-import type { Reporting } from "./notes.js";
+import type { Reporting } from "./diagnostics.js";
 
 const WHERE = "log directory; default: DIR/log";
 

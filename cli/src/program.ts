@@ -8,8 +8,8 @@ import { cluster, operations, regions, stores } from "./commands/cluster.js";
 import { lazy, optionalNumber, type CommandContext, type Runner } from "./commands/context.js";
 import { append, del, execute, get, put, scan, seq, ttl } from "./commands/data.js";
 import { durationMs } from "./commands/duration.js";
-import { endWait } from "./commands/end-wait.js";
-import { keptDrop, keptExport, keptKeep, keptList } from "./commands/kept.js";
+import { skipStaleDiskCheck } from "./commands/skip-stale-disk-check.js";
+import { dropRetained, exportRetained, extendRetention, listRetained } from "./commands/retained-data.js";
 import { lock } from "./commands/lock.js";
 import { addGuest, listGuests, removeGuest } from "./commands/guests.js";
 import { rebuild } from "./commands/rebuild.js";
@@ -24,7 +24,7 @@ import { addApplyCommands } from "./apply-program.js";
 import { addBackupCommands } from "./backup-program.js";
 import { addImportExportCommands } from "./import-export-program.js";
 import { addKeyspaceCommands } from "./keyspace-program.js";
-import { warn } from "./notes.js";
+import { warn } from "./diagnostics.js";
 import { addOfflineCommands } from "./offline-program.js";
 import type { OutputFormat } from "./output.js";
 import { addRestoreCommand } from "./restore-program.js";
@@ -117,7 +117,7 @@ export function buildProgram(cli: CliEnvironment): Command {
   addRestoreCommand(program, run);
   addBackupCommands(program, run);
   addRepairCommands(program, run);
-  addKeptCommands(program, run);
+  addRetainedDataCommands(program, run);
   addOfflineCommands(program, cli);
   addDashboardCommand(program, run);
   addToolCommands(program, run, cli);
@@ -329,7 +329,7 @@ function addRepairCommands(program: Command, run: Runner): void {
       "let a restarted store's regions serve without proof that its disk is current; without PD, STORE is host:port",
     )
     .option("--confirm <store>", "the store's id, instead of typing it")
-    .action(run(endWait));
+    .action(run(skipStaleDiskCheck));
   addPdCommands(program, run);
 }
 
@@ -358,21 +358,21 @@ function addPdCommands(program: Command, run: Runner): void {
     .action(run(removeGuest));
 }
 
-function addKeptCommands(program: Command, run: Runner): void {
+function addRetainedDataCommands(program: Command, run: Runner): void {
   const kept = program
     .command("kept")
     .description("manage the data that a store keeps of removed replicas; STORE is an id, a name or host:port");
-  kept.command("list [store]").description("list what is kept, until when and why").action(run(keptList));
+  kept.command("list [store]").description("list what is kept, until when and why").action(run(listRetained));
   kept
     .command("export <store> <id>")
     .description("print the data as JSON lines, which import reads; fails for an etcd keyspace")
-    .action(run(keptExport));
+    .action(run(exportRetained));
   kept
     .command("keep <store> <id>")
     .description("keep the data until you drop it")
     .option("--hours <n>", "only for this many hours from now")
-    .action(run(keptKeep));
-  kept.command("drop <store> <id>").description("delete the data now").action(run(keptDrop));
+    .action(run(extendRetention));
+  kept.command("drop <store> <id>").description("delete the data now").action(run(dropRetained));
 }
 
 function addDashboardCommand(program: Command, run: Runner): void {

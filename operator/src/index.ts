@@ -22,4 +22,4 @@ export {
   previewData,
   syncData,
 } from "./data/index.js";
-export type { Change, DataPlan, DataStore, Intent, Refusal } from "./data/index.js";
+export type { Change, DataPlan, DataStore, DesiredData, Refusal } from "./data/index.js";

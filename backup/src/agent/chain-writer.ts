@@ -26,10 +26,10 @@ export interface ChainWriterOptions {
   readonly repository: Repository;
   readonly cuts: CutSource;
   readonly env: Pick<Environment, "rng">;
-  /** PD's last answer. */
+  /** PD's last response. */
   readonly metadata?: (() => ClusterMetadata | undefined) | undefined;
   readonly isOnce?: boolean;
-  /** A chain to continue, in a new segment. */
+  /** A chain to continue, in a new segment: the part of a chain that one agent process writes. */
   readonly resume?: ChainState | undefined;
   /** The chain whose full copies a base may refer to. */
   readonly reuse?: () => ChainState | undefined;
@@ -103,7 +103,7 @@ export class ChainWriter {
     return this.#state;
   }
 
-  /** Gives up the chain if the head that this writer stored is gone, as when the destination was emptied. */
+  /** Abandons the chain if this writer's head (the pointer to its latest manifest) is missing, as when the destination was emptied. */
   async #checkHead(): Promise<void> {
     const entry = this.#state?.last.entry;
     if (entry === undefined || entry.segment !== this.#segment?.segment) return;

@@ -24,7 +24,7 @@ function prefetch(source: AsyncIterable<RowBlock>): AsyncIterable<RowBlock> {
   const iterator = source[Symbol.asyncIterator]();
   const request = () => {
     const result = iterator.next();
-    result.catch(() => undefined); // thrown when its turn comes
+    result.catch(() => undefined); // rethrown when it is awaited
     return result;
   };
   let next = request();

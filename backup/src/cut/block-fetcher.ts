@@ -1,6 +1,6 @@
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { BackupMethods, type ReadCutRequestInit, type ReadCutResponse } from "@rhea/proto";
-import type { StoreLink } from "./store-links.js";
+import type { StoreConnection } from "./store-connections.js";
 
 const READ_TIMEOUT_MS = 30_000;
 /** A store that loses power resets no connection, so a slow read is accompanied by probes. */
@@ -8,37 +8,51 @@ const PROBE = { afterMs: 1_000, timeoutMs: 4_000 } as const;
 const BUSY = { pauseMs: 20, attempts: 250 } as const;
 
 /** Resolves to the error instead of rejecting, because a prefetched block may never be awaited. */
-type FetchBlock = (link: StoreLink, request: ReadCutRequestInit) => Promise<ReadCutResponse | RheaError>;
+type FetchBlock = (connection: StoreConnection, request: ReadCutRequestInit) => Promise<ReadCutResponse | RheaError>;
 
 /** Fetches the row blocks of one consistent cut (a cluster-wide snapshot) from the stores. */
 export function blockFetcher(scheduler: Scheduler): FetchBlock {
   /** Stores that failed a probe. Their remaining reads fail at once, so that the next cut can use the new leaders. */
-  const unreachable = new Map<StoreLink, RheaError>();
+  const unreachable = new Map<StoreConnection, RheaError>();
 
-  async function readWhileReachable(link: StoreLink, request: ReadCutRequestInit): Promise<ReadCutResponse> {
+  async function readWhileReachable(
+    connection: StoreConnection,
+    request: ReadCutRequestInit,
+  ): Promise<ReadCutResponse> {
     const abort = new AbortController();
     const probe = (): void => {
       timer = scheduler.setTimer(PROBE.timeoutMs, probe);
-      link.data.unary(BackupMethods.Probe, link.id, { timeoutMs: PROBE.timeoutMs }).catch((cause: unknown) => {
-        if (RheaError.from(cause).code === "SERVER_BUSY") return;
-        unreachable.set(link, new RheaError("UNAVAILABLE", `store ${link.id.storeId} stopped answering`, { cause }));
-        abort.abort();
-      });
+      connection.data
+        .unary(BackupMethods.Probe, connection.id, { timeoutMs: PROBE.timeoutMs })
+        .catch((cause: unknown) => {
+          if (RheaError.from(cause).code === "SERVER_BUSY") return;
+          unreachable.set(
+            connection,
+            new RheaError("UNAVAILABLE", `store ${connection.id.storeId} stopped answering`, { cause }),
+          );
+          abort.abort();
+        });
     };
     let timer = scheduler.setTimer(PROBE.afterMs, probe);
     try {
-      return await link.data.unary(BackupMethods.Read, request, { timeoutMs: READ_TIMEOUT_MS, signal: abort.signal });
+      return await connection.data.unary(BackupMethods.Read, request, {
+        timeoutMs: READ_TIMEOUT_MS,
+        signal: abort.signal,
+      });
     } finally {
       timer.cancel();
     }
   }
 
-  async function fetchBlock(link: StoreLink, request: ReadCutRequestInit): Promise<ReadCutResponse | RheaError> {
+  async function fetchBlock(
+    connection: StoreConnection,
+    request: ReadCutRequestInit,
+  ): Promise<ReadCutResponse | RheaError> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return unreachable.get(link) ?? (await readWhileReachable(link, request));
+        return unreachable.get(connection) ?? (await readWhileReachable(connection, request));
       } catch (cause) {
-        const error = unreachable.get(link) ?? RheaError.from(cause);
+        const error = unreachable.get(connection) ?? RheaError.from(cause);
         if (error.code !== "SERVER_BUSY" || attempt === BUSY.attempts) return error;
       }
       await sleep(scheduler, BUSY.pauseMs);

@@ -7,7 +7,7 @@ import { BackupMethods, MAX_CUT_HOLD_MS } from "@rhea/proto";
 import type { Cut, CutSource } from "./cut.js";
 import { openCut } from "./open-cut.js";
 import { selectRegions } from "./select-regions.js";
-import { StoreLinks, type StoreDirectory, type StoreLink } from "./store-links.js";
+import { StoreConnections, type StoreDirectory, type StoreConnection } from "./store-connections.js";
 
 /** A hold ends with the release, usually after a few milliseconds. This limit matters when a store or the agent stalls. */
 const MIN_HOLD_MS = 200;
@@ -41,7 +41,7 @@ interface Attempt {
  */
 export function cutSource({ admin, env, retryMs = 4_000 }: CutSourceOptions): CutSource & { close(): void } {
   const { clock, scheduler } = env;
-  const stores = new StoreLinks(admin, env.net);
+  const stores = new StoreConnections(admin, env.net);
   let holdMs = MIN_HOLD_MS;
 
   async function take(signal?: AbortSignal): Promise<Cut> {
@@ -81,8 +81,8 @@ function restoring(): RheaError {
 
 async function attempt(
   env: CutEnvironment,
-  { clusterId, restoredFrom }: StoreLinks,
-  links: readonly StoreLink[],
+  { clusterId, restoredFrom }: StoreConnections,
+  connections: readonly StoreConnection[],
   holdMs: number,
 ): Promise<Attempt> {
   const { clock, rng } = env;
@@ -90,14 +90,14 @@ async function attempt(
   const beganMs = clock.monotonicMs();
   // Stores answer after half of the hold at the latest. The last quarter is left for the release.
   const holds = await Promise.allSettled(
-    links.map(({ id, control }) =>
+    connections.map(({ id, control }) =>
       control.unary(BackupMethods.Hold, { ...id, cutId, holdMs }, { timeoutMs: Math.floor(0.75 * holdMs) }),
     ),
   );
   const timeMs = Math.floor(clock.wallMs());
   const pausedMs = Math.min(holdMs, clock.monotonicMs() - beganMs);
   const releases = await Promise.allSettled(
-    links.map(async ({ id, control }, at) => ({
+    connections.map(async ({ id, control }, at) => ({
       storeId: id.storeId,
       wasHeld: holds[at]?.status === "fulfilled",
       ...(await control.unary(BackupMethods.Release, { ...id, cutId }, { timeoutMs: RELEASE_TIMEOUT_MS + holdMs })),
@@ -105,7 +105,7 @@ async function attempt(
   );
   const reports = releases.flatMap((release) => (release.status === "fulfilled" ? [release.value] : []));
   const { regions, gaps, storeIds } = selectRegions(reports);
-  const opened = openCut(env, cutId, links, storeIds);
+  const opened = openCut(env, cutId, connections, storeIds);
   if (reports.some((report) => report.restoring)) {
     await opened.close();
     throw restoring();

@@ -3,7 +3,7 @@ import { RheaError, type Environment } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
 import { blockFetcher } from "./block-fetcher.js";
 import type { Cut, CutRegion, RowBlock } from "./cut.js";
-import type { StoreLink } from "./store-links.js";
+import type { StoreConnection } from "./store-connections.js";
 
 const CALL_TIMEOUT_MS = 1_000;
 const KEEPALIVE_MS = 10_000;
@@ -12,7 +12,7 @@ const KEEPALIVE_MS = 10_000;
 export function openCut(
   { clock, scheduler }: Pick<Environment, "clock" | "scheduler">,
   cutId: string,
-  links: readonly StoreLink[],
+  connections: readonly StoreConnection[],
   storeIds: ReadonlyMap<number, number>,
 ): Pick<Cut, "read" | "close"> {
   let readerCount = 0;
@@ -25,28 +25,28 @@ export function openCut(
     if (clock.monotonicMs() - keptAliveMs < KEEPALIVE_MS) return;
     keptAliveMs = clock.monotonicMs();
     void Promise.allSettled(
-      links.map(({ id, control }) => control.unary(BackupMethods.Probe, { ...id, cutId }, options)),
+      connections.map(({ id, control }) => control.unary(BackupMethods.Probe, { ...id, cutId }, options)),
     );
   }
 
   async function* read({ regionId }: CutRegion, sinceRevision?: number): AsyncGenerator<RowBlock> {
-    const link = links.find(({ id }) => id.storeId === storeIds.get(regionId));
-    if (link === undefined) throw new RheaError("INVALID_ARGUMENT", `region ${regionId} is not part of the cut`);
+    const connection = connections.find(({ id }) => id.storeId === storeIds.get(regionId));
+    if (connection === undefined) throw new RheaError("INVALID_ARGUMENT", `region ${regionId} is not part of the cut`);
     const request = { cutId, regionId, sinceRevision, readerId: ++readerCount };
-    let next = fetchBlock(link, request);
+    let next = fetchBlock(connection, request);
     for (let blockIndex = 1; ; blockIndex++) {
       keepAlive();
       const response = await next;
       if (response instanceof RheaError) throw response;
       // The store encodes the next block while the caller handles this one.
-      if (!response.last) next = fetchBlock(link, { ...request, blockIndex });
+      if (!response.last) next = fetchBlock(connection, { ...request, blockIndex });
       if (response.rowCount > 0) yield { bytes: response.block, rowCount: response.rowCount };
       if (response.last) return;
     }
   }
 
   async function close(): Promise<void> {
-    await Promise.allSettled(links.map(({ control }) => control.unary(BackupMethods.Close, { cutId }, options)));
+    await Promise.allSettled(connections.map(({ control }) => control.unary(BackupMethods.Close, { cutId }, options)));
   }
 
   return { read, close };

@@ -27,14 +27,14 @@ interface Candidate extends KeyRange {
 }
 
 const replicaId = (storeId: number, regionId: number, peerId: number): string => `${storeId}/${regionId}/${peerId}`;
-const counts = ({ rejectReason }: Candidate): boolean => rejectReason === undefined;
+const isAccepted = ({ rejectReason }: Candidate): boolean => rejectReason === undefined;
 
 export function selectRegions(reports: readonly StoreReport[]): Selection {
   const candidates = listCandidates(reports).sort((a, b) => (a.start < b.start ? -1 : 1));
-  rejectMergedSources(candidates.filter(counts));
-  rejectOverlaps(candidates.filter(counts));
-  const selected = candidates.filter(counts);
-  const rejected = candidates.filter((candidate) => !counts(candidate));
+  rejectMergedSources(candidates.filter(isAccepted));
+  rejectOverlaps(candidates.filter(isAccepted));
+  const selected = candidates.filter(isAccepted);
+  const rejected = candidates.filter((candidate) => !isAccepted(candidate));
   return {
     regions: selected.map(toCutRegion),
     gaps: uncovered(selected).map((gap) => {

@@ -1,4 +1,4 @@
-/** The manifests from a chain's base to one of its points. */
+/** Reads the manifests from a base backup up to one of its incremental restore points. */
 import { corruptObject } from "../objects/object-header.js";
 import type { Chain } from "./catalog.js";
 import { readManifest, type Manifest } from "./manifest.js";

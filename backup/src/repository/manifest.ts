@@ -32,6 +32,7 @@ export interface ManifestBody<Block = StoredBlock> {
   readonly parent: ObjectRef | undefined;
   /** The key that encrypts the whole chain, if any. */
   readonly keyId: string | undefined;
+  /** The incarnation ids of the store processes that took part. */
   readonly storeBoots: readonly string[];
   readonly restoredFrom?: Origin | undefined;
   readonly highestRevision: number;
@@ -53,9 +54,9 @@ export interface Manifest extends ManifestBody<BlockRef> {
 type Check = (value: unknown) => string | undefined;
 
 const is =
-  (holds: (value: unknown) => boolean): Check =>
+  (predicate: (value: unknown) => boolean): Check =>
   (value) =>
-    holds(value) ? undefined : "";
+    predicate(value) ? undefined : "";
 const text = (pattern = /^/): Check => is((value) => typeof value === "string" && pattern.test(value));
 const optional =
   (check: Check): Check =>

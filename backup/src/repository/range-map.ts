@@ -1,4 +1,4 @@
-/** The state of a chain after some of its manifests: what is archived of each key range. */
+/** Maps each key range to its archived blocks, by replaying the manifests of a backup chain (a base backup and its increments). */
 import { firstWhere } from "@rhea/common";
 import type { KeyRange, RangeState } from "../cut/cut.js";
 import { corruptObject } from "../objects/object-header.js";

@@ -16,7 +16,7 @@ export async function* readAhead<T, R>(
       queued -= first.weight;
     }
     const result = load(item);
-    result.catch(() => undefined); // thrown when its turn comes
+    result.catch(() => undefined); // rethrown when it is awaited
     queue.push({ result, weight: weight(item) });
   }
   for (const { result } of queue) yield await result;

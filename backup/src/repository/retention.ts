@@ -34,12 +34,12 @@ export async function applyRetention(
   };
   // This point serves the start of the window. If the window is empty, it is the newest complete point.
   const anchor = entriesOf(chains).findLast(({ isComplete, timeMs }) => isComplete && timeMs <= nowMs - retentionMs);
-  const isKept = ({ name, isOnce, entries }: Chain): boolean =>
+  const isRetained = ({ name, isOnce, entries }: Chain): boolean =>
     name === anchor?.chain ||
     isStarting(name) ||
     entries.some(({ segment, timeMs, isComplete }) => (isOnce && isComplete) || isRecent(segment, timeMs));
-  const kept = chains.filter(isKept);
-  const keptNames = new Set(kept.map(({ name }) => name));
+  const retained = chains.filter(isRetained);
+  const retainedNames = new Set(retained.map(({ name }) => name));
 
   let deleted = 0;
   const deleteAll = async (names: readonly string[]): Promise<void> => {
@@ -47,20 +47,20 @@ export async function applyRetention(
     deleted += names.length;
   };
   // Nothing is deleted before what refers to it.
-  for (const { heads, entries } of chains.filter(({ name }) => !keptNames.has(name))) {
+  for (const { heads, entries } of chains.filter(({ name }) => !retainedNames.has(name))) {
     await deleteAll(heads);
     await deleteAll(entries.map(({ name }) => name).reverse());
   }
   const candidates: string[] = [];
   for await (const { name } of store.list(`data/${clusterId}-`)) {
     const chain = chainOfData(name);
-    if (chain !== undefined && !keptNames.has(chain) && !isStarting(chain)) candidates.push(name);
+    if (chain !== undefined && !retainedNames.has(chain) && !isStarting(chain)) candidates.push(name);
   }
   if (candidates.length > 0) {
-    const reused = await reusedObjects(repository, kept);
+    const reused = await reusedObjects(repository, retained);
     await deleteAll(candidates.filter((name) => !reused.has(name)));
   }
-  return { deleted, earliestMs: entriesOf(kept).find(({ isComplete }) => isComplete)?.timeMs };
+  return { deleted, earliestMs: entriesOf(retained).find(({ isComplete }) => isComplete)?.timeMs };
 }
 
 /** Throws if a base cannot be read, because what it needs is then unknown. */

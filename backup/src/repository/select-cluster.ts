@@ -45,7 +45,7 @@ function endMs({ entries, last }: ClusterPoints): number {
 }
 
 /** Each original cluster, followed by its successors. A restored cluster that began while its predecessor still archived is a copy, and is left out. */
-async function successions(repository: Repository, clusters: readonly ClusterPoints[]): Promise<ClusterPoints[][]> {
+async function restoreLineages(repository: Repository, clusters: readonly ClusterPoints[]): Promise<ClusterPoints[][]> {
   if (clusters.length < 2) return [[...clusters]];
   const members = await mapConcurrently(clusters, async (cluster) => {
     const origin = (await firstReadable(repository, [cluster.last, cluster.first]))?.restoredFrom;
@@ -68,8 +68,8 @@ export async function selectCluster(
 ): Promise<{ cluster: ClusterPoints | undefined; warnings: string[] }> {
   const source = usable.find(({ clusterId }) => clusterId === successorOf);
   if (source !== undefined) {
-    const succession = (await successions(repository, usable)).find((each) => each.includes(source));
-    return { cluster: succession?.at(-1) ?? source, warnings: [] };
+    const lineage = (await restoreLineages(repository, usable)).find((each) => each.includes(source));
+    return { cluster: lineage?.at(-1) ?? source, warnings: [] };
   }
   const hasTime = ({ first, last }: ClusterPoints): boolean =>
     atMs === undefined || (first.timeMs <= atMs && atMs <= last.timeMs + MAX_POINT_GAP_MS);
@@ -78,10 +78,12 @@ export async function selectCluster(
   const preferred = inWindow.find(({ clusterId }) => clusterId === preferredClusterId);
   if (preferred !== undefined || newest === undefined) return { cluster: preferred, warnings: [] };
 
-  const [cluster, rival] = (await successions(repository, usable)).flatMap((each) => each.findLast(hasTime) ?? []);
+  const [cluster, ambiguous] = (await restoreLineages(repository, usable)).flatMap(
+    (each) => each.findLast(hasTime) ?? [],
+  );
   if (
     cluster === undefined ||
-    rival !== undefined ||
+    ambiguous !== undefined ||
     (atMs === undefined && endMs(newest) - endMs(cluster) > MAX_COPY_LEAD_MS)
   ) {
     await readManifest(repository, newest.last); // reports a wrong key, which hides how clusters are related

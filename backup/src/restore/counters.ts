@@ -2,7 +2,7 @@
 import { timestampParts, type RheaClient } from "@rhea/client";
 import { fromLatin1 } from "@rhea/common";
 import { defaultMargins } from "@rhea/proto";
-import { NAMESPACE, type FoldedRow } from "./fold.js";
+import { NAMESPACE, type MaterializedRow } from "./materialize.js";
 import { renamed } from "./keys.js";
 import { mergeJoin, type Batches } from "./layers.js";
 import { targetPrefix, type RestoreRequest } from "./request.js";
@@ -35,7 +35,7 @@ const saturatingSum = (a: number, b: number): number => Math.min(a + b, Number.M
 
 /** The sequences of both points under their names in the target, each with the higher of its two values. */
 export function archivedSequences({ request, source }: CounterPlan): Batches<{ key: Buffer; next: number }> {
-  const nextOf = (row: FoldedRow | undefined): number => row?.value.readDoubleLE(0) ?? 0;
+  const nextOf = (row: MaterializedRow | undefined): number => row?.value.readDoubleLE(0) ?? 0;
   const { chosen, newest } = source;
   return mergeJoin(chosen.rows(NAMESPACE.sequences), newest.rows(NAMESPACE.sequences), (earlier, later) => {
     const row = earlier ?? later;

@@ -1,16 +1,16 @@
 /** Pipelines writes of distinct keys, with a bound on those in flight. */
 import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1 } from "@rhea/common";
-import type { FoldedRow } from "./fold.js";
+import type { MaterializedRow } from "./materialize.js";
 
 const COMMAND = { rows: 1_024, bytes: 256 << 10 };
 const IN_FLIGHT = { commands: 1_024, bytes: 2 << 20 };
 /** Makes small rows count for the memory and work that they take. */
 const ROW_OVERHEAD = 128;
 
-const sizeOf = ({ key, value }: FoldedRow): number => key.length + value.length + ROW_OVERHEAD;
+const sizeOf = ({ key, value }: MaterializedRow): number => key.length + value.length + ROW_OVERHEAD;
 
-function* commandsOf(rows: readonly FoldedRow[]): Generator<readonly FoldedRow[]> {
+function* commandsOf(rows: readonly MaterializedRow[]): Generator<readonly MaterializedRow[]> {
   let [start, bytes] = [0, 0];
   for (const [index, row] of rows.entries()) {
     bytes += sizeOf(row);
@@ -34,9 +34,9 @@ export class KeyWriter {
     this.#client = client;
   }
 
-  async put(rows: readonly FoldedRow[]): Promise<void> {
+  async put(rows: readonly MaterializedRow[]): Promise<void> {
     // A command has one TTL.
-    const byTtl = new Map<number | undefined, FoldedRow[]>();
+    const byTtl = new Map<number | undefined, MaterializedRow[]>();
     for (const row of rows) {
       const group = byTtl.get(row.ttlMs);
       if (group === undefined) byTtl.set(row.ttlMs, [row]);
@@ -54,7 +54,7 @@ export class KeyWriter {
     }
   }
 
-  async putIfAbsent(rows: readonly FoldedRow[]): Promise<void> {
+  async putIfAbsent(rows: readonly MaterializedRow[]): Promise<void> {
     for (const row of rows) {
       const write = this.#client.putIfAbsent(fromLatin1(row.key), row.value, { ttlMs: row.ttlMs }).then((previous) => {
         if (previous !== undefined) this.presentCount++;
@@ -63,7 +63,7 @@ export class KeyWriter {
     }
   }
 
-  async delete(rows: readonly FoldedRow[]): Promise<void> {
+  async delete(rows: readonly MaterializedRow[]): Promise<void> {
     for (const part of commandsOf(rows))
       await this.#track(part, this.#client.deleteAll(part.map(({ key }) => fromLatin1(key))));
   }
@@ -74,7 +74,7 @@ export class KeyWriter {
     if (this.#error !== undefined) throw this.#error;
   }
 
-  async #track(rows: readonly FoldedRow[], write: Promise<void>): Promise<void> {
+  async #track(rows: readonly MaterializedRow[], write: Promise<void>): Promise<void> {
     const bytes = rows.reduce((sum, row) => sum + sizeOf(row), 0);
     this.#commands++;
     this.#bytes += bytes;

@@ -2,7 +2,7 @@
 import type { RheaClient } from "@rhea/client";
 import { RheaError, fromLatin1, toLatin1 } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
-import { NAMESPACE, type FoldedRow } from "./fold.js";
+import { NAMESPACE, type MaterializedRow } from "./materialize.js";
 import { KeyWriter } from "./key-writer.js";
 import { mergeJoin, type Batches } from "./layers.js";
 import {
@@ -20,7 +20,7 @@ export type KeyCounts = Record<Outcome, number>;
 
 export interface KeyDifference {
   readonly outcome: "added" | "changed" | "deleted";
-  readonly row: FoldedRow;
+  readonly row: MaterializedRow;
 }
 
 export const noKeys = (): KeyCounts => ({ added: 0, changed: 0, deleted: 0, unchanged: 0, kept: 0 });
@@ -29,8 +29,8 @@ const PAGE = { rows: 2_048, bytes: 1 << 20 };
 /** Covers the time between reading the clock and reading a key. */
 const TTL_TOLERANCE_MS = 5_000;
 
-async function* targetRows(client: RheaClient, prefix: string): Batches<FoldedRow> {
-  let batch: FoldedRow[] = [];
+async function* targetRows(client: RheaClient, prefix: string): Batches<MaterializedRow> {
+  let batch: MaterializedRow[] = [];
   let bytes = 0;
   for await (const { key, value, ttlMs } of client.iterator({ prefix: fromLatin1(prefix), bufSize: PAGE.rows })) {
     batch.push({ key: toLatin1(key), value, ttlMs });
@@ -43,7 +43,7 @@ async function* targetRows(client: RheaClient, prefix: string): Batches<FoldedRo
 }
 
 /** Throws KEY_TOO_LARGE if the new prefix makes the key invalid. */
-export function renamed(scope: RestoreScope, row: FoldedRow): FoldedRow {
+export function renamed(scope: RestoreScope, row: MaterializedRow): MaterializedRow {
   const key = targetKey(scope, row.key);
   if (key === row.key) return row;
   if (key.length > 0 && key.length <= LIMITS.keyBytes) return { ...row, key };
@@ -52,7 +52,7 @@ export function renamed(scope: RestoreScope, row: FoldedRow): FoldedRow {
 }
 
 /** A TTL that has only run down since the point is no difference. */
-function isSame(archived: FoldedRow, live: FoldedRow, ageMs: number): boolean {
+function isSame(archived: MaterializedRow, live: MaterializedRow, ageMs: number): boolean {
   if (!archived.value.equals(live.value)) return false;
   if (archived.ttlMs === undefined || live.ttlMs === undefined) return archived.ttlMs === live.ttlMs;
   const usedMs = archived.ttlMs - live.ttlMs;
@@ -69,7 +69,7 @@ export async function compareKeys(
   const counts = noKeys();
   if (scope.kind === "keyspace") return counts;
   const report = dependencies.startPhase(label, "bytes");
-  async function* archivedRows(): Batches<FoldedRow> {
+  async function* archivedRows(): Batches<MaterializedRow> {
     let bytes = 0;
     for await (const batch of source.rows(NAMESPACE.values)) {
       report(bytes, source.valueBytes);
@@ -77,13 +77,16 @@ export async function compareKeys(
       for (const { key, value } of batch) bytes += key.length + value.length;
     }
   }
-  const outcomeOf = (archived: FoldedRow | undefined, live: FoldedRow | undefined): Outcome => {
+  const outcomeOf = (archived: MaterializedRow | undefined, live: MaterializedRow | undefined): Outcome => {
     if (live === undefined) return "added";
     if (archived && isSame(archived, live, dependencies.nowMs() - source.point.timeMs)) return "unchanged";
     if (onConflict !== "replace") return "kept";
     return archived === undefined ? "deleted" : "changed";
   };
-  const compare = (archived: FoldedRow | undefined, live: FoldedRow | undefined): KeyDifference | undefined => {
+  const compare = (
+    archived: MaterializedRow | undefined,
+    live: MaterializedRow | undefined,
+  ): KeyDifference | undefined => {
     const outcome = outcomeOf(archived, live);
     const row = archived ?? live;
     counts[outcome]++;

@@ -4,7 +4,7 @@ import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceState, keyspaceAt, keyspaceRange } from "@rhea/proto";
 import type { KeyspaceInfo, KeyspaceSettingsInit } from "@rhea/proto";
 import { marginsAfter } from "./counters.js";
-import { NAMESPACE } from "./fold.js";
+import { NAMESPACE } from "./materialize.js";
 import type { RestoreRequest } from "./request.js";
 import type { OpenPoint, RestoreSource } from "./source.js";
 import { isInUse, type RestoreTarget } from "./target.js";
@@ -24,7 +24,7 @@ export interface KeyspaceStep {
   };
 }
 
-interface Planning {
+interface PlanContext {
   readonly request: RestoreRequest;
   readonly source: RestoreSource;
   readonly target: RestoreTarget;
@@ -32,30 +32,30 @@ interface Planning {
   readonly warnings: string[];
 }
 
-function readContents(folded: OpenPoint, name: string): Promise<KeyspaceContents | undefined> {
+function readContents(point: OpenPoint, name: string): Promise<KeyspaceContents | undefined> {
   const range = keyspaceRange(name);
   return readKeyspaceRows(async function* () {
-    for await (const batch of folded.rows(NAMESPACE.keyspaces, range))
+    for await (const batch of point.rows(NAMESPACE.keyspaces, range))
       for (const { key, value } of batch) yield { key: key.slice(range.start.length), value };
   });
 }
 
 async function planLoad(
-  planning: Planning,
+  context: PlanContext,
   from: string,
   name: string,
   archived: KeyspaceContents,
 ): Promise<KeyspaceStep> {
-  const { request, source, target, nowMs, warnings } = planning;
+  const { request, source, target, nowMs, warnings } = context;
   const { chosen, newest } = source;
   const live = target.keyspaces.find((each) => each.name === name);
   const isUsed = live !== undefined && isInUse(live);
   const found = newest === chosen ? archived : await readContents(newest, from);
   const later = found?.state === KeyspaceState.KEYSPACE_SERVING ? found : undefined;
   // A keyspace that was deleted and created again is another one, and may not have authentication on.
-  const rights = later?.id === archived.id ? later : undefined;
-  const { auth, settings: rightsSettings } = rights ?? archived;
-  if (rights === undefined && (auth.isEnabled || (rightsSettings?.clientCas?.certificates ?? []).length > 0))
+  const authSource = later?.id === archived.id ? later : undefined;
+  const { auth, settings: authSettings } = authSource ?? archived;
+  if (authSource === undefined && (auth.isEnabled || (authSettings?.clientCas?.certificates ?? []).length > 0))
     warnings.push(
       `keyspace ${from} was deleted or replaced after this point: rights revoked since the point come back`,
     );
@@ -69,7 +69,7 @@ async function planLoad(
   const above = (revision: number, timeMs: number): number =>
     revision + Math.max(1, marginsAfter(request, nowMs - timeMs).revisions);
   const revision = Math.max(
-    rights === undefined ? above(archived.revision, chosen.point.timeMs) : 0,
+    authSource === undefined ? above(archived.revision, chosen.point.timeMs) : 0,
     later === undefined ? 0 : above(later.revision, newest.point.timeMs),
     live === undefined ? 0 : above(live.revision, nowMs),
   );
@@ -82,18 +82,18 @@ async function planLoad(
   const liveCas = live?.settings?.clientCas;
   const keepsCas = isUsed || from !== name || (liveCas?.certificates.length ?? 0) > 0;
   // These decide together who may connect, so they come from one source.
-  const { clientCas, clientNames, passwordLogin } = (keepsCas ? live?.settings : rightsSettings) ?? {};
+  const { clientCas, clientNames, passwordLogin } = (keepsCas ? live?.settings : authSettings) ?? {};
   const settings = { ...archived.settings, clientCas, clientNames, passwordLogin };
   const { scope } = request;
   const owner = scope.kind === "keyspace" ? (scope.owner ?? live?.owner ?? "") : archived.owner;
-  const authTimeMs = (rights === undefined ? chosen : newest).point.timeMs;
+  const authTimeMs = (authSource === undefined ? chosen : newest).point.timeMs;
   const load = { contents: { ...archived, auth }, settings, owner, authTimeMs, revision };
   return { name, action: live === undefined ? "create" : "replace", live, load };
 }
 
-/** Changes nothing, but adds to `planning.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and OPERATION_REFUSED for one that would lose its authentication. */
-export async function planKeyspaces(planning: Planning): Promise<KeyspaceStep[]> {
-  const { request, source, target, warnings } = planning;
+/** Changes nothing, but adds to `context.warnings`. Throws NOT_FOUND for a keyspace that the point lacks, and OPERATION_REFUSED for one that would lose its authentication. */
+export async function planKeyspaces(context: PlanContext): Promise<KeyspaceStep[]> {
+  const { request, source, target, warnings } = context;
   const { scope } = request;
   if (scope.kind === "prefix") return [];
   const names = source.chosen.point.ranges.flatMap(({ start, end }) => keyspaceAt(start, end) ?? []);
@@ -101,7 +101,7 @@ export async function planKeyspaces(planning: Planning): Promise<KeyspaceStep[]>
   for (const from of scope.kind === "keyspace" ? [scope.from] : names) {
     const archived = await readContents(source.chosen, from);
     if (archived?.state === KeyspaceState.KEYSPACE_SERVING)
-      steps.push(await planLoad(planning, from, scope.kind === "keyspace" ? scope.to : from, archived));
+      steps.push(await planLoad(context, from, scope.kind === "keyspace" ? scope.to : from, archived));
     else if (scope.kind === "keyspace") {
       const others = names
         .filter((name) => name !== from)

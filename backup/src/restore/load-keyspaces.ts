@@ -37,12 +37,13 @@ export async function restoreKeyspaces(
   for (const step of steps) {
     await deleteExisting(dependencies, step);
     const { name, load } = step;
-    if (load !== undefined) loaded.push({ info: await loadClosed(dependencies, name, load), revision: load.revision });
+    if (load !== undefined)
+      loaded.push({ info: await loadWithoutServing(dependencies, name, load), revision: load.revision });
   }
   for (const { info, revision } of loaded) await dependencies.client.admin.keyspaces.open(info, revision);
 }
 
-async function loadClosed(
+async function loadWithoutServing(
   dependencies: RestoreDependencies,
   name: string,
   load: NonNullable<KeyspaceStep["load"]>,

@@ -5,7 +5,7 @@ import { readKeyspaceRows, type KeyspaceContents } from "@rhea/etcd/files";
 import { keyspaceRange } from "@rhea/proto";
 import type { Cut, CutSource } from "../cut/cut.js";
 import { ChangeSorter } from "./change-sorter.js";
-import { NAMESPACE } from "./fold.js";
+import { NAMESPACE } from "./materialize.js";
 import { compareKeys, noKeys, type KeyCounts, type KeyDifference } from "./keys.js";
 import type { KeyspaceStep } from "./keyspaces.js";
 import { mergeJoin, type Batches, type KeyChange, type Layer } from "./layers.js";

@@ -3,7 +3,7 @@ import type { RheaClient } from "@rhea/client";
 import { keyspaceRange } from "@rhea/proto";
 import type { KeyRange } from "../cut/cut.js";
 import type { PointSelector, Repository } from "../repository/restore-point.js";
-import { ALL_KEYS } from "./fold.js";
+import { ALL_KEYS } from "./materialize.js";
 import type { Scratch } from "./scratch.js";
 
 /** Prefixes are Latin-1. */

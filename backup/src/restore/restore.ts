@@ -3,7 +3,7 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import type { ClusterConfigInit } from "@rhea/proto";
 import { resolvePoint } from "../repository/resolve.js";
 import { archivedSequences, marginsAfter, restoreCounters, type CounterPlan } from "./counters.js";
-import { NAMESPACE } from "./fold.js";
+import { NAMESPACE } from "./materialize.js";
 import { renamed, restoreKeys, type KeyCounts } from "./keys.js";
 import { planKeyspaces, type KeyspaceStep } from "./keyspaces.js";
 import { restoreKeyspaces } from "./load-keyspaces.js";
@@ -26,24 +26,24 @@ export interface RestorePlan extends CounterPlan {
 /** Throws ALREADY_EXISTS if the target has data that the request does not allow for. */
 export async function planRestore(
   dependencies: RestoreDependencies,
-  asked: RestoreRequest,
+  requested: RestoreRequest,
   target: RestoreTarget,
 ): Promise<RestorePlan> {
   const point = await resolvePoint(dependencies.repository, {
-    ...asked.selector,
-    preferredClusterId: asked.scope.kind === "cluster" ? undefined : target.info.clusterId,
-    covering: [sourceRange(asked.scope)],
+    ...requested.selector,
+    preferredClusterId: requested.scope.kind === "cluster" ? undefined : target.info.clusterId,
+    covering: [sourceRange(requested.scope)],
   });
-  if (target.conflict !== undefined && asked.onConflict === "refuse")
+  if (target.conflict !== undefined && requested.onConflict === "refuse")
     throw new RheaError("ALREADY_EXISTS", target.conflict);
   const { unfinished = point.id, info } = target;
-  // A cluster that began closed has nothing to lose, and its job must follow a corrected spec.
-  if (unfinished !== point.id && asked.onConflict !== "replace" && info.restore?.atBootstrap !== true) {
+  // A cluster that has refused clients since bootstrap has nothing to lose, and its job must follow a corrected spec.
+  if (unfinished !== point.id && requested.onConflict !== "replace" && info.restore?.atBootstrap !== true) {
     const advice = `continue it with --id ${unfinished}, or use --replace to restore ${point.id} instead`;
     throw new RheaError("OPERATION_REFUSED", `a restore of another point is unfinished: ${advice}`);
   }
   // While an unfinished restore blocks clients, the cluster holds only what that run wrote or was told to replace.
-  const request: RestoreRequest = target.unfinished === undefined ? asked : { ...asked, onConflict: "replace" };
+  const request: RestoreRequest = target.unfinished === undefined ? requested : { ...requested, onConflict: "replace" };
   const source = await openSource(dependencies, request, point);
   try {
     return await planFrom(request, source, target, dependencies.nowMs());

@@ -1,13 +1,13 @@
-/** The backup's side of a restore: the chosen point for the data, and the newest point for counters and rights. */
+/** The backup's side of a restore: the chosen restore point for the data, and the newest one for counters and permissions. */
 import { RheaError } from "@rhea/common";
 import type { KeyRange } from "../cut/cut.js";
 import { newestPoints, resolvePoint } from "../repository/resolve.js";
 import type { PointSummary, Repository, RestorePoint } from "../repository/restore-point.js";
 import { MAX_POINT_GAP_MS } from "../repository/select-cluster.js";
-import { NAMESPACE, foldPoint, type FoldedPoint } from "./fold.js";
+import { NAMESPACE, materializePoint, type MaterializedPoint } from "./materialize.js";
 import { sourceRange, type RestoreDependencies, type RestoreRequest } from "./request.js";
 
-export interface OpenPoint extends FoldedPoint {
+export interface OpenPoint extends MaterializedPoint {
   readonly point: RestorePoint;
 }
 
@@ -66,7 +66,7 @@ export async function openSource(
   const range = sourceRange(scope);
   const open = async (each: RestorePoint, label: string, namespaces: readonly string[]): Promise<OpenPoint> => {
     const onProgress = dependencies.startPhase(label, "bytes");
-    return { ...(await foldPoint(repository, each, { range, namespaces, scratch, onProgress })), point: each };
+    return { ...(await materializePoint(repository, each, { range, namespaces, scratch, onProgress })), point: each };
   };
   const chosen = await open(point, "checking the backup", NAMESPACES_OF[scope.kind]);
   const warnings = [...point.warnings];

@@ -15,12 +15,12 @@ import {
   type DataDocument,
   type DataPlan,
   type DataStore,
-  type Intent,
+  type DesiredData,
   type Refusal,
 } from "@rhea/operator";
 import { ExitStatus } from "../command-line.js";
 import { printText, type CommandContext } from "../commands/context.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { jsonBytes, keyText } from "../output.js";
 import { openStore, type StoreOptions } from "./stores.js";
 
@@ -33,7 +33,7 @@ interface Options extends StoreOptions {
 
 interface Job {
   readonly document: DataDocument;
-  readonly intent: Intent;
+  readonly desired: DesiredData;
   readonly store: DataStore;
   result?: DataPlan | Refusal;
 }
@@ -61,12 +61,12 @@ export async function apply(context: CommandContext, options: Options): Promise<
   });
 }
 
-function syncOptions({ document: { name, spec }, intent, store }: Job, isForced: boolean | undefined) {
+function syncOptions({ document: { name, spec }, desired, store }: Job, isForced: boolean | undefined) {
   return {
     store,
     rng: nodeRng,
     applier: { name, prefix: spec.prefix, manager: CLI_MANAGER, isForced },
-    loadIntent: () => intent,
+    loadDesired: () => desired,
   };
 }
 
@@ -80,7 +80,11 @@ async function runJobs(
   const jobs: Job[] = [];
   try {
     for (const document of await readDocuments(context, options))
-      jobs.push({ document, intent: intentOf(document, options), store: await openStore(context, document, options) });
+      jobs.push({
+        document,
+        desired: desiredDataOf(document, options),
+        store: await openStore(context, document, options),
+      });
     await work(jobs);
   } finally {
     for (const { store } of jobs) await store.close();
@@ -122,12 +126,12 @@ async function readDocuments(context: CommandContext, options: Options): Promise
   return documents;
 }
 
-function intentOf(document: DataDocument, options: Options): Intent {
+function desiredDataOf(document: DataDocument, options: Options): DesiredData {
   if (options.delete === true) return { kind: "release", deletesKeys: document.spec.deletionPolicy === "Delete" };
-  const intent = declarationOf(document.spec, document.sources);
-  if (intent.kind === "apply") return intent;
-  const advice = intent.reason === "SourceMissing" ? ": pass it with -f, in the same namespace" : "";
-  throw new RheaError("INVALID_CONFIG", describeRefusal(document, intent) + advice);
+  const desired = declarationOf(document.spec, document.sources);
+  if (desired.kind === "apply") return desired;
+  const advice = desired.reason === "SourceMissing" ? ": pass it with -f, in the same namespace" : "";
+  throw new RheaError("INVALID_CONFIG", describeRefusal(document, desired) + advice);
 }
 
 function describeRefusal({ name }: DataDocument, { reason, message }: Refusal): string {

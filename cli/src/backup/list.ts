@@ -1,7 +1,7 @@
 /** `rheactl backup list`. */
 import { listBackups, listPoints } from "@rhea/backup";
 import { print, type CommandContext } from "../commands/context.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 
 export async function showBackups(

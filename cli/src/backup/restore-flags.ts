@@ -45,8 +45,8 @@ function scopeOf({ prefix, toPrefix, keyspace, as, owner, ifAbsent, skipIfRestor
   if (keyspace === undefined) return { kind: "cluster" };
   if (skipIfRestored === true && owner === undefined)
     refuse("--skip-if-restored needs --owner to recognise the keyspace");
-  const flaw = keyspaceNameProblem(keyspace) ?? keyspaceNameProblem(as ?? keyspace);
-  return flaw === undefined ? { kind: "keyspace", from: keyspace, to: as ?? keyspace, owner } : refuse(flaw);
+  const problem = keyspaceNameProblem(keyspace) ?? keyspaceNameProblem(as ?? keyspace);
+  return problem === undefined ? { kind: "keyspace", from: keyspace, to: as ?? keyspace, owner } : refuse(problem);
 }
 
 /** Leaves out `--at`, which is checked against the repository. Throws INVALID_ARGUMENT. */

@@ -46,8 +46,8 @@ function keyspaceLine({ name, action, live, load }: KeyspaceStep): string {
   const head = `${action} ${name}${live === undefined ? "" : ` (now ${count(live.keys)} keys)`}`;
   if (load === undefined) return head;
   const { keyCount, leases, auth } = load.contents;
-  const rights = `${auth.users.length} users, auth ${auth.isEnabled ? "on" : "off"}`;
-  return `${head}: ${count(keyCount)} keys, ${count(leases.length)} leases, ${rights}, revision ${load.revision}`;
+  const authSummary = `${auth.users.length} users, auth ${auth.isEnabled ? "on" : "off"}`;
+  return `${head}: ${count(keyCount)} keys, ${count(leases.length)} leases, ${authSummary}, revision ${load.revision}`;
 }
 
 function marginsLine({ request, margins, hasLiveCounters }: RestorePlan): string {

@@ -15,8 +15,8 @@ import type { RestoreDependencies, RestorePlan, RestorePreview, RestoreScope, Re
 import { scratchFiles } from "@rhea/backup/env-node";
 import { RheaError } from "@rhea/common";
 import { grpcNet } from "@rhea/rpc";
-import { ask, printText, type CommandContext } from "../commands/context.js";
-import { progressBar, startProgress, warn, type Progress } from "../notes.js";
+import { promptUser, printText, type CommandContext } from "../commands/context.js";
+import { progressBar, startProgress, warn, type Progress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { openRepositoryStorage } from "./repository-flags.js";
 import { requestOf, type RestoreFlags } from "./restore-flags.js";
@@ -71,7 +71,7 @@ export async function restore(context: CommandContext, flags: RestoreFlags): Pro
 }
 
 async function confirm({ cli }: CommandContext, action: string): Promise<void> {
-  if (cli.isTerminal && (await ask(cli, `Type yes to ${action}: `)) === "yes") return;
+  if (cli.isTerminal && (await promptUser(cli, `Type yes to ${action}: `)) === "yes") return;
   throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
 }
 

@@ -6,7 +6,7 @@ import { createLogger, withDualStack } from "@rhea/common/env-node";
 import { startStatusServer } from "@rhea/rpc";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
-import { progressBar, startProgress } from "../notes.js";
+import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 import { writeResultFile } from "./result-file.js";

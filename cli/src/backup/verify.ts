@@ -2,7 +2,7 @@
 import { parseAt, verifyPoint } from "@rhea/backup";
 import { nodeClock } from "@rhea/common/env-node";
 import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
-import { progressBar, startProgress } from "../notes.js";
+import { progressBar, startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { openRepositoryStorage, type RepositoryFlags } from "./repository-flags.js";
 

@@ -34,7 +34,7 @@ const rounded = (value: number): number => Number(value.toFixed(3));
 /** The result of a run that took `seconds`. */
 export function reportOf(workload: Workload, prefix: string, stats: BenchStats, seconds: number) {
   const { mix, distribution, keys, valueBytes, scanLength, loadModel } = workload;
-  const figures = (kind: CallKind | "all") => {
+  const summarize = (kind: CallKind | "all") => {
     const latencies = kind === "all" ? Latencies.sum(Object.values(stats.latencies)) : stats.latencies[kind];
     const at = (share: number): number => rounded(latencies.quantile(share));
     return {
@@ -50,8 +50,8 @@ export function reportOf(workload: Workload, prefix: string, stats: BenchStats, 
   return {
     settings: { mix, distribution, keys, valueBytes, scanLength, concurrency, rate, prefix },
     seconds: rounded(seconds),
-    calls: CALL_KINDS.filter((kind) => mix[kind] > 0).map(figures),
-    total: figures("all"),
+    calls: CALL_KINDS.filter((kind) => mix[kind] > 0).map(summarize),
+    total: summarize("all"),
     errors: stats.errors,
     notSent: stats.notSent,
   };

@@ -12,8 +12,8 @@ export type Distribution = "uniform" | "zipfian" | "sequential";
 /** A typo must not fill a cluster that holds real data. */
 const MAX_DATA_BYTES = 4 * 2 ** 30;
 /** Limits on in-flight calls and their request or response bytes. */
-const MAX_OPEN_CALLS = 16_384;
-const MAX_OPEN_BYTES = 512 * 2 ** 20;
+const MAX_IN_FLIGHT_CALLS = 16_384;
+const MAX_IN_FLIGHT_BYTES = 512 * 2 ** 20;
 /** The skew of YCSB. */
 const ZIPF_EXPONENT = 0.99;
 
@@ -40,7 +40,7 @@ export interface Workload {
   readonly loadModel: { readonly outstanding: number } | { readonly perSecond: number };
   readonly seconds: number;
   /** At a fixed rate, a call that is due while this many wait is not sent. */
-  readonly maxOpen: number;
+  readonly maxInFlight: number;
 }
 
 function parseMix(text: string): Workload["mix"] {
@@ -72,7 +72,7 @@ export function workloadOf(options: BenchOptions): Workload {
     throw new RheaError("INVALID_ARGUMENT", `bench: ${keys} values of ${valueBytes} bytes are ${sizes}: lower --keys`);
   }
   const callBytes = (valueBytes + 100) * (mix.scan > 0 ? Math.min(keys, scanLength) : 1);
-  const maxOpen = Math.max(1, Math.min(MAX_OPEN_CALLS, Math.floor(MAX_OPEN_BYTES / callBytes)));
+  const maxInFlight = Math.max(1, Math.min(MAX_IN_FLIGHT_CALLS, Math.floor(MAX_IN_FLIGHT_BYTES / callBytes)));
   const loadModel =
     options.rate === undefined
       ? {
@@ -80,12 +80,12 @@ export function workloadOf(options: BenchOptions): Workload {
             options.concurrency,
             `--concurrency, for calls of ${bytesText(callBytes)}`,
             1,
-            maxOpen,
+            maxInFlight,
           ),
         }
       : { perSecond: numberWithin(options.rate, "--rate", 1, 1_000_000) };
   const seconds = durationMs(options.duration, "--duration", { bare: "s", minMs: 1_000, maxMs: 86_400_000 }) / 1_000;
-  return { mix, distribution: options.distribution, keys, valueBytes, scanLength, loadModel, seconds, maxOpen };
+  return { mix, distribution: options.distribution, keys, valueBytes, scanLength, loadModel, seconds, maxInFlight };
 }
 
 /** The kind of call for a random number in [0, 1). */

@@ -1,4 +1,4 @@
-/** `check`: random work on the running cluster, through the linearizability checker. */
+/** `rheactl check`: runs a random workload on the cluster, and checks its history for linearizability. */
 import { RheaError } from "@rhea/common";
 import { numberWithin, printText, type CommandContext } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
@@ -20,7 +20,7 @@ export async function check(context: CommandContext, options: CheckOptions): Pro
   const clients = [await context.client()];
   while (clients.length < count) clients.push(await context.anotherClient());
   const where = { name: "check", base: options.prefix };
-  const { result, isInterrupted, leftover } = await withScratch(context, where, async (scratch) => {
+  const { result, isInterrupted, cleanupError } = await withScratch(context, where, async (scratch) => {
     const beginMs = cli.now();
     const checked = await runRounds({ clients, seconds, scratch, time: cli, random: Math.random });
     return {
@@ -40,5 +40,5 @@ export async function check(context: CommandContext, options: CheckOptions): Pro
   }
   if (isInterrupted) throw new RheaError("CANCELLED", `check: interrupted after ${result.seconds} s`);
   if (verdict === "undecided") throw new RheaError("UNAVAILABLE", `check: undecided: ${reason}: run it again`);
-  if (leftover !== undefined) throw leftover;
+  if (cleanupError !== undefined) throw cleanupError;
 }

@@ -1,7 +1,7 @@
 /** Commands that change regions and stores through PD: split, merge, transfer-leader, add-peer, remove-peer, drain, ... */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type Operation, type OperationRequest, type StoreInfo } from "@rhea/client";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { OPERATION_HEADERS, operationJson, operationRow } from "./cluster.js";
 import { print, optionalNumber, wholeNumber, type CommandContext } from "./context.js";
 import { waitUntilDrained } from "./drain-wait.js";
@@ -17,7 +17,7 @@ export interface WaitOptions {
 }
 
 /** Asks for an operation and waits until it has ended, at most the command's timeout. */
-async function change(context: CommandContext, request: OperationRequest, options: WaitOptions): Promise<void> {
+async function runOperation(context: CommandContext, request: OperationRequest, options: WaitOptions): Promise<void> {
   const admin = await context.admin();
   const { cli, timeoutMs } = context;
   const deadlineMs = cli.now() + timeoutMs;
@@ -51,7 +51,11 @@ export async function split(
   options: WaitOptions & { readonly key?: readonly string[] },
 ): Promise<void> {
   if (region !== undefined)
-    return change(context, { kind: "split", regionId: wholeNumber(region, "region"), splitKey: options.key }, options);
+    return runOperation(
+      context,
+      { kind: "split", regionId: wholeNumber(region, "region"), splitKey: options.key },
+      options,
+    );
   if (options.key === undefined) throw new RheaError("INVALID_ARGUMENT", "split: specify a region or --key");
   const admin = await context.admin();
   const left = [...new Set(options.key)].map((key) => Buffer.from(key)).sort((a, b) => a.compare(b));
@@ -62,7 +66,7 @@ export async function split(
       throw new RheaError("NOT_FOUND", `key ${JSON.stringify(String(last))}: no region holds it`);
     const first = left.findIndex((key) => key.compare(found.startKey) >= 0);
     const splitKey = left.splice(Math.max(first, left.length - KEYS_PER_SPLIT));
-    await change(context, { kind: "split", regionId: found.regionId, splitKey }, left.length > 0 ? {} : options);
+    await runOperation(context, { kind: "split", regionId: found.regionId, splitKey }, left.length > 0 ? {} : options);
   }
 }
 
@@ -74,7 +78,7 @@ export async function merge(
   options: WaitOptions,
 ): Promise<void> {
   const regionId = wholeNumber(region, "region");
-  await change(context, { kind: "merge", regionId, targetRegionId: optionalNumber(into, "into") }, options);
+  await runOperation(context, { kind: "merge", regionId, targetRegionId: optionalNumber(into, "into") }, options);
 }
 
 /** `transfer-leader REGION STORE` and `add-peer REGION STORE [--learner]`. */
@@ -86,7 +90,7 @@ export function onStore(kind: "transfer-leader" | "add-peer") {
     options: WaitOptions & { readonly learner?: boolean },
   ): Promise<void> => {
     const where = { regionId: wholeNumber(region, "region"), storeId: await storeIdOf(context, store) };
-    await change(context, { kind: options.learner === true ? "add-learner" : kind, ...where }, options);
+    await runOperation(context, { kind: options.learner === true ? "add-learner" : kind, ...where }, options);
   };
 }
 
@@ -106,7 +110,7 @@ export async function removePeer(
     storeId: store === undefined ? undefined : await storeIdOf(context, store),
     peerId: optionalNumber(options.peer, "--peer"),
   };
-  await change(context, request, options);
+  await runOperation(context, request, options);
 }
 
 async function printStore(context: CommandContext, info: StoreInfo): Promise<void> {

@@ -61,7 +61,7 @@ export async function cluster(context: CommandContext, options: { readonly set?:
     ["cluster", String(info.clusterId)],
     ["bootstrapped", String(info.bootstrapped)],
     ["version", info.version],
-    ...recordsText(info.loss),
+    ...metadataLossText(info.loss),
     ...restoreText(info),
     ...(info.hostClusterId ? [["guest of", String(info.hostClusterId)] satisfies [string, string]] : []),
     ...info.members.map(({ name, memberId, address, leader }): [string, string] => [
@@ -84,7 +84,7 @@ function restoreText({ restore, restoredFrom }: ClusterInfoResponse): [string, s
 }
 
 /** Reports that PD's data is lost or only partly rebuilt, with the next step. */
-function recordsText(loss: ClusterInfoResponse["loss"]): [string, string][] {
+function metadataLossText(loss: ClusterInfoResponse["loss"]): [string, string][] {
   if (loss === null || loss.whole) return [];
   const text = `lost: ${loss.evidence}: run rheactl pd rebuild; the stores keep serving`;
   return [

@@ -52,7 +52,7 @@ export async function print(
 }
 
 /** Asks a question on stderr; undefined if standard input ends without an answer. */
-export async function ask({ stderr, stdin }: CliEnvironment, question: string): Promise<string | undefined> {
+export async function promptUser({ stderr, stdin }: CliEnvironment, question: string): Promise<string | undefined> {
   stderr.write(question);
   const lines = createInterface({ input: stdin });
   try {

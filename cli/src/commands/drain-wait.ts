@@ -1,7 +1,7 @@
 /** `drain --wait`. */
 import { RheaError } from "@rhea/common";
 import { storeStateName, type StoreInfo } from "@rhea/client";
-import { startProgress } from "../notes.js";
+import { startProgress } from "../diagnostics.js";
 import { isTransient, type CommandContext } from "./context.js";
 
 const POLL_MS = 500;

@@ -24,12 +24,12 @@ export function durationMs(
   };
   const { value: ms, problem } = parseDuration(plainDigits(text), bare);
   if (ms === undefined) return refuse(problem);
-  if (ms < minMs) return refuse(`expected at least ${written(minMs)}`);
-  return ms > maxMs ? refuse(`expected at most ${written(maxMs)}`) : ms;
+  if (ms < minMs) return refuse(`expected at least ${formatDuration(minMs)}`);
+  return ms > maxMs ? refuse(`expected at most ${formatDuration(maxMs)}`) : ms;
 }
 
 /** In the largest unit that leaves no fraction. */
-function written(ms: number): string {
+function formatDuration(ms: number): string {
   const [unit, unitMs] = Object.entries(UNIT_MS).findLast(([, each]) => ms % each === 0) ?? ["ms", 1];
   return `${ms / unitMs}${unit}`;
 }

@@ -6,7 +6,7 @@ import type { Writable } from "node:stream";
 import { RheaError } from "@rhea/common";
 import type { Lock } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import type { CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
@@ -27,10 +27,10 @@ export async function lock(context: CommandContext, name: string, command: strin
   await held.lock({ timeoutMs, context: flags.context ?? `${hostname()}, pid ${process.pid}` });
   let code: number;
   try {
-    code = await runUnder(held, command, context.cli.env);
+    code = await runWithLock(held, command, context.cli.env);
     if (!held.isHeld) throw RheaError.from(held.signal.reason);
   } finally {
-    // The command has had its effect, so its exit code counts for more than this.
+    // The command has already run, so a failed unlock must not replace its exit code.
     const onFailed = (error: unknown) =>
       warn(context, `warning: the lock is free only when its lease ends: ${RheaError.from(error).message}`);
     if (held.isHeld) await held.unlock().catch(onFailed);
@@ -39,7 +39,7 @@ export async function lock(context: CommandContext, name: string, command: strin
 }
 
 /** Gives the exit code as a shell would. */
-async function runUnder(
+async function runWithLock(
   held: Lock,
   [program = "", ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -51,7 +51,7 @@ async function runUnder(
     try {
       if (group !== undefined) process.kill(-group, name);
     } catch {
-      // All of it has ended already.
+      // The process group has already exited.
     }
   };
   // No time to clean up: that would happen without the lock.
@@ -61,22 +61,22 @@ async function runUnder(
   signal.addEventListener("abort", kill);
   for (const name of FORWARDED_SIGNALS) process.on(name, send);
   process.on("SIGTSTP", ignoreSuspend);
-  const guard = startGuard();
+  const watchdog = startWatchdog();
   try {
     const variables = { ...env, RHEA_FENCING_TOKEN: String(held.fencingToken) };
     // A process group of its own, so that what it starts ends with it.
     const child = spawn(program, args, { stdio: "inherit", detached: true, env: variables });
     group = child.pid;
-    if (group !== undefined) guard.write(`${group}\n`);
-    const [code, ending] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
+    if (group !== undefined) watchdog.write(`${group}\n`);
+    const [code, exitSignal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
     // What it has left in the background would continue without the lock.
     kill();
-    return ending === null ? code : 128 + constants.signals[ending];
+    return exitSignal === null ? code : 128 + constants.signals[exitSignal];
   } catch (cause) {
     const why = RheaError.from(cause).message;
     throw new RheaError("INVALID_ARGUMENT", `cannot run ${JSON.stringify(program)}: ${why}`, { cause });
   } finally {
-    guard.end(group === undefined ? "" : "done\n");
+    watchdog.end(group === undefined ? "" : "done\n");
     signal.removeEventListener("abort", kill);
     for (const name of FORWARDED_SIGNALS) process.off(name, send);
     process.off("SIGTSTP", ignoreSuspend);
@@ -84,10 +84,10 @@ async function runUnder(
 }
 
 /**
- * Starts a shell that reads the number of a process group, and kills that group unless a second line follows: if this process dies, the pipe
- * closes. Starting it takes a while, so that comes before the command. Without a shell there is no guard.
+ * Starts a shell that reads a process group id, and kills that group unless a second line follows: if this process dies, the pipe closes. It is slow to
+ * start, so it starts before the command. Without a shell there is no watchdog.
  */
-function startGuard(): Writable {
+function startWatchdog(): Writable {
   const script = 'read -r group && { read -r _ || kill -s KILL -- "-$group"; }';
   const shell = spawn("/bin/sh", ["-c", script], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   const ignore = (): void => undefined;

@@ -2,12 +2,12 @@
 import { RheaError } from "@rhea/common";
 import type { PdSurvey, SurveyedStore } from "@rhea/client";
 import { keyText, renderTable, write } from "../output.js";
-import { ask, print, type CommandContext } from "./context.js";
+import { promptUser, print, type CommandContext } from "./context.js";
 
 /** Stores reconnect within about this long after PD starts, so an incomplete preview is polled until then. */
-const SETTLE_MS = 10_000;
+const RECONNECT_WAIT_MS = 10_000;
 const POLL_MS = 500;
-const OLDER_DISKS = [
+const STALE_DISK_WARNING = [
   "By continuing without the silent stores, you confirm that no store has a disk from a backup or an older snapshot.",
   "Stop any that has, and replace it afterwards: otherwise acknowledged writes can be lost.",
 ];
@@ -17,15 +17,15 @@ export interface RebuildOptions {
   readonly incomplete?: boolean;
 }
 
-/** Runs the command. Throws OPERATION_REFUSED where PD has its records, or where what the stores say is not enough. */
+/** Throws OPERATION_REFUSED if PD still has its metadata, or if the stores' reports (`preview` in the API) are incomplete or conflict. */
 export async function rebuild(context: CommandContext, options: RebuildOptions): Promise<void> {
   const { cli, output } = context;
   const admin = await context.admin();
-  const survey = await settledSurvey(context);
-  const missing = missingParts(survey);
-  if (output === "table") await write(cli.stdout, describe(survey, missing));
-  if (survey.conflicts.length > 0) {
-    throw new RheaError("OPERATION_REFUSED", `nothing was changed: ${survey.conflicts.join("; ")}`);
+  const preview = await pollPreview(context);
+  const missing = missingParts(preview);
+  if (output === "table") await write(cli.stdout, describe(preview, missing));
+  if (preview.conflicts.length > 0) {
+    throw new RheaError("OPERATION_REFUSED", `nothing was changed: ${preview.conflicts.join("; ")}`);
   }
   if (missing.length > 0 && options.incomplete !== true) {
     throw new RheaError(
@@ -33,33 +33,35 @@ export async function rebuild(context: CommandContext, options: RebuildOptions):
       `nothing was changed: ${missing.join("; ")}: bring them back and retry, or add --incomplete: stores that return later are added then`,
     );
   }
-  if (options.yes !== true && (await ask(cli, 'Type "rebuild" to continue: ')) !== "rebuild") {
+  if (options.yes !== true && (await promptUser(cli, 'Type "rebuild" to continue: ')) !== "rebuild") {
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
   }
-  const since = survey.loss?.since ?? 0;
+  const since = preview.loss?.since ?? 0;
   const done = await admin.rebuildRecords({ preview: false, incomplete: options.incomplete === true, since });
-  const result = { rebuilt: true, alreadyDone: done.alreadyDone, regions: survey.regionCount, nextId: survey.nextId };
+  const result = { rebuilt: true, alreadyDone: done.alreadyDone, regions: preview.regionCount, nextId: preview.nextId };
   const text = done.alreadyDone ? "the records were already rebuilt by someone else" : "the records are rebuilt";
   await print(context, result, ["RESULT"], [[text]]);
 }
 
-async function settledSurvey(context: CommandContext): Promise<PdSurvey> {
+async function pollPreview(context: CommandContext): Promise<PdSurvey> {
   const { cli } = context;
-  const calls = await context.admin();
-  const untilMs = cli.now() + SETTLE_MS;
+  const admin = await context.admin();
+  const untilMs = cli.now() + RECONNECT_WAIT_MS;
   for (;;) {
-    const { survey } = await calls.rebuildRecords({ preview: true });
-    if (survey === null) throw new RheaError("INTERNAL", "PD's answer has no survey");
-    if (missingParts(survey).length === 0 || cli.now() >= untilMs) return survey;
+    const { survey: preview } = await admin.rebuildRecords({ preview: true });
+    if (preview === null) throw new RheaError("INTERNAL", "PD's answer has no survey");
+    if (missingParts(preview).length === 0 || cli.now() >= untilMs) return preview;
     await cli.sleep(POLL_MS);
   }
 }
 
-/** Describes the stores and key ranges that have not reported yet. */
+/** Describes the stores and key ranges that have not reported yet. The API's `heard` means that a store has reported. */
 function missingParts({ gaps, stores, regionCount }: PdSurvey): string[] {
-  const silent = stores.filter(({ heard }) => !heard).map(nameOf);
+  const unreachable = stores.filter(({ heard }) => !heard).map(nameOf);
   return [
-    ...(silent.length === 0 ? [] : [`${silent.join(", ")} ${silent.length === 1 ? "is" : "are"} silent`]),
+    ...(unreachable.length === 0
+      ? []
+      : [`${unreachable.join(", ")} ${unreachable.length === 1 ? "is" : "are"} silent`]),
     ...(gaps.length === 0 ? [] : [`${gaps.length} key ranges have no leader`]),
     ...(regionCount === 0 ? ["no store leads a region"] : []),
   ];
@@ -67,8 +69,8 @@ function missingParts({ gaps, stores, regionCount }: PdSurvey): string[] {
 
 const nameOf = ({ store }: SurveyedStore): string => store?.name ?? "?";
 
-function describe(survey: PdSurvey, missing: readonly string[]): string {
-  const { loss, stores, regionCount, gaps, conflicts, nextId } = survey;
+function describe(preview: PdSurvey, missing: readonly string[]): string {
+  const { loss, stores, regionCount, gaps, conflicts, nextId } = preview;
   const rows = stores.map((one) => [
     ...[one.store?.storeId ?? 0, nameOf(one), one.store?.address ?? "", one.heard ? "here" : "silent"],
     ...[one.peers, one.leaders, one.problem],
@@ -82,7 +84,7 @@ function describe(survey: PdSurvey, missing: readonly string[]): string {
     `${regionCount} regions have a leader; ${missing.length === 0 ? "every key is covered" : missing.join("; ")}`,
     ...gaps.map(({ startKey, endKey }) => `  no leader ${range(startKey, endKey)}`),
     ...conflicts.map((conflict) => `  contradiction: ${conflict}`),
-    ...(stores.every(({ heard }) => heard) ? [] : OLDER_DISKS),
+    ...(stores.every(({ heard }) => heard) ? [] : STALE_DISK_WARNING),
     `New ids begin at ${nextId}. Known only to PD, and therefore lost: settings made with rheactl cluster --set, drains under way,`,
     "labels set by hand, and which stores were removed for good (do not start those again).",
     "",

@@ -2,10 +2,10 @@
 import type { Command } from "commander";
 import { RheaError, toLatin1 } from "@rhea/common";
 import { keyspaceAt, storeStateName, type Admin, type RecoveredRegion, type RecoveryPlan } from "@rhea/client";
-import { startProgress } from "../notes.js";
+import { startProgress } from "../diagnostics.js";
 import { jsonBytes, keyText, renderTable, write } from "../output.js";
-import { givenFlags, shellLine } from "./given-flags.js";
-import { ask, isTransient, printText, wholeNumber, type CommandContext } from "./context.js";
+import { explicitFlags, shellLine } from "./explicit-flags.js";
+import { promptUser, isTransient, printText, wholeNumber, type CommandContext } from "./context.js";
 import { durationMs } from "./duration.js";
 
 const POLL_MS = 250;
@@ -35,7 +35,7 @@ export async function recover(context: CommandContext, flags: RecoverOptions, co
   if (output === "table") await write(cli.stdout, describe(plan));
   else if (flags.yes !== true) await write(cli.stderr, describe(plan));
   if (flags.yes === true && flags.lost === undefined) await requireDisksGone(context, plan, command);
-  if (flags.yes !== true && (await ask(cli, 'Type "recover" to continue: ')) !== "recover")
+  if (flags.yes !== true && (await promptUser(cli, 'Type "recover" to continue: ')) !== "recover")
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
   const lost = plan.stores.filter(({ state }) => state === "lost").map(({ storeId }) => storeId);
   const progress = startProgress(context);
@@ -48,23 +48,23 @@ export async function recover(context: CommandContext, flags: RecoverOptions, co
   await printText(context, { ...toJson(done), recovered: true, health }, `Recovered: ${health}.\n`);
 }
 
-/** A store is also silent while it replays its log, so silence alone must not ban it. */
+/** A store is also unreachable while it replays its log, so that alone does not prove it lost. */
 async function requireDisksGone({ cli }: CommandContext, plan: RecoveryPlan, command: Command): Promise<void> {
   const lost = plan.stores.filter(({ state }) => state === "lost");
-  const unproven = [];
+  const unconfirmed = [];
   for (const { name, isDiskLost } of lost)
-    if (!isDiskLost && (await cli.isVolumeGone?.(name)) !== true) unproven.push(name);
-  if (unproven.length === 0) return;
-  const given = cli.commandLine ?? ["rheactl", ...givenFlags(command.parent), "recover", ...givenFlags(command)];
+    if (!isDiskLost && (await cli.isVolumeGone?.(name)) !== true) unconfirmed.push(name);
+  if (unconfirmed.length === 0) return;
+  const given = cli.commandLine ?? ["rheactl", ...explicitFlags(command.parent), "recover", ...explicitFlags(command)];
   throw new RheaError(
     "OPERATION_REFUSED",
-    `cannot recover: these stores do not answer, but may still have their data: ${unproven.join(", ")}; wait for them to start, ` +
+    `cannot recover: these stores do not answer, but may still have their data: ${unconfirmed.join(", ")}; wait for them to start, ` +
       `or if they are permanently lost, run: ${shellLine([...given, `--lost=${lost.map(({ name }) => name).join()}`])}`,
   );
 }
 
 async function abort(context: CommandContext, command: Command): Promise<void> {
-  const other = givenFlags(command).find((flag) => flag !== "--abort" && flag !== "--yes");
+  const other = explicitFlags(command).find((flag) => flag !== "--abort" && flag !== "--yes");
   if (other !== undefined) throw new RheaError("INVALID_ARGUMENT", `--abort cannot be combined with ${other}`);
   const result = await (await context.admin()).abortRecovery();
   const [aborted, unreachable] = [result.aborted.join(", "), result.unreachable.join(", ")];

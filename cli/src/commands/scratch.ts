@@ -1,14 +1,14 @@
-/** Keys for `bench` and `check`, which run on clusters that hold real data: a new prefix of their own, removed afterwards. */
+/** Gives `bench` and `check` a unique temporary key prefix and deletes it afterwards, because they run on clusters with real data. */
 import { randomBytes } from "node:crypto";
 import { RheaError } from "@rhea/common";
-import { startProgress, type Progress } from "../notes.js";
+import { startProgress, type Progress } from "../diagnostics.js";
 import { interruptible, type CommandContext } from "./context.js";
 
 /** The temporary key range of one run. */
 export interface Scratch {
   /** Every key of the work begins with it. No key did before. */
   readonly prefix: string;
-  /** The least key above all of them. */
+  /** The exclusive end of the prefix's range. */
   readonly end: string;
   /** Ctrl-C: start nothing more. */
   readonly signal: AbortSignal;
@@ -17,12 +17,12 @@ export interface Scratch {
   writeFailed(error: RheaError): void;
 }
 
-/** How the work ended. */
-export interface ScratchEnd<Result> {
+/** The outcome of the run and its cleanup. */
+export interface ScratchResult<Result> {
   readonly result: Result;
   readonly isInterrupted: boolean;
   /** Why the keys could not be removed. The user has been warned; the command must not end with 0. */
-  readonly leftover: RheaError | undefined;
+  readonly cleanupError: RheaError | undefined;
 }
 
 /**
@@ -33,7 +33,7 @@ export async function withScratch<Result>(
   context: CommandContext,
   { name, base = "" }: { readonly name: string; readonly base?: string | undefined },
   work: (scratch: Scratch) => Promise<Result>,
-): Promise<ScratchEnd<Result>> {
+): Promise<ScratchResult<Result>> {
   const stem = `${base}rheactl-${name}-${randomBytes(8).toString("hex")}`;
   const [prefix, end] = [`${stem}/`, `${stem}0`];
   const client = await context.client();
@@ -71,6 +71,6 @@ export async function withScratch<Result>(
       await remove();
       throw thrown;
     });
-    return { result, isInterrupted: signal.aborted, leftover: await remove() };
+    return { result, isInterrupted: signal.aborted, cleanupError: await remove() };
   });
 }

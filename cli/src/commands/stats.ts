@@ -19,11 +19,11 @@ export const STORE_STATS_HEADERS = [
 /** A store's last heartbeat as a table row. Snapshots are shown as `finished+running`. */
 export function storeStatsRow(info: StoreInfo): (string | number)[] {
   const { store, stats } = info;
-  const who = [store?.storeId ?? 0, store?.name ?? ""];
-  if (stats === null) return [...who, ...STORE_STATS_HEADERS.slice(who.length).map(() => "-")];
+  const identity = [store?.storeId ?? 0, store?.name ?? ""];
+  if (stats === null) return [...identity, ...STORE_STATS_HEADERS.slice(identity.length).map(() => "-")];
   const snapshots = (done: number, now: number): string => (now === 0 ? String(done) : `${done}+${now}`);
   return [
-    ...who,
+    ...identity,
     durationText(Math.max(0, stats.intervalEnd - stats.startTime)),
     ...[stats.capacity, stats.usedSize, stats.available].map(bytesText),
     stats.regionCount,

@@ -4,7 +4,7 @@ import { RheaError } from "@rhea/common";
 import { optionalNumber, printText, type CommandContext } from "./context.js";
 
 /** Timestamps are strings here: JSON's numbers would round them. */
-function described(timestamp: bigint) {
+function timestampJson(timestamp: bigint) {
   const { physicalMs, logical } = timestampParts(timestamp);
   return { timestamp: String(timestamp), time: new Date(physicalMs).toISOString(), physicalMs, logical };
 }
@@ -17,12 +17,12 @@ export async function timestamp(
   if (given !== undefined) {
     if (!/^\d+$/.test(given) || options.count !== undefined)
       throw new RheaError("INVALID_ARGUMENT", `timestamp ${given}: expected digits only, and no --count with them`);
-    const parts = described(BigInt(given));
+    const parts = timestampJson(BigInt(given));
     await printText(context, parts, `${parts.time} ${parts.logical}\n`);
     return;
   }
   const count = optionalNumber(options.count, "--count") ?? 1;
   const first = await (await context.client()).getTimestamps(count);
   const text = count === 1 ? `${first}\n` : `${first} ${first + BigInt(count)}\n`;
-  await printText(context, { ...described(first), count }, text);
+  await printText(context, { ...timestampJson(first), count }, text);
 }

@@ -1,7 +1,7 @@
 /** `verify`: a consistency check, in which the stores compare the replicas of each region. */
 import { RheaError, toLatin1 } from "@rhea/common";
 import type { Admin, RegionComparison } from "@rhea/client";
-import { startProgress } from "../notes.js";
+import { startProgress } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { print, wholeNumber, type CommandContext } from "./context.js";
 
@@ -12,7 +12,7 @@ const ROUNDS = 10;
 
 /** What is printed of a region. */
 interface Finding extends Omit<RegionComparison, "verdict"> {
-  /** `incomplete`: equal as far as replicas answered. `failed`: nothing was compared. The others as the store says. */
+  /** `incomplete`: the replicas that responded are equal. `replaced`: a minority diverged. `disputed`: no quorum agrees. `failed`: nothing was compared. */
   readonly result: "equal" | "incomplete" | "replaced" | "disputed" | "failed";
   /** What is wrong; empty if nothing is. */
   readonly message: string;
@@ -46,7 +46,7 @@ async function compareAllRegions(context: CommandContext, admin: Admin): Promise
     const failed = new Set(found.filter(({ result }) => result === "failed").map(({ regionId }) => regionId));
     const now = failed.size > 0 && round < ROUNDS ? await listRegions(admin).catch(() => []) : [];
     const present = new Set(now.map(({ regionId }) => regionId));
-    const mergeTargetsOf = (gone: Listed) => now.filter((other) => overlap(gone, other));
+    const mergeTargetsOf = (gone: RegionRange) => now.filter((other) => overlap(gone, other));
     const gone = wanted.filter(
       (one) => failed.has(one.regionId) && !present.has(one.regionId) && mergeTargetsOf(one).length > 0,
     );
@@ -54,25 +54,25 @@ async function compareAllRegions(context: CommandContext, admin: Admin): Promise
     wanted = gone.flatMap(mergeTargetsOf);
     const again = new Set(wanted.map(({ regionId }) => regionId));
     // That replicas differed stays true, whatever a later comparison finds.
-    const stands = ({ regionId, result }: Finding) =>
+    const isStillValid = ({ regionId, result }: Finding) =>
       result === "replaced" || result === "disputed" || !(goneIds.has(regionId) || again.has(regionId));
-    findings = [...findings, ...found].filter(stands);
+    findings = [...findings, ...found].filter(isStillValid);
   }
   return findings;
 }
 
 /** Latin-1 keys; an empty end is the end of the keyspace. */
-interface Listed {
+interface RegionRange {
   readonly regionId: number;
   readonly start: string;
   readonly end: string;
 }
 
-const overlap = (a: Listed, b: Listed): boolean =>
+const overlap = (a: RegionRange, b: RegionRange): boolean =>
   (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 
-async function listRegions(admin: Admin): Promise<Listed[]> {
-  const listed: Listed[] = [];
+async function listRegions(admin: Admin): Promise<RegionRange[]> {
+  const listed: RegionRange[] = [];
   let startKey: Uint8Array | undefined;
   do {
     const { routes } = await admin.regions({ startKey });

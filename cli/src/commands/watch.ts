@@ -2,7 +2,7 @@
 import { ERROR_CODES, RheaError } from "@rhea/common";
 import type { Watch, WatchEvent, WatchOptions } from "@rhea/client";
 import { ExitStatus } from "../command-line.js";
-import { startProgress, warn } from "../notes.js";
+import { startProgress, warn } from "../diagnostics.js";
 import { jsonBytes, keyText, renderRecord, write } from "../output.js";
 import { interruptible, optionalNumber, type CommandContext } from "./context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "./data.js";

@@ -18,10 +18,10 @@ function optionNamed(command: Command, word: string): Option | undefined {
   return optionsOf(command).find(({ short, long }) => word === short || word === long);
 }
 
-function valuesOf(taker: Option | Argument | undefined): Candidates {
-  if (taker === undefined) return [];
-  if (taker.argChoices !== undefined) return taker.argChoices.map((choice) => [choice]);
-  const placeholder = "flags" in taker ? taker.flags : `<${taker.name()}>`;
+function valuesOf(parameter: Option | Argument | undefined): Candidates {
+  if (parameter === undefined) return [];
+  if (parameter.argChoices !== undefined) return parameter.argChoices.map((choice) => [choice]);
+  const placeholder = "flags" in parameter ? parameter.flags : `<${parameter.name()}>`;
   return /<(?:path|file|dir)>/.test(placeholder) ? "files" : [];
 }
 

@@ -4,7 +4,7 @@ import { RheaError } from "@rhea/common";
 import type { RheaClient, SequenceEntry, SequencesOptions } from "@rhea/client";
 import { interruptible, printText, type CommandContext } from "../commands/context.js";
 import { rangeOf, type BytesOptions, type RangeOptions } from "../commands/data.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { jsonBytes, write, writeLines } from "../output.js";
 import { withOutputFile } from "./output-file.js";
 import { startExportProgress } from "./replica-rows.js";

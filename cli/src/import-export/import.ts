@@ -5,7 +5,7 @@ import type { Readable } from "node:stream";
 import { RheaError, invisibleHint } from "@rhea/common";
 import { optionalNumber, printText, type CommandContext } from "../commands/context.js";
 import type { BytesOptions } from "../commands/data.js";
-import { startProgress, type Progress } from "../notes.js";
+import { startProgress, type Progress } from "../diagnostics.js";
 import { readLines, type Line } from "./lines.js";
 import { parseRecord, quoteName } from "./record.js";
 import { WriteQueue } from "./write-queue.js";

@@ -14,7 +14,7 @@ import {
   type WatchCreateRequestInit,
 } from "@rhea/proto/etcd";
 import type { CommandContext } from "../commands/context.js";
-import { fileOfFlag } from "./settings.js";
+import { readFlagFile } from "./settings.js";
 
 export interface FromOptions {
   readonly from: string;
@@ -24,10 +24,10 @@ export interface FromOptions {
   readonly fromUser?: string;
 }
 
-const MAX_ANSWER_BYTES = 64 << 20;
+const MAX_RESPONSE_BYTES = 64 << 20;
 const LOG_IN = "Auth/Authenticate";
 const ROUNDS = 3;
-const PAUSE_MS = 300;
+const RETRY_DELAY_MS = 300;
 /** All others are OPERATION_REFUSED. */
 const CODES: Partial<Record<status, ErrorCode>> = {
   [status.UNAVAILABLE]: "UNAVAILABLE",
@@ -38,10 +38,10 @@ const CODES: Partial<Record<status, ErrorCode>> = {
   [status.UNAUTHENTICATED]: "PERMISSION_DENIED",
   [status.UNIMPLEMENTED]: "VERSION_UNSUPPORTED",
 };
-const TOKEN_IS_OLD = /invalid auth token|revision of auth store is old/;
+const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
 const NEEDS_USER = /user name is empty|permission denied/;
 
-const same = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 
 /** Calls stay with one endpoint until it fails. They reject with a RheaError that has etcd's own text. */
 export class EtcdClient {
@@ -56,13 +56,13 @@ export class EtcdClient {
   constructor(context: CommandContext, options: FromOptions) {
     this.#context = context;
     this.#user = userOf(options.fromUser, context.cli.env["RHEA_FROM_PASSWORD"]);
-    const limits = { "grpc.max_receive_message_length": MAX_ANSWER_BYTES };
+    const limits = { "grpc.max_receive_message_length": MAX_RESPONSE_BYTES };
     this.#endpoints = options.from
       .split(",")
       .map((url) => ({ url, ...endpointOf(context.cli.cwd, url, options) }))
       .map(({ url, address, security }) => ({
         url,
-        client: new Client(address, security, { ...limits, ...namingOf(address) }),
+        client: new Client(address, security, { ...limits, ...sniOptions(address) }),
       }));
   }
 
@@ -89,17 +89,17 @@ export class EtcdClient {
   async call<T extends { header: ResponseHeader | null }>(
     method: string,
     request: { finish(): Uint8Array },
-    answer: Pick<MessageCodec<T, never>, "decode">,
+    responseCodec: Pick<MessageCodec<T, never>, "decode">,
   ): Promise<T & { header: ResponseHeader }> {
     const bytes = asBuffer(request.finish());
     const path = `/etcdserverpb.${method}`;
     return this.#withRetries(method, async (client, metadata, deadline) => {
       const reply = await new Promise<Buffer | undefined>((resolve, reject) => {
-        client.makeUnaryRequest(path, same, same, bytes, metadata, { deadline }, (error, value) =>
+        client.makeUnaryRequest(path, identity, identity, bytes, metadata, { deadline }, (error, value) =>
           error === null ? resolve(value) : reject(error),
         );
       });
-      const decoded = answer.decode(reply ?? Buffer.alloc(0));
+      const decoded = responseCodec.decode(reply ?? Buffer.alloc(0));
       const { header } = decoded;
       if (header === null) throw new Error("its answer has no header");
       if ((this.#clusterId ??= header.clusterId) !== header.clusterId)
@@ -108,10 +108,12 @@ export class EtcdClient {
     });
   }
 
-  /** Hands over the events of a watch, revision by revision, until `onEvents` returns false. After a failure the watch restarts. */
+  /** Delivers watch events, revision by revision, until `onEvents` returns false. After a failure the watch restarts. */
   async watch(createRequest: WatchCreateRequestInit, onEvents: (events: readonly Event[]) => boolean): Promise<void> {
     await this.#withRetries("Watch/Watch", async (client, metadata, deadline) => {
-      const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", same, same, metadata, { deadline });
+      const stream = client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", identity, identity, metadata, {
+        deadline,
+      });
       // Cancelling raises one.
       stream.on("error", () => undefined);
       stream.write(asBuffer(WatchRequest.encode({ createRequest }).finish()));
@@ -143,11 +145,11 @@ export class EtcdClient {
         return await attempt(endpoint.client, metadata, Date.now() + timeoutMs);
       } catch (cause) {
         const { code = status.UNKNOWN, message, details = message } = cause as Error & Partial<ServiceError>;
-        const mayPass = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
-        if (left > 0 && token !== "" && TOKEN_IS_OLD.test(details)) await this.logIn();
-        else if (left > 0 && mayPass) {
+        const isTransient = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
+        if (left > 0 && token !== "" && STALE_TOKEN.test(details)) await this.logIn();
+        else if (left > 0 && isTransient) {
           this.#nextIndex = Math.max(this.#nextIndex, index + 1);
-          await cli.sleep(PAUSE_MS);
+          await cli.sleep(RETRY_DELAY_MS);
         } else if (NEEDS_USER.test(details)) {
           const advice = "give --from-user or --from-cert of a user who may read all keys";
           throw new RheaError("PERMISSION_DENIED", `etcd at ${endpoint.url}: ${details}: ${advice}`, { cause });
@@ -169,8 +171,8 @@ function hostOf(address: string): string {
   return address.replace(/^\[|\]?:\d+$/g, "");
 }
 
-/** TLS's name indication must not be an address, and grpc-js cannot leave it out. */
-function namingOf(address: string) {
+/** The TLS server name (SNI) must not be an IP address, and grpc-js cannot omit it. */
+function sniOptions(address: string) {
   return isIP(hostOf(address)) === 0 ? {} : { "grpc.ssl_target_name_override": "etcd.invalid" };
 }
 
@@ -178,7 +180,7 @@ function endpointOf(cwd: string, url: string, options: FromOptions): { address: 
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--from ${JSON.stringify(url)}: ${why}`);
   const [, scheme, address] = /^(?:(https?):\/\/)?([^/\s]+:\d+)\/?$/.exec(url) ?? [];
   if (address === undefined) throw refuse("expected http://host:port or https://host:port");
-  const file = (flag: string, path?: string) => (path === undefined ? null : fileOfFlag(cwd, flag, path));
+  const file = (flag: string, path?: string) => (path === undefined ? null : readFlagFile(cwd, flag, path));
   const ca = file("--from-cacert", options.fromCacert);
   const [cert, key] = [file("--from-cert", options.fromCert), file("--from-key", options.fromKey)];
   if ((cert === null) !== (key === null)) throw refuse("--from-cert and --from-key go together");

@@ -14,7 +14,7 @@ import {
   type RangeRequestInit,
 } from "@rhea/proto/etcd";
 import type { CommandContext } from "../commands/context.js";
-import type { Progress } from "../notes.js";
+import type { Progress } from "../diagnostics.js";
 import { EtcdClient, type FromOptions } from "./etcd-client.js";
 import { readAccounts } from "./import-auth.js";
 import { runLoad, type LoadOptions } from "./load.js";
@@ -27,7 +27,7 @@ const ZERO = Buffer.of(0);
 const ALL_KEYS = { key: ZERO, rangeEnd: ZERO } as const;
 /** etcd builds a page in memory whatever its size, so pages begin small and grow while values are small. */
 const PAGE = { firstKeys: 16, maxKeys: 1_000, growth: 4, bytes: 8 << 20 };
-const LEASES_AT_ONCE = 32;
+const LEASE_CONCURRENCY = 32;
 
 export async function importKeyspace(context: CommandContext, name: string, options: ImportOptions): Promise<void> {
   const etcd = new EtcdClient(context, options);
@@ -54,7 +54,7 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
   return {
     keyCount: count,
     auth: { isEnabled, revision: 1, ...accounts },
-    leases: await livingLeases(etcd, ids),
+    leases: await unexpiredLeases(etcd, ids),
     keys: () => keysAt(etcd, revision),
     async finish() {
       const newest = (await range(etcd, { key: ZERO, countOnly: true })).header.revision;
@@ -70,12 +70,12 @@ async function openSource(etcd: EtcdClient, progress: Progress, options: ImportO
   };
 }
 
-async function livingLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<LoadSource["leases"]> {
+async function unexpiredLeases(etcd: EtcdClient, ids: readonly bigint[]): Promise<LoadSource["leases"]> {
   const leases = [];
-  for (let at = 0; at < ids.length; at += LEASES_AT_ONCE) {
-    const ask = (id: bigint) =>
+  for (let at = 0; at < ids.length; at += LEASE_CONCURRENCY) {
+    const timeToLive = (id: bigint) =>
       etcd.call("Lease/LeaseTimeToLive", LeaseRequest.encode({ id }), LeaseTimeToLiveResponse);
-    for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASES_AT_ONCE).map(ask))) {
+    for (const { id, ttl, grantedTtl } of await Promise.all(ids.slice(at, at + LEASE_CONCURRENCY).map(timeToLive))) {
       // Not the time that is left: each renewal would give only that, and its holder counts on more.
       if (ttl >= 0) leases.push({ id, ttlSeconds: grantedTtl });
     }
@@ -114,7 +114,7 @@ async function writesBetween(etcd: EtcdClient, revision: number, newest: number)
       for (const { type, prevKv } of events) ended.add(type === EventType.DELETE ? (prevKv?.lease ?? 0n) : 0n);
       return !ended.has(0n) && (events.at(-1)?.kv?.modRevision ?? 0) < newest;
     });
-    const isWritten = ended.has(0n) || (await livingLeases(etcd, [...ended])).length > 0;
+    const isWritten = ended.has(0n) || (await unexpiredLeases(etcd, [...ended])).length > 0;
     return isWritten ? "the source was written to meanwhile" : undefined;
   } catch (thrown) {
     return `the source has changed meanwhile, and does not say how (${RheaError.from(thrown).message})`;

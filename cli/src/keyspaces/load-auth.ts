@@ -3,7 +3,7 @@ import { EMPTY_BYTES, RheaError } from "@rhea/common";
 import type { ImageAuth } from "@rhea/etcd/files";
 import type { StoredUser } from "@rhea/proto/etcd";
 import { hashPassword } from "./passwd.js";
-import { fileOfFlag } from "./settings.js";
+import { readFlagFile } from "./settings.js";
 
 export interface AuthOptions {
   readonly passwordsFile?: string;
@@ -29,7 +29,7 @@ export function readPasswords(cwd: string, { passwordsFile, withoutAuth }: AuthO
   const passwords = new Map<string, string>();
   if (passwordsFile === undefined) return passwords;
   if (withoutAuth === true) throw invalid("it cannot be combined with --without-auth");
-  const lines = fileOfFlag(cwd, "--passwords-file", passwordsFile).toString().split(/\r?\n/);
+  const lines = readFlagFile(cwd, "--passwords-file", passwordsFile).toString().split(/\r?\n/);
   for (const [index, line] of lines.entries()) {
     if (line === "") continue;
     const [, user, password] = /^([^:]+):(.+)$/s.exec(line) ?? [];

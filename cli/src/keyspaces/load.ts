@@ -3,9 +3,9 @@ import { RheaError } from "@rhea/common";
 import { loadKeyspace, type LoadSource } from "@rhea/etcd/files";
 import { KEYSPACE_LOAD_LIMITS, KeyspaceState, type KeyspaceInfo } from "@rhea/proto";
 import { interruptible, numberWithin, print, type CommandContext } from "../commands/context.js";
-import { startProgress, type Progress } from "../notes.js";
+import { startProgress, type Progress } from "../diagnostics.js";
 import { authToLoad, readPasswords, type AuthOptions } from "./load-auth.js";
-import { recordOf, warnIfLocked } from "./manage.js";
+import { recordOf, warnIfInaccessible } from "./manage.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
 export interface LoadOptions extends SettingsOptions, AuthOptions {
@@ -23,7 +23,7 @@ export async function runLoad(
   const bumpRevision = numberWithin(options.bumpRevision, "--bump-revision", 1, KEYSPACE_LOAD_LIMITS.revision);
   const passwords = readPasswords(context.cli.cwd, options);
   const { keyspaces } = await context.admin();
-  refuseTaken(await keyspaces.describe(name));
+  requireNameUnused(await keyspaces.describe(name));
   const progress = startProgress(context);
   const { info, ...counts } = await openSource(progress)
     .then(async (source) => {
@@ -35,7 +35,7 @@ export async function runLoad(
       );
     })
     .finally(() => progress.clear());
-  await warnIfLocked(context, info);
+  await warnIfInaccessible(context, info);
   const leftOut = counts.leftOut === 0 ? "" : `; ${counts.leftOut} keys were left out, as their leases are gone`;
   const accounts =
     counts.users + counts.roles === 0
@@ -45,7 +45,7 @@ export async function runLoad(
   await print(context, { keyspace: recordOf(info), ...counts }, ["RESULT"], [[text]]);
 }
 
-function refuseTaken(info: KeyspaceInfo | undefined): void {
+function requireNameUnused(info: KeyspaceInfo | undefined): void {
   if (info === undefined) return;
   const { name, state } = info;
   const advice =

@@ -4,8 +4,8 @@ import type { KeyspaceAdmin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { classifyCa } from "@rhea/etcd/files";
 import { KeyspaceState, clientSettingsOf, weightOf, type KeyspaceInfo } from "@rhea/proto";
-import { ask, print, type CommandContext } from "../commands/context.js";
-import { warn } from "../notes.js";
+import { promptUser, print, type CommandContext } from "../commands/context.js";
+import { warn } from "../diagnostics.js";
 import { bytesText } from "../output.js";
 import { settingsOf, type SettingsOptions } from "./settings.js";
 
@@ -16,9 +16,9 @@ const STATES = {
   [KeyspaceState.KEYSPACE_LOADING]: "loading",
   [KeyspaceState.KEYSPACE_DELETING]: "deleting",
 } as const;
-const ASKED_AT_ONCE = 32;
+const DESCRIBE_CONCURRENCY = 32;
 
-/** A keyspace for programs. */
+/** The JSON output for a keyspace. */
 export function recordOf(info: KeyspaceInfo) {
   const { settings, state, ...rest } = info;
   const { clientCas, ...numbers } = settings ?? { clientCas: null };
@@ -56,7 +56,7 @@ function warnIfAuthNeeded(context: CommandContext, { name, settings, isAuthEnabl
 }
 
 /** Warns if clients cannot connect to a new keyspace. Never fails. */
-export async function warnIfLocked(context: CommandContext, info: KeyspaceInfo): Promise<void> {
+export async function warnIfInaccessible(context: CommandContext, info: KeyspaceInfo): Promise<void> {
   const { name, settings } = info;
   warnIfAuthNeeded(context, info);
   if ((settings?.clientCas?.certificates.length ?? 0) > 0 || settings?.passwordLogin === true) return;
@@ -69,33 +69,35 @@ export async function warnIfLocked(context: CommandContext, info: KeyspaceInfo):
 export async function createKeyspace(context: CommandContext, name: string, options: SettingsOptions): Promise<void> {
   const settings = settingsOf(context.cli.cwd, name, options);
   const info = await (await context.admin()).keyspaces.create(name, { settings });
-  await warnIfLocked(context, info);
+  await warnIfInaccessible(context, info);
   await print(context, recordOf(info), HEADERS, [rowOf(info)]);
 }
 
-/** One that does not answer hides no other: it is listed as unknown, and its error is thrown at the end. */
+/** An unreachable keyspace is listed as unknown, and its error is thrown after the list is printed. */
 export async function listKeyspaces(context: CommandContext): Promise<void> {
   const { keyspaces } = await context.admin();
   const names = await keyspaces.names();
-  const answers = new Map<string, KeyspaceInfo | RheaError | undefined>();
+  const responses = new Map<string, KeyspaceInfo | RheaError | undefined>();
   const waiting = names.values();
-  const askOn = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (const name of waiting)
-      answers.set(name, await keyspaces.describe(name).catch((thrown: unknown) => RheaError.from(thrown)));
+      responses.set(name, await keyspaces.describe(name).catch((thrown: unknown) => RheaError.from(thrown)));
   };
-  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askOn));
+  await Promise.all(Array.from({ length: DESCRIBE_CONCURRENCY }, worker));
   const records: unknown[] = [];
   const rows: (string | number)[][] = [];
   let failure: RheaError | undefined;
   for (const name of names) {
-    const answer = answers.get(name);
-    if (answer instanceof RheaError) {
-      failure ??= new RheaError(answer.code, `keyspace ${name} did not answer: ${answer.message}`, { cause: answer });
-      records.push({ name, state: "unknown", problem: answer.message });
+    const response = responses.get(name);
+    if (response instanceof RheaError) {
+      failure ??= new RheaError(response.code, `keyspace ${name} did not answer: ${response.message}`, {
+        cause: response,
+      });
+      records.push({ name, state: "unknown", problem: response.message });
       rows.push([name, "unknown", "", "", "", "", "", ""]);
-    } else if (answer !== undefined) {
-      records.push(recordOf(answer));
-      rows.push(rowOf(answer));
+    } else if (response !== undefined) {
+      records.push(recordOf(response));
+      rows.push(rowOf(response));
     }
   }
   await print(context, records, HEADERS, rows);
@@ -123,12 +125,12 @@ export async function deleteKeyspace(
   { yes = false }: { readonly yes?: boolean },
 ): Promise<void> {
   const { keyspaces } = await context.admin();
-  // Its id goes with the deletion, so a keyspace that takes the name while the question stands is safe.
+  // The deletion names the id, so a keyspace that is recreated during the prompt is safe.
   const info = await existing(keyspaces, name);
   const { owner, keys } = info;
   if (owner !== "") warn(context, `keyspace ${name} belongs to ${owner}, which should delete it itself`, { owner });
   const question = `Keyspace ${name} and its ${keys} keys will be gone for good. Type its name to continue: `;
-  if (!yes && (await ask(context.cli, question)) !== name)
+  if (!yes && (await promptUser(context.cli, question)) !== name)
     throw new RheaError("CANCELLED", "nothing was changed: it was not confirmed (scripts: --yes)");
   await keyspaces.delete(info);
   await print(context, { name, deleted: true }, ["RESULT"], [[`keyspace ${name} is deleted`]]);

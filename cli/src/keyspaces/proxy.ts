@@ -5,13 +5,13 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { DEFAULT_KEYSPACE, KEYSPACE_CLIENTS_LEVEL } from "@rhea/proto";
 import { interruptible, type CommandContext } from "../commands/context.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { renderRecord, write } from "../output.js";
 import { existing } from "./manage.js";
 
 const CONNECT_MS = 2_000;
 /** How long an unreachable store is tried last, and how long PD's list of stores is cached. */
-const REMEMBER_MS = 5_000;
+const CACHE_TTL_MS = 5_000;
 const KEEP_ALIVE_MS = 30_000;
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS } as const;
 
@@ -30,7 +30,7 @@ export async function proxy(context: CommandContext, name: string, options: { re
     clients.add(client);
     client.on("error", () => client.destroy()).on("close", () => clients.delete(client));
     const line = sendsUrl ? `${name} ${urlOf(client.address() as AddressInfo)}` : name;
-    void stores.connect().then((store) => join(client, store, line));
+    void stores.connect().then((store) => pipeSockets(client, store, line));
   });
   await once(server.listen(listen), "listening").catch((cause: unknown) => {
     throw new RheaError("INVALID_ARGUMENT", `--listen ${options.listen}: ${RheaError.from(cause).message}`, { cause });
@@ -56,7 +56,7 @@ function urlOf({ address, family, port }: AddressInfo): string {
   return `http://${family === "IPv6" ? `[${address}]` : address}:${port}`;
 }
 
-function join(client: Socket, store: Socket | undefined, line: string): void {
+function pipeSockets(client: Socket, store: Socket | undefined, line: string): void {
   if (store === undefined || client.destroyed) {
     client.destroy();
     store?.destroy();
@@ -91,14 +91,14 @@ class Stores {
   readonly #admin: Admin;
   readonly #failedAtMs = new Map<string, number>();
   #addresses: readonly string[];
-  #askedAtMs: number;
+  #refreshedAtMs: number;
   #nextIndex = 0;
 
   constructor(context: CommandContext, admin: Admin, addresses: readonly string[]) {
     this.#context = context;
     this.#admin = admin;
     this.#addresses = addresses;
-    this.#askedAtMs = context.cli.now();
+    this.#refreshedAtMs = context.cli.now();
   }
 
   /** Undefined if none can be reached. Never rejects. */
@@ -106,7 +106,7 @@ class Stores {
     const { cli } = this.#context;
     this.#refresh();
     const first = this.#nextIndex++ % this.#addresses.length;
-    const hasFailed = (address: string) => cli.now() - (this.#failedAtMs.get(address) ?? -Infinity) < REMEMBER_MS;
+    const hasFailed = (address: string) => cli.now() - (this.#failedAtMs.get(address) ?? -Infinity) < CACHE_TTL_MS;
     const rotated = [...this.#addresses.slice(first), ...this.#addresses.slice(0, first)];
     for (const address of rotated.sort((a, b) => Number(hasFailed(a)) - Number(hasFailed(b)))) {
       try {
@@ -122,8 +122,8 @@ class Stores {
   /** In the background: connections do not wait for PD. */
   #refresh(): void {
     const nowMs = this.#context.cli.now();
-    if (nowMs - this.#askedAtMs < REMEMBER_MS) return;
-    this.#askedAtMs = nowMs;
+    if (nowMs - this.#refreshedAtMs < CACHE_TTL_MS) return;
+    this.#refreshedAtMs = nowMs;
     etcdAddresses(this.#admin).then(
       (addresses) => (this.#addresses = addresses),
       (thrown: unknown) => warn(this.#context, `the list of stores stays as it is: ${RheaError.from(thrown).message}`),

@@ -23,8 +23,8 @@ export interface SettingsOptions {
 
 /** Those that are not given are undefined. Throws INVALID_ARGUMENT, also for the name. */
 export function settingsOf(cwd: string, name: string, options: SettingsOptions): KeyspaceSettingsInit {
-  const flaw = keyspaceNameProblem(name);
-  if (flaw !== undefined) throw new RheaError("INVALID_ARGUMENT", flaw);
+  const problem = keyspaceNameProblem(name);
+  if (problem !== undefined) throw new RheaError("INVALID_ARGUMENT", problem);
   const { quota, weight, history, progressInterval, clientCa, clientNames, passwordLogin, maxRequestBytes, maxTxnOps } =
     options;
   if (![undefined, "on", "off"].includes(passwordLogin))
@@ -53,7 +53,7 @@ export function settingsOf(cwd: string, name: string, options: SettingsOptions):
 }
 
 /** Reads a text file, such as PEM, as UTF-8. Throws INVALID_ARGUMENT. */
-export function fileOfFlag(cwd: string, flag: string, path: string): Buffer {
+export function readFlagFile(cwd: string, flag: string, path: string): Buffer {
   try {
     return Buffer.from(decodeText(readFileSync(resolve(cwd, path)), path));
   } catch (cause) {
@@ -63,7 +63,7 @@ export function fileOfFlag(cwd: string, flag: string, path: string): Buffer {
 
 function authorities(cwd: string, path: string): Buffer[] {
   const refuse = (why: string) => new RheaError("INVALID_ARGUMENT", `--client-ca ${path}: ${why}`);
-  const text = fileOfFlag(cwd, "--client-ca", path).toString();
+  const text = readFlagFile(cwd, "--client-ca", path).toString();
   if (text.includes("PRIVATE KEY")) throw refuse("it holds a private key: give the CA's certificate alone");
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
   if (blocks === null) throw refuse("it holds no certificate in PEM");

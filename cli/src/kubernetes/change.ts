@@ -21,11 +21,11 @@ export async function drainStore(context: PluginContext, name: string, storeName
 /** `undo NAME STORE`: cancels a drain, at any time before the store is removed. */
 export async function undoDrain(context: PluginContext, name: string, storeName: string): Promise<void> {
   const store = await setDrain(context, name, storeName, false);
-  const wasAsked = store.spec.drain === true;
+  const wasRequested = store.spec.drain === true;
   await printText(
     context,
-    { cluster: name, store: storeName, drain: false, changed: wasAsked },
-    wasAsked
+    { cluster: name, store: storeName, drain: false, changed: wasRequested },
+    wasRequested
       ? `${storeName} stays; a store that was added in its place is drained again\n`
       : `${storeName} was not being drained by a user: to cancel a scale-in, raise spec.stores.replicas\n`,
   );

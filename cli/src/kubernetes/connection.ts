@@ -5,12 +5,12 @@ import { RheaError } from "@rhea/common";
 import type { Admin, RheaClient } from "@rhea/client";
 import { rheaContainerStatus, RESOURCES } from "@rhea/operator/kube";
 import type { CliEnvironment, Target } from "../environment.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { runCli } from "../program.js";
 import { findRheaCluster, listPods, type FoundCluster, type KubeAccess } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";
 import { dashboardOptions } from "./dashboard.js";
-import { makePrivateFolder } from "./private-folder.js";
+import { createPrivateTempDir } from "./temp-dir.js";
 import { openTunnel } from "./tunnel.js";
 
 const PD_PORT = 7400;
@@ -135,7 +135,7 @@ async function clientCertificate(kube: KubeAccess, { name, namespace, object }: 
       `Secret ${namespace}/${secretName} has no client certificate yet: the operator creates it with the cluster`,
     );
   }
-  const { directory, remove } = makePrivateFolder("rhea-tls-");
+  const { directory, remove } = createPrivateTempDir("rhea-tls-");
   const write = (file: string, data: string) => {
     const path = join(directory, file);
     writeFileSync(path, Buffer.from(data, "base64"), { mode: 0o600 });

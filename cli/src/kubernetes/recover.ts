@@ -2,11 +2,11 @@
 import type { Command } from "commander";
 import { RheaError } from "@rhea/common";
 import { RESOURCES } from "@rhea/operator/kube";
-import { givenFlags } from "../commands/given-flags.js";
+import { explicitFlags } from "../commands/explicit-flags.js";
 import { isTransient } from "../commands/context.js";
 import { durationMs } from "../commands/duration.js";
 import { parseOptions, type RecoverOptions } from "../commands/recover.js";
-import { startProgress } from "../notes.js";
+import { startProgress } from "../diagnostics.js";
 import { findRheaCluster, type FoundCluster } from "./cluster-objects.js";
 import { connectCluster } from "./connection.js";
 import type { PluginContext } from "./context.js";
@@ -23,7 +23,7 @@ export async function recoverCluster(
   command: Command,
 ): Promise<number> {
   const { kube, cli, output } = context;
-  const flags = givenFlags(command).filter((flag) => !flag.startsWith("--output="));
+  const flags = explicitFlags(command).filter((flag) => !flag.startsWith("--output="));
   if (flags.length === 0 && !(cli.isTerminal && output === "table")) {
     await reportQuorum(context, name);
     return 0;
@@ -39,7 +39,7 @@ export async function recoverCluster(
   if (options.abort !== true) await resetPdIfLost(context, cluster, options);
   const untilReady = (timeoutMs: number) => waitForOperator(context, name, timeoutMs);
   const isVolumeGone = (store: string) => isClaimMissing(context, cluster, store);
-  const commandLine = ["kubectl", "rhea", "recover", name, ...givenFlags(command.parent), ...givenFlags(command)];
+  const commandLine = ["kubectl", "rhea", "recover", name, ...explicitFlags(command.parent), ...explicitFlags(command)];
   // Lost and restarting stores refuse connections all the time, and the plan names those that stay silent.
   const connection = await connectCluster(
     { ...context, cli: { ...cli, untilReady, isVolumeGone, commandLine } },

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import { printText } from "../commands/context.js";
-import { warn } from "../notes.js";
+import { warn } from "../diagnostics.js";
 import { renderJson } from "../output.js";
 import { findRheaCluster, listPods, listRheaStores } from "./cluster-objects.js";
 import type { PluginContext } from "./context.js";

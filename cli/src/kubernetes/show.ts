@@ -137,11 +137,11 @@ function headline({ name, namespace, object, status }: FoundCluster, wallMs: () 
     generation !== undefined && status.observedGeneration !== generation
       ? " (the operator has not seen the last change yet)"
       : "";
-  const words =
+  const summary =
     ready === undefined
       ? "no status yet: is the operator running?"
       : `${ready.status === "True" ? "Ready" : "not Ready"} for ${sinceText(ready.lastTransitionTime, wallMs)}`;
-  return `${namespace}/${name}: ${words}${lag}`;
+  return `${namespace}/${name}: ${summary}${lag}`;
 }
 
 function backupLine(backup: NonNullable<FoundCluster["status"]["backup"]>, wallMs: () => number): string {

@@ -5,7 +5,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
-import { makePrivateFolder } from "./private-folder.js";
+import { createPrivateTempDir } from "./temp-dir.js";
 
 export interface Tunnel {
   /** The address to really connect to. Listens there from now on. */
@@ -21,7 +21,7 @@ export function openTunnel(
   forward: (pod: string, port: number, socket: Duplex) => Promise<unknown>,
   onError: (address: string, error: unknown) => void,
 ): Tunnel {
-  const { directory, remove } = makePrivateFolder("rhea-"); // short: a socket's path has at most 104 characters
+  const { directory, remove } = createPrivateTempDir("rhea-"); // short: a socket's path has at most 104 characters
   const servers = new Map<string, { readonly path: string; readonly server: Server }>();
   const sockets = new Set<Socket>();
   return {

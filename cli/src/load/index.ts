@@ -1,8 +1,8 @@
 /**
- * load: the loop that keeps calls going and the histogram of their times. Used by `rheactl bench` and by the benchmarks of this repository.
- * It runs on the real clock, and knows nothing of what a call does.
+ * load: the load generator and latency histogram, for `rheactl bench` and this repository's benchmarks. It runs on the real clock, and is independent
+ * of the workload.
  */
 export { Latencies } from "./latencies.js";
-export { keepCalling, runLoad } from "./run-load.js";
+export { generateLoad, runLoad } from "./run-load.js";
 export type { Load, LoadResult, Operation } from "./run-load.js";
 export { createValues } from "./values.js";

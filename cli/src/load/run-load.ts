@@ -32,15 +32,15 @@ interface Slot {
   readonly onResponse: (response: unknown) => void;
 }
 
-/** As {@link keepCalling}, with latencies. In an open loop they count from the planned start, so they include up to 1 ms of waiting for the timer. */
+/** As {@link generateLoad}, with latencies. In an open loop they count from the planned start, so they include up to 1 ms of waiting for the timer. */
 export async function runLoad(load: Load, operation: Operation): Promise<LoadResult> {
   const latencies = new Latencies();
-  const result = await keepCalling(load, operation, latencies);
+  const result = await generateLoad(load, operation, latencies);
   return { ...result, p50Ms: latencies.quantile(0.5), p99Ms: latencies.quantile(0.99) };
 }
 
 /** Runs a load and waits for its last response. The first failure ends the run. */
-export async function keepCalling(
+export async function generateLoad(
   load: Load,
   operation: Operation,
   latencies?: Latencies,

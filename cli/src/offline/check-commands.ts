@@ -1,4 +1,7 @@
-/** `rheactl offline data verify` and `offline region list`. */
+/**
+ * `rheactl offline data verify` and `offline region list`. In their output, `kept` is data retained from a removed replica, and `stray` is orphaned
+ * rows.
+ */
 import { RheaError, fromLatin1 } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { peerRoleName } from "@rhea/client";
@@ -10,7 +13,7 @@ import {
   type ReadGroups,
   type StoppedRegion,
 } from "@rhea/store/offline";
-import { warn, type Reporting } from "../notes.js";
+import { warn, type Reporting } from "../diagnostics.js";
 import { bytesText, keyText, renderDocument, renderTable, write } from "../output.js";
 import type { LogOptions } from "./log-commands.js";
 
@@ -43,23 +46,24 @@ function adviceOn({ subject }: Finding): string {
   }
 }
 
-const placeOf = ({ subject }: Finding): string => ("id" in subject ? `${subject.kind} ${subject.id}` : subject.kind);
+const subjectName = ({ subject }: Finding): string =>
+  "id" in subject ? `${subject.kind} ${subject.id}` : subject.kind;
 
 /** Groups findings by subject, with one piece of advice each. */
 function findingsText(findings: readonly Finding[]): string {
-  const byPlace = new Map<string, { advice: string; lines: string[] }>();
+  const bySubject = new Map<string, { advice: string; lines: string[] }>();
   for (const finding of findings) {
     const { what, count, keys } = finding;
-    const group = byPlace.get(placeOf(finding)) ?? { advice: adviceOn(finding), lines: [] };
-    byPlace.set(placeOf(finding), group);
+    const group = bySubject.get(subjectName(finding)) ?? { advice: adviceOn(finding), lines: [] };
+    bySubject.set(subjectName(finding), group);
     const named = keys.map((key) => `"${shown(key)}"`).join(", ") + (count > keys.length ? ", ..." : "");
     const details = `${count > 1 ? `, ${count} times` : ""}${keys.length > 0 ? `: ${named}` : ""}`;
-    group.lines.push(`${placeOf(finding)}: ${what}${details}\n`);
+    group.lines.push(`${subjectName(finding)}: ${what}${details}\n`);
   }
   // The advice for a damaged store supersedes all other advice.
-  const isLost = byPlace.has("store");
-  return [...byPlace]
-    .map(([place, { lines, advice }]) => lines.join("") + (isLost && place !== "store" ? "" : `  ${advice}\n`))
+  const isLost = bySubject.has("store");
+  return [...bySubject]
+    .map(([name, { lines, advice }]) => lines.join("") + (isLost && name !== "store" ? "" : `  ${advice}\n`))
     .join("");
 }
 
@@ -80,9 +84,9 @@ export async function dataVerify(context: Reporting, directory: string, options:
   const { output, cli } = context;
   await write(cli.stdout, output === "table" ? text : renderDocument(output, { checked, findings: json }));
   if (findings.length === 0) return;
-  const places = [...new Set(findings.map(placeOf))];
-  const more = places.length > 10 ? ` and ${places.length - 10} more` : "";
-  throw new RheaError("CORRUPTION", `${directory}: damage was found (${places.slice(0, 10).join(", ")}${more})`);
+  const subjects = [...new Set(findings.map(subjectName))];
+  const more = subjects.length > 10 ? ` and ${subjects.length - 10} more` : "";
+  throw new RheaError("CORRUPTION", `${directory}: damage was found (${subjects.slice(0, 10).join(", ")}${more})`);
 }
 
 function regionJson({ regionId, peerId, state, why, record, applied, log }: StoppedRegion) {

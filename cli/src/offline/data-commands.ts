@@ -8,7 +8,7 @@ import { inspectLog } from "@rhea/raft/offline";
 import { withStoppedData, type StoppedReplica } from "@rhea/store/offline";
 import { withOutputFile } from "../import-export/output-file.js";
 import { exportRows, refuseKeyspace } from "../import-export/replica-rows.js";
-import { warn, type Reporting } from "../notes.js";
+import { warn, type Reporting } from "../diagnostics.js";
 import { bytesText, keyText, renderRecord, renderTable, write } from "../output.js";
 
 /**

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { nodeDisk } from "@rhea/common/env-node";
 import { inspectLog, readLog, type LogInspection, type ReadItem, type ReadRecord } from "@rhea/raft/offline";
-import type { Reporting } from "../notes.js";
+import type { Reporting } from "../diagnostics.js";
 import { bytesText, renderRecord, renderTable, write } from "../output.js";
 import { withStoppedLog, type StoppedLog } from "./stopped-log.js";
 
@@ -24,7 +24,7 @@ interface SegmentCount {
 }
 
 /**
- * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field `condemned` lists groups marked corrupt.
+ * `offline log verify DIR`: summarizes each WAL segment, and what opening the log would do. The JSON field `corruptGroups` lists groups marked corrupt.
  * @throws RheaError CORRUPTION when an open would refuse the store or a group; LOCKED, NOT_FOUND.
  */
 export async function logVerify(context: Reporting, directory: string, options: LogOptions): Promise<void> {
@@ -32,7 +32,7 @@ export async function logVerify(context: Reporting, directory: string, options: 
     const segments = await countSegments(log.directory);
     const inspection = await inspectLog(nodeDisk, log.directory);
     const { findings, refusal, groups, wasClosedCleanly } = inspection;
-    const condemned = groups.flatMap(({ groupId, lifecycle }) =>
+    const corruptGroups = groups.flatMap(({ groupId, lifecycle }) =>
       lifecycle.state === "condemned" ? [{ groupId, peerId: lifecycle.peerId, reason: lifecycle.reason }] : [],
     );
     if (context.output !== "table") {
@@ -42,15 +42,15 @@ export async function logVerify(context: Reporting, directory: string, options: 
         wasClosedCleanly,
         groups: groups.length,
         findings,
-        condemned,
+        condemned: corruptGroups,
         refusal: refusal === undefined ? null : { code: refusal.code, message: refusal.message, ...refusal.details },
       };
       await write(context.cli.stdout, `${renderRecord(context.output, json)}\n`);
     } else await write(context.cli.stdout, summaryText(log, segments, inspection));
     if (refusal !== undefined) throw refusal;
-    if (condemned.length > 0) {
-      const list = condemned.map(({ groupId, reason }) => `group ${groupId}: ${reason}`).join("\n");
-      throw new RheaError("CORRUPTION", `${condemned.length} groups are refused: ${list}`);
+    if (corruptGroups.length > 0) {
+      const list = corruptGroups.map(({ groupId, reason }) => `group ${groupId}: ${reason}`).join("\n");
+      throw new RheaError("CORRUPTION", `${corruptGroups.length} groups are refused: ${list}`);
     }
   });
 }
@@ -180,13 +180,13 @@ function textLines(item: ReadItem, records: readonly ReadRecord[]): string {
 }
 
 function recordText({ offset, groupId, kind, bytes, entry, state }: ReadRecord): string {
-  const place = `${offset}: `;
+  const position = `${offset}: `;
   if (entry !== undefined) {
     const type = entry.type === "normal" ? "" : ` ${entry.type}`;
-    return `${place}group ${groupId} ${kind} ${entry.index} term ${entry.term}${type}, ${entry.dataBytes} bytes of data`;
+    return `${position}group ${groupId} ${kind} ${entry.index} term ${entry.term}${type}, ${entry.dataBytes} bytes of data`;
   }
-  if (kind === "damaged") return `${place}DAMAGED record of ${bytes} bytes`;
-  if (state === undefined) return `${place}${kind}`;
+  if (kind === "damaged") return `${position}DAMAGED record of ${bytes} bytes`;
+  if (state === undefined) return `${position}${kind}`;
   const { kind: _kind, groupId: _group, ...fields } = state;
-  return `${place}group ${groupId} ${kind} ${JSON.stringify(fields)}`;
+  return `${position}group ${groupId} ${kind} ${JSON.stringify(fields)}`;
 }

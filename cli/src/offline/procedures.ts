@@ -1,6 +1,6 @@
 /** `rheactl offline procedures`. */
 import { readProcedures } from "@rhea/store/offline";
-import type { Reporting } from "../notes.js";
+import type { Reporting } from "../diagnostics.js";
 import { renderRecord, renderTable, write } from "../output.js";
 
 /** Loads modules as a store would at its start. Throws INVALID_CONFIG with the file and line that would stop it. */

@@ -77,7 +77,7 @@ export interface DesiredEtcd extends Pick<EtcdSpec, "keyspacePorts" | "serverNam
   readonly service?: EtcdServiceSpec;
 }
 
-/** A RheaCluster with every default filled in. What the plan reads; never written back. */
+/** A RheaCluster with all defaults applied: the planner's desired state. It is never written back. */
 export interface DesiredCluster {
   readonly name: string;
   /** metadata.generation, or a counter of accepted files on a platform without one. */

@@ -4,8 +4,8 @@ import { KEYSPACE_KIND, type RheaKeyspace } from "./gen/rhea-keyspace.js";
 import { STORE_KIND, type RheaStore, type RheaStoreSpec } from "./gen/rhea-store.js";
 
 /**
- * An object, or a change of one, with what the API must say to it. The unit tests try each with the CEL library, the
- * end-to-end tests against a real API server.
+ * A test case for CRD validation: a create or an update, with its expected result. Unit tests evaluate it with the CEL library, and end-to-end tests
+ * against a real API server.
  */
 export interface RuleCase {
   /** What the row shows, unique. */

@@ -28,7 +28,7 @@ export function parseAgentReport(body: unknown): AgentReport {
   };
 }
 
-interface BackupFacts {
+interface BackupHealthInput {
   readonly location: BackupLocation;
   readonly gate: Gate;
   readonly isSuspended: boolean;
@@ -40,19 +40,19 @@ interface BackupFacts {
 }
 
 /** The last known times outlive the agent, but not a change of destination. */
-export function backupHealth(facts: BackupFacts): { status: ClusterBackupStatus; condition: BackupCondition } {
-  const { s3, directory } = facts.location;
+export function backupHealth(input: BackupHealthInput): { status: ClusterBackupStatus; condition: BackupCondition } {
+  const { s3, directory } = input.location;
   const destination = (s3 === undefined ? [directory?.path, directory?.claimName] : [s3.url, s3.endpoint])
     .filter(Boolean)
     .join(" on ");
-  const { error: _error, ...times } = facts.report ?? {};
-  const status = { ...(facts.before?.destination === destination ? facts.before : {}), destination, ...times };
-  const [holds, reason, message] = classifyHealth(facts, status);
-  return { status, condition: { type: "BackupHealthy", status: holds, reason, message } };
+  const { error: _error, ...times } = input.report ?? {};
+  const status = { ...(input.before?.destination === destination ? input.before : {}), destination, ...times };
+  const [conditionStatus, reason, message] = classifyHealth(input, status);
+  return { status, condition: { type: "BackupHealthy", status: conditionStatus, reason, message } };
 }
 
 function classifyHealth(
-  { gate, isSuspended, agent, report, wallMs }: BackupFacts,
+  { gate, isSuspended, agent, report, wallMs }: BackupHealthInput,
   { latestRestorableTime: latest, lastVerifiedTime: verified }: ClusterBackupStatus,
 ): [status: BackupCondition["status"], reason: string, message: string] {
   if (isSuspended) return ["Unknown", "Suspended", "the cluster is suspended"];

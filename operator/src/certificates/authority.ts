@@ -1,5 +1,5 @@
 /** Parses the Secret of a cluster's certificate authority (CA), and that of a user-provided CA. Damaged contents block the planner. */
-import { describe, isPair, isSignedBy, splitPem, type CertificateFacts } from "./facts.js";
+import { describe, isPair, isSignedBy, splitPem, type CertificateInfo } from "./parse.js";
 
 /** A Kubernetes Secret: its texts, decoded, and its annotations. */
 export interface SecretContent {
@@ -12,7 +12,7 @@ export interface Authority {
   /** The issuer first; above it intermediate ones and roots, if it is not its own root. */
   readonly certificates: readonly string[];
   /** Describes the issuer's certificate. */
-  readonly facts: CertificateFacts;
+  readonly info: CertificateInfo;
   /** Absent: known and trusted, but it cannot issue. */
   readonly keyPem: string | undefined;
 }
@@ -48,9 +48,9 @@ export function isSameBundle(one: readonly string[], other: readonly string[]): 
   return key(one) === key(other);
 }
 
-/** Whether both sign by the same certificate and ask for the same trust. */
+/** Whether both have the same signing certificate and chain. */
 export function isSameAuthority(one: Authority, other: Authority): boolean {
-  return one.facts.fingerprint === other.facts.fingerprint && isSameBundle(one.certificates, other.certificates);
+  return one.info.fingerprint === other.info.fingerprint && isSameBundle(one.certificates, other.certificates);
 }
 
 /** Splits PEM into certificates and checks that each parses. A string says what is wrong. */
@@ -68,18 +68,18 @@ export function readCertificates(text: string | undefined): readonly string[] | 
   return certificates;
 }
 
-/** Parses the CA's Secret. `given` is the user-provided CA, whose key is never copied into it. */
-export function readAuthority(secret: SecretContent | undefined, given: Authority | undefined): AuthorityState {
+/** Parses the CA's Secret. `userCa` is the user-provided CA, whose key is never copied into it. */
+export function readAuthority(secret: SecretContent | undefined, userCa: Authority | undefined): AuthorityState {
   if (secret === undefined || Object.keys(secret.data).length === 0) return { kind: "absent" };
   const read = (prefix: "ca" | "next-ca"): Authority | string => {
     const certificates = readCertificates(secret.data[`${prefix}.crt`]);
     if (typeof certificates === "string") return `${prefix}.crt ${certificates}`;
     const [issuer = ""] = certificates;
-    const facts = describe(issuer);
+    const info = describe(issuer);
     const own = secret.data[`${prefix}.key`];
     if (own !== undefined && !isPair(issuer, own)) return `${prefix}.key does not match ${prefix}.crt`;
-    const isGiven = given?.facts.fingerprint === facts.fingerprint;
-    return { certificates, facts, keyPem: own ?? (isGiven ? given.keyPem : undefined) };
+    const isUserCa = userCa?.info.fingerprint === info.fingerprint;
+    return { certificates, info, keyPem: own ?? (isUserCa ? userCa.keyPem : undefined) };
   };
   const active = read("ca");
   const next = secret.data["next-ca.crt"] === undefined ? undefined : read("next-ca");
@@ -90,8 +90,11 @@ export function readAuthority(secret: SecretContent | undefined, given: Authorit
   return { kind: "present", active, next, old };
 }
 
-/** Reads a Secret of kubernetes.io/tls that is to issue: tls.crt, tls.key, and ca.crt unless tls.crt includes the root. A string says why it cannot. */
-export function readGiven(secret: SecretContent | undefined, nowMs: number): Authority | string {
+/**
+ * Parses a user-provided CA from a kubernetes.io/tls Secret: tls.crt, tls.key, and ca.crt unless tls.crt includes the root. A string is the validation
+ * error.
+ */
+export function readUserCa(secret: SecretContent | undefined, nowMs: number): Authority | string {
   if (secret === undefined) return "it does not exist: create it, or remove the reference";
   const certificates = readCertificates(secret.data["tls.crt"]);
   if (typeof certificates === "string") return `tls.crt ${certificates}`;
@@ -99,20 +102,20 @@ export function readGiven(secret: SecretContent | undefined, nowMs: number): Aut
   const keyPem = secret.data["tls.key"];
   if (keyPem === undefined || keyPem === "") return "tls.key is missing: the operator needs it to issue certificates";
   if (!isPair(issuer, keyPem)) return "tls.key does not match tls.crt";
-  const facts = describe(issuer);
-  if (!facts.isCa) {
-    return `tls.crt (${facts.subject}) is not a CA: it needs basicConstraints CA:TRUE and key usage keyCertSign (cert-manager: isCA: true)`;
+  const info = describe(issuer);
+  if (!info.isCa) {
+    return `tls.crt (${info.subject}) is not a CA: it needs basicConstraints CA:TRUE and key usage keyCertSign (cert-manager: isCA: true)`;
   }
   const date = (ms: number): string => new Date(ms).toISOString();
-  if (facts.notAfterMs <= nowMs) return `tls.crt (${facts.subject}) expired at ${date(facts.notAfterMs)}: renew it`;
-  if (facts.notBeforeMs > nowMs) return `tls.crt (${facts.subject}) is not valid before ${date(facts.notBeforeMs)}`;
-  if (facts.isSelfSigned) return { certificates: [issuer], facts, keyPem };
+  if (info.notAfterMs <= nowMs) return `tls.crt (${info.subject}) expired at ${date(info.notAfterMs)}: renew it`;
+  if (info.notBeforeMs > nowMs) return `tls.crt (${info.subject}) is not valid before ${date(info.notBeforeMs)}`;
+  if (info.isSelfSigned) return { certificates: [issuer], info, keyPem };
   const roots = secret.data["ca.crt"] ? readCertificates(secret.data["ca.crt"]) : [];
   if (typeof roots === "string") return `ca.crt ${roots}`;
   const all = bundle(certificates, roots);
-  const isCurrent = ({ notBeforeMs, notAfterMs }: CertificateFacts) => notBeforeMs <= nowMs && nowMs < notAfterMs;
+  const isCurrent = ({ notBeforeMs, notAfterMs }: CertificateInfo) => notBeforeMs <= nowMs && nowMs < notAfterMs;
   const top = describe(chainOf(all.filter((each) => isCurrent(describe(each)))).at(-1) ?? issuer);
-  if (top.isSelfSigned) return { certificates: all, facts, keyPem };
+  if (top.isSelfSigned) return { certificates: all, info, keyPem };
   return `tls.crt is an intermediate CA, so its root is needed, but the certificate of ${top.issuer} is missing or out of date: add it to ca.crt`;
 }
 

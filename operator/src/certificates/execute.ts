@@ -1,7 +1,7 @@
 /** Turns a planned write into the Secret to write: makes the keys and signs. The caller writes it to the API server and plans again. */
 import { RheaError, type Rng } from "@rhea/common";
-import { intermediatesPem, readGiven } from "./authority.js";
-import { describe } from "./facts.js";
+import { intermediatesPem, readUserCa } from "./authority.js";
+import { describe } from "./parse.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
 import { createCa, issue, type KeyPair } from "./issue.js";
 import { ANNOTATIONS, type LeafAction } from "./leaf.js";
@@ -58,12 +58,12 @@ async function issueVerified(
 }
 
 /** Issues and discards every wanted certificate, to test the user's CA before it replaces a working one. Returns the first error. */
-export async function trialGivenCa(
-  { given, wanted }: Pick<CertificateInput, "given" | "wanted">,
+export async function validateUserCa(
+  { userCa, wanted }: Pick<CertificateInput, "userCa" | "wanted">,
   env: IssueEnvironment,
 ): Promise<string | undefined> {
-  if (given === undefined) return undefined;
-  const authority = readGiven(given.content, env.nowMs);
+  if (userCa === undefined) return undefined;
+  const authority = readUserCa(userCa.content, env.nowMs);
   if (typeof authority === "string") return authority;
   const { certificates, keyPem = "" } = authority;
   const signer = { ca: { certPem: certificates[0] ?? "", keyPem }, chainPem: intermediatesPem(authority) };

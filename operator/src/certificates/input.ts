@@ -23,12 +23,12 @@ export const DEFAULT_CERTIFICATE_POLICY: CertificatePolicy = {
   propagationMs: 120_000,
 };
 
-/** A certificate that somebody needs. */
-export interface WantedLeaf extends CertificateRequest {
+/** A desired leaf certificate. */
+export interface DesiredLeaf extends CertificateRequest {
   /** Name of its Secret. */
   readonly name: string;
   /** Another cluster's CAs, in PEM, to add to its ca.crt. Only for client certificates. */
-  readonly alsoTrusts?: string | undefined;
+  readonly extraCas?: string | undefined;
   /** Addresses that an existing certificate may keep, though a new one does not get them. */
   readonly toleratedAddresses?: readonly string[];
 }
@@ -41,14 +41,14 @@ export interface CertificateInput {
   readonly ca: SecretContent | undefined;
   /** The certificates' Secrets by name; those that do not exist are absent. */
   readonly leaves: ReadonlyMap<string, SecretContent>;
-  readonly wanted: readonly WantedLeaf[];
+  readonly wanted: readonly DesiredLeaf[];
   readonly policy: CertificatePolicy;
   /** The Secret with the user's own authority, where one is named. */
-  readonly given?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
-  /** Why the user's authority failed `trialGivenCa`. */
-  readonly givenError?: string | undefined;
-  /** Others that check this cluster's certificates, with the CAs that they trust: a new CA is used only when all have it. */
-  readonly elsewhere?: readonly { readonly who: string; readonly pem: string }[];
+  readonly userCa?: { readonly name: string; readonly content: SecretContent | undefined } | undefined;
+  /** Why the user's authority failed `validateUserCa`. */
+  readonly userCaError?: string | undefined;
+  /** Trust bundles outside this cluster that verify its certificates. A new CA is activated only when all contain it. */
+  readonly externalTrust?: readonly { readonly owner: string; readonly pem: string }[];
   /** The cluster's annotation `rheakv.io/rotate-ca`: each new value asks for a new CA once. */
   readonly rotateCa?: string | undefined;
   /** The cluster's annotation `rheakv.io/rotate-certificates`: each new value asks for new certificates once. */

@@ -2,7 +2,7 @@
 import { KeyObject, createPrivateKey, webcrypto } from "node:crypto";
 import type * as X509 from "@peculiar/x509";
 import { RheaError, type Rng } from "@rhea/common";
-import { describe, type Usage } from "./facts.js";
+import { describe, type Usage } from "./parse.js";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 /** Certificates are valid from a little before now, for clocks that are behind. */
@@ -91,7 +91,7 @@ export async function createCa(options: {
   return { certPem: `${certificate.toString("pem")}\n`, keyPem };
 }
 
-/** What a certificate is to say. */
+/** The subject, SANs and usages of a certificate to issue. */
 export interface CertificateRequest {
   readonly commonName: string;
   readonly dnsNames: readonly string[];
@@ -101,7 +101,7 @@ export interface CertificateRequest {
   readonly usages: Usage;
 }
 
-/** Issues a certificate with a new key. It never outlives the authority: `validMs` is cut to that. Throws for an authority that cannot be read. */
+/** Issues a certificate with a new key. Its validity is capped at the CA's. Throws if the CA cannot be parsed. */
 export async function issue(
   request: Omit<CertificateRequest, "uri"> & {
     /** Absent: it has no role in any cluster. */

@@ -5,11 +5,11 @@
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import type { Rng } from "@rhea/common";
 import { readAuthority, readCertificates, type Authority } from "./authority.js";
-import { describe, isPair, isSignedBy, splitPem } from "./facts.js";
+import { describe, isPair, isSignedBy, splitPem } from "./parse.js";
 import { DEFAULT_CERTIFICATE_POLICY as POLICY } from "./input.js";
 import { createCa, issue, type KeyPair } from "./issue.js";
-import { dueMsOf } from "./leaf.js";
-import { caDueMs } from "./plan-certificates.js";
+import { renewalTimeMs } from "./leaf.js";
+import { caRenewalTimeMs } from "./plan-certificates.js";
 
 /** A keyspace's CA that can sign. */
 export interface KeyspaceCa extends KeyPair {
@@ -39,7 +39,7 @@ export function readKeyspaceCa(
     keyPem: active.keyPem,
     authority: active,
     trusted: all.filter((each) => describe(each).notAfterMs > nowMs).map((each) => new X509Certificate(each).raw),
-    isDue: caDueMs(active, POLICY) <= nowMs,
+    isDue: caRenewalTimeMs(active, POLICY) <= nowMs,
   };
 }
 
@@ -51,7 +51,7 @@ export function checkKeyspaceLeaf(
 ): "good" | "due" | "other" {
   if (typeof readCertificates(certPem) === "string" || !isPair(certPem, keyPem)) return "other";
   if (!isSignedBy(certPem, ca.certPem)) return "other";
-  return dueMsOf(describe(certPem), ca.authority, POLICY.renewBeforeRatio) <= nowMs ? "due" : "good";
+  return renewalTimeMs(describe(certPem), ca.authority, POLICY.renewBeforeRatio) <= nowMs ? "due" : "good";
 }
 
 /** Makes a CA. Its key is in the form "EC PRIVATE KEY", which more versions of Kamaji read than PKCS #8. */

@@ -1,8 +1,8 @@
 /** Checks one leaf certificate's Secret, and plans its renewal or the update of its CA bundle. */
 import type { Authority, SecretContent } from "./authority.js";
 import { intermediatesPem, isSameBundle, readCertificates } from "./authority.js";
-import { canonicalAddress, describe, isPair, isSignedBy, type CertificateFacts } from "./facts.js";
-import type { CertificateInput, WantedLeaf } from "./input.js";
+import { canonicalAddress, describe, isPair, isSignedBy, type CertificateInfo } from "./parse.js";
+import type { CertificateInput, DesiredLeaf } from "./input.js";
 import type { CertificateRequest, KeyPair } from "./issue.js";
 
 /** The annotations in which the operator records state on its Secrets. */
@@ -33,7 +33,7 @@ interface Leaf {
   /** Whether its ca.crt is as it should be. */
   readonly trusts: boolean;
   /** Whether it holds a certificate that the active authority signed. */
-  readonly isOfActive: boolean;
+  readonly isSignedByActiveCa: boolean;
   /** When it was last written, in wall ms. */
   readonly writtenMs: number | undefined;
   /** When its certificate is to be renewed. */
@@ -47,38 +47,38 @@ function isSameSet(one: readonly string[], other: readonly string[]): boolean {
 }
 
 /** When it is to be renewed. One that already lasts as long as its authority gains nothing by it. */
-export function dueMsOf(facts: CertificateFacts, active: Authority, renewBeforeRatio: number): number {
-  if (facts.notAfterMs >= active.facts.notAfterMs - 1_000) return Infinity;
-  return facts.notAfterMs - (facts.notAfterMs - facts.notBeforeMs) * renewBeforeRatio;
+export function renewalTimeMs(info: CertificateInfo, active: Authority, renewBeforeRatio: number): number {
+  if (info.notAfterMs >= active.info.notAfterMs - 1_000) return Infinity;
+  return info.notAfterMs - (info.notAfterMs - info.notBeforeMs) * renewBeforeRatio;
 }
 
 function reasonToIssue(
-  wanted: WantedLeaf,
+  wanted: DesiredLeaf,
   input: CertificateInput,
   active: Authority,
   secret: SecretContent | undefined,
-  facts: CertificateFacts | undefined,
+  info: CertificateInfo | undefined,
 ): string | undefined {
   if (secret === undefined) return "there is none";
   const { "tls.crt": crt = "", "tls.key": key = "" } = secret.data;
-  if (facts === undefined) return "tls.crt cannot be read";
+  if (info === undefined) return "tls.crt cannot be read";
   if (!isPair(crt, key)) return "tls.key does not match tls.crt";
   if (!isSignedBy(crt, active.certificates[0] ?? ""))
-    return `it was issued by ${facts.issuer}, not by ${active.facts.subject}`;
-  if (!isSameSet(facts.dnsNames, wanted.dnsNames)) return `its names are ${facts.dnsNames.join(", ")}`;
+    return `it was issued by ${info.issuer}, not by ${active.info.subject}`;
+  if (!isSameSet(info.dnsNames, wanted.dnsNames)) return `its names are ${info.dnsNames.join(", ")}`;
   const tolerated = (wanted.toleratedAddresses ?? []).map(canonicalAddress);
-  const addresses = facts.ipAddresses.filter((address) => !tolerated.includes(address));
+  const addresses = info.ipAddresses.filter((address) => !tolerated.includes(address));
   if (!isSameSet(addresses, (wanted.ipAddresses ?? []).map(canonicalAddress))) {
-    return `its addresses are ${facts.ipAddresses.join(", ")}`;
+    return `its addresses are ${info.ipAddresses.join(", ")}`;
   }
-  if (!isSameSet(facts.uris, [wanted.uri])) return `it names ${facts.uris.join(", ") || "no role"}, not ${wanted.uri}`;
-  if (facts.usages !== wanted.usages) return `it is for ${facts.usages ?? "no use"}, not for ${wanted.usages}`;
-  const dueMs = dueMsOf(facts, active, input.policy.renewBeforeRatio);
-  if (dueMs <= input.nowMs) return `it expires at ${new Date(facts.notAfterMs).toISOString()}`;
+  if (!isSameSet(info.uris, [wanted.uri])) return `it names ${info.uris.join(", ") || "no role"}, not ${wanted.uri}`;
+  if (info.usages !== wanted.usages) return `it is for ${info.usages ?? "no use"}, not for ${wanted.usages}`;
+  const dueMs = renewalTimeMs(info, active, input.policy.renewBeforeRatio);
+  if (dueMs <= input.nowMs) return `it expires at ${new Date(info.notAfterMs).toISOString()}`;
   const { rotateCertificates } = input;
-  const isAsked =
+  const isRequested =
     rotateCertificates !== undefined && secret.annotations[ANNOTATIONS.rotatedCertificates] !== rotateCertificates;
-  return isAsked ? `annotation rheakv.io/rotate-certificates is ${JSON.stringify(rotateCertificates)}` : undefined;
+  return isRequested ? `annotation rheakv.io/rotate-certificates is ${JSON.stringify(rotateCertificates)}` : undefined;
 }
 
 /** A missing or implausible time, as after a clock jump, counts as unknown. */
@@ -89,7 +89,7 @@ function writtenMsOf(secret: SecretContent | undefined, { nowMs, policy }: Certi
 
 /** `trust` is what the Secret's ca.crt must hold. */
 export function checkLeaf(
-  wanted: WantedLeaf,
+  wanted: DesiredLeaf,
   input: CertificateInput,
   active: Authority,
   trust: readonly string[],
@@ -98,16 +98,16 @@ export function checkLeaf(
   const secret = input.leaves.get(name);
   const own = readCertificates(secret?.data["tls.crt"]);
   const [certificate] = typeof own === "string" ? [] : own;
-  const facts = certificate === undefined ? undefined : describe(certificate);
-  const theirs = readCertificates(secret?.data["ca.crt"]);
-  const trusts = typeof theirs !== "string" && isSameBundle(theirs, trust);
+  const info = certificate === undefined ? undefined : describe(certificate);
+  const currentBundle = readCertificates(secret?.data["ca.crt"]);
+  const trusts = typeof currentBundle !== "string" && isSameBundle(currentBundle, trust);
   const writtenMs = writtenMsOf(secret, input);
-  const due = reasonToIssue(wanted, input, active, secret, facts);
+  const due = reasonToIssue(wanted, input, active, secret, info);
   const canIssue = active.keyPem !== undefined;
 
   const common = { kind: "write-leaf", name } as const;
-  const rest = trusts ? undefined : "its ca.crt is out of date";
-  const stale = rest ?? (writtenMs === undefined ? "it has no record of when it was written" : undefined);
+  const trustProblem = trusts ? undefined : "its ca.crt is out of date";
+  const stale = trustProblem ?? (writtenMs === undefined ? "it has no record of when it was written" : undefined);
   const { rotateCertificates } = input;
   let action: LeafAction | undefined;
   if (due !== undefined && canIssue) {
@@ -139,8 +139,8 @@ export function checkLeaf(
     trusts,
     writtenMs,
     action,
-    isOfActive: certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? ""),
-    dueMs: facts === undefined ? Infinity : dueMsOf(facts, active, input.policy.renewBeforeRatio),
-    notAfterMs: facts?.notAfterMs,
+    isSignedByActiveCa: certificate !== undefined && isSignedBy(certificate, active.certificates[0] ?? ""),
+    dueMs: info === undefined ? Infinity : renewalTimeMs(info, active, input.policy.renewBeforeRatio),
+    notAfterMs: info?.notAfterMs,
   };
 }

@@ -1,7 +1,7 @@
 /** The table of the rotation cell by cell, and the property that no two sides ever refuse each other. */
 import assert from "node:assert/strict";
 import { createRandom } from "@rhea/testkit";
-import { describe as describeCertificate, isSignedBy, splitPem } from "./facts.js";
+import { describe as describeCertificate, isSignedBy, splitPem } from "./parse.js";
 import {
   DEFAULT_CERTIFICATE_POLICY,
   createCa,
@@ -12,7 +12,7 @@ import {
   type CertificatePlan,
   type KeyPair,
   type SecretContent,
-  type WantedLeaf,
+  type DesiredLeaf,
 } from "./index.js";
 
 const DAY_MS = 86_400_000;
@@ -21,7 +21,7 @@ const POLICY = DEFAULT_CERTIFICATE_POLICY;
 
 const rng = createRandom(1);
 
-const leafNamed = (name: string, more: Partial<WantedLeaf> = {}): WantedLeaf => ({
+const leafNamed = (name: string, more: Partial<DesiredLeaf> = {}): DesiredLeaf => ({
   name,
   commonName: name,
   dnsNames: [`${name}.demo.svc`],
@@ -31,7 +31,12 @@ const leafNamed = (name: string, more: Partial<WantedLeaf> = {}): WantedLeaf => 
   ...more,
 });
 
-async function secretOf(wanted: WantedLeaf, ca: KeyPair, trusted: string[], writtenMs: number): Promise<SecretContent> {
+async function secretOf(
+  wanted: DesiredLeaf,
+  ca: KeyPair,
+  trusted: string[],
+  writtenMs: number,
+): Promise<SecretContent> {
   const { certPem, keyPem } = await issue({ ...wanted, ca, validMs: POLICY.leafValidMs, nowMs: writtenMs, rng });
   return {
     data: { "ca.crt": trusted.join(""), "tls.crt": certPem, "tls.key": keyPem },
@@ -87,8 +92,8 @@ describe("the plan of certificates", function () {
     assert.equal(result.actions.length, 1);
     return result.actions[0] ?? assert.fail();
   };
-  const given = (pair: KeyPair | undefined, more: Record<string, string> = {}): Partial<CertificateInput> => ({
-    given: {
+  const userCa = (pair: KeyPair | undefined, more: Record<string, string> = {}): Partial<CertificateInput> => ({
+    userCa: {
       name: "corp-ca",
       content: pair === undefined ? undefined : caSecret({ "tls.crt": pair.certPem, "tls.key": pair.keyPem, ...more }),
     },
@@ -103,14 +108,14 @@ describe("the plan of certificates", function () {
         "next-ca.key": b.keyPem,
       });
       const withOther = (pem: string) =>
-        plan(ca, trusting(byA, [a.certPem, b.certPem]), { elsewhere: [{ who: "guest x", pem }] });
+        plan(ca, trusting(byA, [a.certPem, b.certPem]), { externalTrust: [{ owner: "guest x", pem }] });
       assert.deepEqual(words(withOther(a.certPem)), []);
       assert.match(withOther("").blocked ?? "", /once it has reached guest x/);
       assert.deepEqual(words(withOther(a.certPem + b.certPem)), ["activate"]);
     });
 
     it("gives clients the host's CA, which never becomes one of the guest's own", () => {
-      const more = { wanted: [{ ...wanted, alsoTrusts: user.certPem }] };
+      const more = { wanted: [{ ...wanted, extraCas: user.certPem }] };
       const rewritten = only(plan(caSecret({ "ca.crt": a.certPem, "ca.key": a.keyPem }), byA, more));
       assert.equal(rewritten.data["ca.crt"], a.certPem + user.certPem);
       const anew = only(plan(undefined, trusting(byA, [a.certPem, user.certPem]), more));
@@ -127,9 +132,9 @@ describe("the plan of certificates", function () {
       const second = plan(made, undefined);
       assert.deepEqual(words(second), ["issue: there is none"]);
       const leaf = await makeSecret(only(second), { nowMs: NOW_MS, policy: POLICY, rng });
-      const facts = describeCertificate(leaf.data["tls.crt"] ?? "");
+      const info = describeCertificate(leaf.data["tls.crt"] ?? "");
       assert.deepEqual(
-        [facts.dnsNames, facts.ipAddresses, facts.usages, facts.notAfterMs],
+        [info.dnsNames, info.ipAddresses, info.usages, info.notAfterMs],
         [["demo-store-0-tls.demo.svc"], ["::1"], "both", NOW_MS + POLICY.leafValidMs],
       );
       assert(isSignedBy(leaf.data["tls.crt"] ?? "", made.data["ca.crt"] ?? ""));
@@ -195,7 +200,7 @@ describe("the plan of certificates", function () {
     it("does not renew again and again what ends with its CA", async () => {
       const short = await createCa({ name: "short", nowMs: NOW_MS, validMs: 3 * DAY_MS, rng });
       const leaf = await secretOf(wanted, short, [short.certPem], NOW_MS);
-      const more = { ...given(short), nowMs: NOW_MS + 2.9 * DAY_MS };
+      const more = { ...userCa(short), nowMs: NOW_MS + 2.9 * DAY_MS };
       assert.deepEqual(words(plan(caSecret({ "ca.crt": short.certPem }), leaf, more)), []);
     });
   });
@@ -247,7 +252,7 @@ describe("the plan of certificates", function () {
       assert.deepEqual(words(plan(secret, trusting(byA, [dead.certPem, b.certPem], NOW_MS))), ["activate"]);
     });
     it("exchanges the next one when another is given, or its key is lost", () => {
-      const result = plan(state(), byA, given(user));
+      const result = plan(state(), byA, userCa(user));
       assert.deepEqual(words(result), ["distribute"]);
       assert.equal(only(result).data["next-ca.crt"], user.certPem);
       assert.equal(only(result).data["next-ca.key"], undefined, "a user's key is never copied");
@@ -284,10 +289,10 @@ describe("the plan of certificates", function () {
     });
     it("begins no other rotation before, but brings a given CA in beside the old ones", () => {
       assert.deepEqual(words(plan(state(), trusting(byB, both(), NOW_MS), { rotateCa: "3" })), []);
-      const result = plan(state(), trusting(byB, both()), given(user));
+      const result = plan(state(), trusting(byB, both()), userCa(user));
       assert.deepEqual(words(result), ["distribute"]);
       const three = [b.certPem, user.certPem, a.certPem];
-      const activated = only(plan(caSecret(only(result).data), trusting(byB, three), given(user)));
+      const activated = only(plan(caSecret(only(result).data), trusting(byB, three), userCa(user)));
       assert.deepEqual(activated.data, { "ca.crt": user.certPem, "old-ca.crt": a.certPem + b.certPem });
     });
   });
@@ -314,27 +319,27 @@ describe("the plan of certificates", function () {
 
   describe("a given CA", () => {
     it("issues without its key being copied", async () => {
-      const first = only(plan(undefined, undefined, given(user)));
+      const first = only(plan(undefined, undefined, userCa(user)));
       assert.deepEqual(first.data, { "ca.crt": user.certPem });
-      const second = only(plan(caSecret(first.data), undefined, given(user)));
+      const second = only(plan(caSecret(first.data), undefined, userCa(user)));
       const leaf = await makeSecret(second, { nowMs: NOW_MS, policy: POLICY, rng });
       assert(isSignedBy(leaf.data["tls.crt"] ?? "", user.certPem));
-      assert.deepEqual(words(plan(caSecret(first.data), leaf, given(user))), []);
+      assert.deepEqual(words(plan(caSecret(first.data), leaf, userCa(user))), []);
     });
     it("replaces the operator's, and is replaced by it, with an overlap", () => {
       const own = caSecret({ "ca.crt": a.certPem, "ca.key": a.keyPem });
-      assert.deepEqual(words(plan(own, byA, given(user))), ["distribute"]);
+      assert.deepEqual(words(plan(own, byA, userCa(user))), ["distribute"]);
       assert.deepEqual(words(plan(caSecret({ "ca.crt": user.certPem }), byA)), ["distribute"]);
     });
     it("is refused with the reason, and what there is goes on", async () => {
       const expired = await createCa({ name: "x", nowMs: NOW_MS - 2 * DAY_MS, validMs: DAY_MS, rng });
       const leaf = await issue({ ...wanted, ca: user, validMs: DAY_MS, nowMs: NOW_MS, rng });
       const cases: [Partial<CertificateInput>, RegExp][] = [
-        [given(undefined), /corp-ca cannot be the CA: it does not exist/],
-        [given(expired), /expired at 2030-01-09/],
-        [given(leaf), /is not a CA: it needs basicConstraints/],
-        [given(user, { "tls.key": a.keyPem }), /tls\.key does not match/],
-        [given(user, { "tls.key": "" }), /tls\.key is missing/],
+        [userCa(undefined), /corp-ca cannot be the CA: it does not exist/],
+        [userCa(expired), /expired at 2030-01-09/],
+        [userCa(leaf), /is not a CA: it needs basicConstraints/],
+        [userCa(user, { "tls.key": a.keyPem }), /tls\.key does not match/],
+        [userCa(user, { "tls.key": "" }), /tls\.key is missing/],
       ];
       for (const [more, pattern] of cases) {
         const own = plan(caSecret({ "ca.crt": a.certPem, "ca.key": a.keyPem }), byA, more);
@@ -378,7 +383,7 @@ describe("the plan of certificates", function () {
         leaves,
         policy,
         wanted: names.map((name) => leafNamed(name)),
-        ...(input.isGiven ? given(user) : {}),
+        ...(input.isGiven ? userCa(user) : {}),
         rotateCa: input.rotateCa,
         rotateCertificates: input.rotateCertificates,
       });
@@ -413,8 +418,8 @@ type Visible = Map<string, { content: SecretContent; untilMs: number }[]>;
 function assertMutualTrust(visible: Visible, nowMs: number, seed: number): void {
   const accepts = (one: SecretContent, other: SecretContent): boolean => {
     const certificate = other.data["tls.crt"] ?? "";
-    const facts = describeCertificate(certificate);
-    if (facts.notBeforeMs > nowMs || facts.notAfterMs < nowMs) return false;
+    const info = describeCertificate(certificate);
+    if (info.notBeforeMs > nowMs || info.notAfterMs < nowMs) return false;
     return splitPem(one.data["ca.crt"] ?? "").some((authority) => isSignedBy(certificate, authority));
   };
   const all = [...visible].flatMap(([name, versions]) => {

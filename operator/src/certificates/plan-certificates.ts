@@ -18,7 +18,7 @@
  * in everybody's file, also in those that kubelet has not refreshed yet. An authority that has expired is no reason to wait: nothing verifies.
  */
 import type { Authority } from "./authority.js";
-import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readGiven } from "./authority.js";
+import { bundle, isSameAuthority, isSameBundle, readAuthority, readCertificates, readUserCa } from "./authority.js";
 import type { CertificateInput, CertificatePolicy } from "./input.js";
 import { ANNOTATIONS, checkLeaf, type LeafAction } from "./leaf.js";
 
@@ -55,13 +55,13 @@ export interface CertificatePlan extends Expiries {
   readonly nextMs: number;
 }
 
-type Given =
+type UserCa =
   | { readonly kind: "none" }
   | { readonly kind: "usable"; readonly authority: Authority }
   | { readonly kind: "refused"; readonly reason: string };
 
 /** The minimum requeue delay in ms, so that an overdue but blocked renewal does not spin. */
-const LOOK_AGAIN_MS = 10_000;
+const MIN_REQUEUE_MS = 10_000;
 
 /** Days or hours, for reasons. */
 function formatDuration(ms: number): string {
@@ -69,140 +69,141 @@ function formatDuration(ms: number): string {
   return Math.abs(hours) >= 48 ? `${(hours / 24).toFixed(0)} days` : `${hours.toFixed(1)} hours`;
 }
 
-function checkGiven({ given, givenError, nowMs }: CertificateInput): Given {
-  if (given === undefined) return { kind: "none" };
-  const authority = givenError ?? readGiven(given.content, nowMs);
+function checkUserCa({ userCa, userCaError, nowMs }: CertificateInput): UserCa {
+  if (userCa === undefined) return { kind: "none" };
+  const authority = userCaError ?? readUserCa(userCa.content, nowMs);
   if (typeof authority !== "string") return { kind: "usable", authority };
-  return { kind: "refused", reason: `Secret ${given.name} cannot be the CA: ${authority}` };
+  return { kind: "refused", reason: `Secret ${userCa.name} cannot be the CA: ${authority}` };
 }
 
 /** Never throws, whatever the Secrets contain. */
 export function planCertificates(input: CertificateInput): CertificatePlan {
   const decided = decide(input);
   if (decided.actions.length > 0) return { ...decided, nextMs: input.nowMs };
-  return { ...decided, nextMs: Math.max(decided.nextMs, input.nowMs + LOOK_AGAIN_MS) };
+  return { ...decided, nextMs: Math.max(decided.nextMs, input.nowMs + MIN_REQUEUE_MS) };
 }
 
 function decide(input: CertificateInput): CertificatePlan {
   const { nowMs, policy } = input;
-  const given = checkGiven(input);
-  const state = readAuthority(input.ca, given.kind === "usable" ? given.authority : undefined);
-  const refusal = given.kind === "refused" ? given.reason : undefined;
+  const userCa = checkUserCa(input);
+  const state = readAuthority(input.ca, userCa.kind === "usable" ? userCa.authority : undefined);
+  const refusal = userCa.kind === "refused" ? userCa.reason : undefined;
   const idle = { actions: [], nextMs: Infinity, caExpiresMs: undefined, nextExpiryMs: undefined, blocked: refusal };
   if (state.kind === "damaged") {
     const reason = `Secret ${input.caName}: ${state.reason}: restore it, or delete it to get a new CA`;
     return { ...idle, phase: "damaged", blocked: reason };
   }
   if (state.kind === "absent")
-    return { ...idle, phase: "absent", actions: given.kind === "refused" ? [] : [begin(input, given)] };
+    return { ...idle, phase: "absent", actions: userCa.kind === "refused" ? [] : [bootstrapCa(input, userCa)] };
 
   const { active, next, old } = state;
   const phase = next !== undefined ? "distributing" : old.length > 0 ? "replacing" : "steady";
-  const isDead = active.facts.notAfterMs <= nowMs;
+  const isExpired = active.info.notAfterMs <= nowMs;
   const trust = bundle(active.certificates, next?.certificates ?? [], old);
   const leaves = input.wanted.map((wanted) =>
-    checkLeaf(wanted, input, active, bundle(trust, readable(wanted.alsoTrusts))),
+    checkLeaf(wanted, input, active, bundle(trust, parseOrEmpty(wanted.extraCas))),
   );
   const ends = leaves.flatMap(({ notAfterMs }) => notAfterMs ?? []);
   const nextExpiryMs = ends.length === 0 ? undefined : Math.min(...ends);
-  const report = { phase, blocked: refusal, caExpiresMs: active.facts.notAfterMs, nextExpiryMs } as const;
-  const wantsNew = reasonForNew(input, given, active, next, old);
+  const report = { phase, blocked: refusal, caExpiresMs: active.info.notAfterMs, nextExpiryMs } as const;
+  const wantsNew = rotationReason(input, userCa, active, next, old);
   if (wantsNew !== undefined) {
-    return { ...report, actions: [distribute(input, given, wantsNew)], nextMs: nowMs };
+    return { ...report, actions: [distribute(input, userCa, wantsNew)], nextMs: nowMs };
   }
 
   const writes = leaves.flatMap(({ action }) => (action === undefined ? [] : [action]));
   const since = Math.max(0, ...leaves.map(({ writtenMs }) => writtenMs ?? 0));
   const dueMs = Math.min(
     ...leaves.map((leaf) => leaf.dueMs),
-    given.kind === "none" ? caDueMs(active, policy) : Infinity,
+    userCa.kind === "none" ? caRenewalTimeMs(active, policy) : Infinity,
   );
   if (phase === "distributing") {
-    const isKnown = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
+    const isDistributed = leaves.every((leaf) => !leaf.exists || (leaf.trusts && leaf.writtenMs !== undefined));
     const readyMs = since + policy.propagationMs;
     // Activation discards the old key, so the next CA must be able to sign.
-    const isDue = next?.keyPem !== undefined && isKnown && (isDead || readyMs <= nowMs);
-    const awaited = isDue && !isDead ? awaitedBy(input, next) : undefined;
+    const isDue = next?.keyPem !== undefined && isDistributed && (isExpired || readyMs <= nowMs);
+    const awaited = isDue && !isExpired ? missingTrustReason(input, next) : undefined;
     if (isDue && awaited === undefined) return { ...report, actions: [activate(input)], nextMs: nowMs };
     return { ...report, blocked: refusal ?? awaited, actions: writes, nextMs: Math.min(readyMs, dueMs) };
   }
   if (phase === "replacing" && writes.length === 0) {
-    const isFollowed = leaves.every((leaf) => leaf.isOfActive);
+    const areAllReissued = leaves.every((leaf) => leaf.isSignedByActiveCa);
     const readyMs = since + Math.max(policy.overlapMs, policy.propagationMs);
-    if (isFollowed && readyMs <= nowMs) return { ...report, actions: [drop(input)], nextMs: nowMs };
-    return { ...report, actions: [], nextMs: isFollowed ? Math.min(readyMs, dueMs) : dueMs };
+    if (areAllReissued && readyMs <= nowMs) return { ...report, actions: [drop(input)], nextMs: nowMs };
+    return { ...report, actions: [], nextMs: areAllReissued ? Math.min(readyMs, dueMs) : dueMs };
   }
   return { ...report, actions: writes, nextMs: dueMs };
 }
 
-function readable(pem: string | undefined): readonly string[] {
+function parseOrEmpty(pem: string | undefined): readonly string[] {
   const certificates = readCertificates(pem);
   return typeof certificates === "string" ? [] : certificates;
 }
 
 /** Says who would refuse the certificates of the next CA; undefined: nobody. */
-function awaitedBy({ elsewhere = [] }: CertificateInput, next: Authority | undefined): string | undefined {
+function missingTrustReason({ externalTrust = [] }: CertificateInput, next: Authority | undefined): string | undefined {
   const lacks = (trusted: readonly string[]) => !isSameBundle(trusted, bundle(trusted, next?.certificates ?? []));
-  const missing = elsewhere.filter(({ pem }) => lacks(readable(pem))).map(({ who }) => who);
+  const missing = externalTrust.filter(({ pem }) => lacks(parseOrEmpty(pem))).map(({ owner }) => owner);
   if (missing.length === 0) return undefined;
   return `the new CA is used once it has reached ${missing.join(", ")}: check the mode and status there`;
 }
 
 /** When a generated CA is due for rotation. */
-export function caDueMs({ facts }: Authority, policy: CertificatePolicy): number {
-  return facts.notAfterMs - (facts.notAfterMs - facts.notBeforeMs) * policy.renewBeforeRatio;
+export function caRenewalTimeMs({ info }: Authority, policy: CertificatePolicy): number {
+  return info.notAfterMs - (info.notAfterMs - info.notBeforeMs) * policy.renewBeforeRatio;
 }
 
-function reasonForNew(
+function rotationReason(
   input: CertificateInput,
-  given: Given,
+  userCa: UserCa,
   active: Authority,
   next: Authority | undefined,
   old: readonly string[],
 ): string | undefined {
-  if (given.kind === "refused") return undefined;
-  if (given.kind === "usable") {
-    if (isSameAuthority(given.authority, next ?? active)) return undefined;
-    return `the given CA is ${given.authority.facts.subject}, not ${(next ?? active).facts.subject}`;
+  if (userCa.kind === "refused") return undefined;
+  if (userCa.kind === "usable") {
+    if (isSameAuthority(userCa.authority, next ?? active)) return undefined;
+    return `the given CA is ${userCa.authority.info.subject}, not ${(next ?? active).info.subject}`;
   }
   if (next !== undefined) return next.keyPem === undefined ? "the key of the next CA is gone" : undefined;
-  if (active.keyPem === undefined) return `the key of ${active.facts.subject} is not here`;
+  if (active.keyPem === undefined) return `the key of ${active.info.subject} is not here`;
   if (old.length > 0) return undefined; // one change at a time
-  if (caDueMs(active, input.policy) <= input.nowMs) {
-    return `${active.facts.subject} has ${formatDuration(active.facts.notAfterMs - input.nowMs)} left`;
+  if (caRenewalTimeMs(active, input.policy) <= input.nowMs) {
+    return `${active.info.subject} has ${formatDuration(active.info.notAfterMs - input.nowMs)} left`;
   }
-  const isAsked = input.rotateCa !== undefined && input.ca?.annotations[ANNOTATIONS.rotatedCa] !== input.rotateCa;
-  return isAsked ? `annotation rheakv.io/rotate-ca is ${JSON.stringify(input.rotateCa)}` : undefined;
+  const isRequested = input.rotateCa !== undefined && input.ca?.annotations[ANNOTATIONS.rotatedCa] !== input.rotateCa;
+  return isRequested ? `annotation rheakv.io/rotate-ca is ${JSON.stringify(input.rotateCa)}` : undefined;
 }
 
 /** Remembers the request as fulfilled. */
-function fulfilled({ ca, rotateCa }: CertificateInput): Readonly<Record<string, string>> {
+function rotationAnnotations({ ca, rotateCa }: CertificateInput): Readonly<Record<string, string>> {
   const value = rotateCa ?? ca?.annotations[ANNOTATIONS.rotatedCa];
   return value === undefined ? {} : { [ANNOTATIONS.rotatedCa]: value };
 }
 
-function begin(input: CertificateInput, given: Given): CaAction {
-  const common = { kind: "write-ca", name: input.caName, annotations: fulfilled(input) } as const;
+function bootstrapCa(input: CertificateInput, userCa: UserCa): CaAction {
+  const common = { kind: "write-ca", name: input.caName, annotations: rotationAnnotations(input) } as const;
   // Another cluster's CA must never pass for one of this.
-  const own = input.wanted.filter(({ alsoTrusts }) => alsoTrusts === undefined);
-  const found = bundle(...own.map(({ name }) => readable(input.leaves.get(name)?.data["ca.crt"])));
+  const own = input.wanted.filter(({ extraCas }) => extraCas === undefined);
+  const found = bundle(...own.map(({ name }) => parseOrEmpty(input.leaves.get(name)?.data["ca.crt"])));
   const [first, ...others] = found;
-  if (first === undefined) return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", given, {}) };
+  if (first === undefined)
+    return { ...common, step: "create", reason: "there is none", ...addNextCa("ca", userCa, {}) };
   const data = { "ca.crt": first, ...(others.length === 0 ? {} : { "old-ca.crt": others.join("") }) };
   const reason = `Secret ${input.caName} is gone, but certificates of its CA are in use`;
-  return { ...common, step: "distribute", reason, ...addNextCa("next-ca", given, data) };
+  return { ...common, step: "distribute", reason, ...addNextCa("next-ca", userCa, data) };
 }
 
 /** Adds a new CA to `data`: the user-provided one if any, or else one to generate. */
-function addNextCa(as: "ca" | "next-ca", given: Given, data: CaAction["data"]): Pick<CaAction, "data" | "make"> {
-  if (given.kind !== "usable") return { data, make: as };
-  return { data: { ...data, [`${as}.crt`]: given.authority.certificates.join("") }, make: undefined };
+function addNextCa(as: "ca" | "next-ca", userCa: UserCa, data: CaAction["data"]): Pick<CaAction, "data" | "make"> {
+  if (userCa.kind !== "usable") return { data, make: as };
+  return { data: { ...data, [`${as}.crt`]: userCa.authority.certificates.join("") }, make: undefined };
 }
 
-function distribute(input: CertificateInput, given: Given, reason: string): CaAction {
+function distribute(input: CertificateInput, userCa: UserCa, reason: string): CaAction {
   const { "next-ca.crt": _crt, "next-ca.key": _key, ...data } = input.ca?.data ?? {};
   const common = { kind: "write-ca", step: "distribute", name: input.caName, reason } as const;
-  return { ...common, annotations: fulfilled(input), ...addNextCa("next-ca", given, data) };
+  return { ...common, annotations: rotationAnnotations(input), ...addNextCa("next-ca", userCa, data) };
 }
 
 function activate(input: CertificateInput): CaAction {

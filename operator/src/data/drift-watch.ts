@@ -1,4 +1,4 @@
-import type { Intent } from "./plan.js";
+import type { DesiredData } from "./plan.js";
 import type { Refusal } from "./refusal.js";
 import type { DataStore } from "./store.js";
 
@@ -29,8 +29,8 @@ export class DriftWatch {
   }
 
   /** Selects the keys to report. Call it before they are read. */
-  track(intent: Intent | Refusal): void {
-    this.#keys = new Set(intent.kind === "apply" ? intent.entries.keys() : []);
+  track(desired: DesiredData | Refusal): void {
+    this.#keys = new Set(desired.kind === "apply" ? desired.entries.keys() : []);
   }
 
   close(): void {

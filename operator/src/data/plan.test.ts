@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import type { RheaDataSpec } from "../api/index.js";
 import { declarationOf } from "./declaration.js";
-import { describePlan, planData, type Applier, type Intent } from "./plan.js";
+import { describePlan, planData, type Applier, type DesiredData } from "./plan.js";
 import { RECORD_PREFIX } from "./records.js";
 import type { Transaction } from "./store.js";
 
 const BASE = { clusterName: "demo", prefix: "app/" };
 const SECRET = { sources: [{ secretRef: { name: "db" } }] };
-const release = (deletesKeys: boolean): Intent => ({ kind: "release", deletesKeys });
+const release = (deletesKeys: boolean): DesiredData => ({ kind: "release", deletesKeys });
 
-function declare(data: Record<string, string>, spec: Partial<RheaDataSpec> = {}, password = "hunter2"): Intent {
-  const intent = declarationOf({ ...BASE, data, ...spec }, [{ stringData: { password } }]);
-  assert.ok(intent.kind === "apply");
-  return intent;
+function declare(data: Record<string, string>, spec: Partial<RheaDataSpec> = {}, password = "hunter2"): DesiredData {
+  const desired = declarationOf({ ...BASE, data, ...spec }, [{ stringData: { password } }]);
+  assert.ok(desired.kind === "apply");
+  return desired;
 }
 
 describe("the RheaData planner", () => {
@@ -27,10 +27,10 @@ describe("the RheaData planner", () => {
       )
       .sort()
       .join(" ");
-  const plan = (intent: Intent, who: Partial<Applier> = {}, salt = "salt") =>
+  const plan = (desired: DesiredData, who: Partial<Applier> = {}, salt = "salt") =>
     planData({
       applier: { name: "one", prefix: "app/", manager: "operator", ...who },
-      intent,
+      desired,
       values,
       limits: { keys: 6, bytes: 4_000 },
       salt,
@@ -123,7 +123,7 @@ describe("the RheaData planner", () => {
   });
 
   it("releases only its own keys without a grant, and names no other manager", () => {
-    const ungranted: Intent = { kind: "release", deletesKeys: false, lacksGrant: true };
+    const ungranted: DesiredData = { kind: "release", deletesKeys: false, lacksGrant: true };
     assert.match(apply(ungranted), /^Blocked: .* no grant/);
     apply(declare({ a: "1" }));
     assert.match(apply(ungranted, { manager: "another" }), /^Blocked: .* no grant/);
@@ -137,8 +137,8 @@ describe("the RheaData planner", () => {
   });
 
   it("hides a Secret's value when it is created, changed, pruned, replaced or retained", () => {
-    const assertHidden = (intent: Intent) => {
-      const result = plan(intent);
+    const assertHidden = (desired: DesiredData) => {
+      const result = plan(desired);
       assert.ok(result.kind === "planned" && result.changes.length === 1);
       assert.doesNotMatch(inspect(result.changes.map(({ before, after }) => [before, after].map(String))), /hunter/);
     };

@@ -19,7 +19,7 @@ import type { Transaction, TransactionLimits, Values } from "./store.js";
 const OVERHEAD_BYTES = 48;
 const NAMED_KEYS = 3;
 
-/** The object is deleted, and gives up its keys. */
+/** The object is deleted, and releases its keys. */
 interface Release {
   readonly kind: "release";
   readonly deletesKeys: boolean;
@@ -27,7 +27,7 @@ interface Release {
   readonly lacksGrant?: boolean;
 }
 
-export type Intent = Declaration | Release;
+export type DesiredData = Declaration | Release;
 
 /** An object, and who is applying it. */
 export interface Applier extends DataRef {
@@ -47,19 +47,19 @@ export interface Change {
 
 export interface DataPlan {
   readonly kind: "planned";
-  /** How the store differs from the intent. */
+  /** How the store differs from the desired state. */
   readonly changes: readonly Change[];
   /** The declaration was already applied, so the changes undo those of another client. */
   readonly isDrift: boolean;
   /** Keys that the object owns afterwards. */
   readonly keyCount: number;
-  /** Undefined if the object is settled, or its drift is only reported. */
+  /** Undefined if the object is in sync, or its drift is only reported. */
   readonly transaction: Transaction | undefined;
 }
 
 export interface PlanInput {
   readonly applier: Applier;
-  readonly intent: Intent;
+  readonly desired: DesiredData;
   /** The current values of {@link keysInvolved}. */
   readonly values: Values;
   readonly limits: TransactionLimits;
@@ -75,26 +75,27 @@ interface State extends PlanInput {
   readonly claims: ReadonlyMap<string, readonly Claim[]>;
 }
 
-const entriesOf = (intent: Intent): Declaration["entries"] => (intent.kind === "apply" ? intent.entries : new Map());
+const entriesOf = (desired: DesiredData): Declaration["entries"] =>
+  desired.kind === "apply" ? desired.entries : new Map();
 const isSameObject = (a: DataRef, b: DataRef | undefined) => a.name === b?.name && a.prefix === b.prefix;
 const isEqual = (a: Buffer | undefined, b: Buffer | undefined) => (a && b ? a.equals(b) : a === b);
 const recordsOf = (keys: readonly string[]) => [...new Set(keys.map((key) => claimPath(key).record))];
 
-function dataKeys({ prefix }: DataRef, intent: Intent, inventory: Inventory | undefined): string[] {
-  return [...new Set([...entriesOf(intent).keys(), ...(inventory?.keys ?? []).map((key) => prefix + key)])].sort();
+function dataKeys({ prefix }: DataRef, desired: DesiredData, inventory: Inventory | undefined): string[] {
+  return [...new Set([...entriesOf(desired).keys(), ...(inventory?.keys ?? []).map((key) => prefix + key)])].sort();
 }
 
 /** Lists every key that the transaction may touch, given the stored inventory. */
-export function keysInvolved(ref: DataRef, intent: Intent, inventory: Buffer | undefined): string[] {
-  const keys = dataKeys(ref, intent, decodeInventory(inventoryKey(ref), inventory));
+export function keysInvolved(ref: DataRef, desired: DesiredData, inventory: Buffer | undefined): string[] {
+  const keys = dataKeys(ref, desired, decodeInventory(inventoryKey(ref), inventory));
   return [inventoryKey(ref), ...recordsOf(keys), ...keys];
 }
 
 /** Throws OPERATION_REFUSED for a damaged record. */
 export function planData(input: PlanInput): DataPlan | Refusal {
-  const { applier, intent, values } = input;
+  const { applier, desired, values } = input;
   const inventory = decodeInventory(inventoryKey(applier), values.get(inventoryKey(applier)));
-  const keys = dataKeys(applier, intent, inventory);
+  const keys = dataKeys(applier, desired, inventory);
   const claims = new Map(recordsOf(keys).map((record) => [record, decodeClaims(record, values.get(record))]));
   const state = { ...input, inventory, keys, claims };
   const conflict = findManagerConflict(state) ?? findKeyConflict(state);
@@ -110,7 +111,7 @@ export function planData(input: PlanInput): DataPlan | Refusal {
     isDrift: isApplied && changes.length > 0,
     keyCount: next.keys.length,
   } as const;
-  const isReportOnly = intent.kind === "apply" && intent.driftPolicy === "Report";
+  const isReportOnly = desired.kind === "apply" && desired.driftPolicy === "Report";
   if (isApplied && (changes.length === 0 || isReportOnly)) return { ...plan, transaction: undefined };
   records.set(inventoryKey(applier), encodeRecord({ ...next, sequence: next.sequence + 1 }));
   return checkSize(state, records) ?? { ...plan, transaction: transactionOf(state, records, changes) };
@@ -121,13 +122,13 @@ function ownerOf({ claims }: State, key: string): Claim | undefined {
   return claims.get(record)?.find(({ keys }) => keys.includes(leaf));
 }
 
-function findManagerConflict({ applier, intent, inventory }: State): Refusal | undefined {
+function findManagerConflict({ applier, desired, inventory }: State): Refusal | undefined {
   const manager = inventory?.manager ?? "";
   if (manager === applier.manager || applier.isForced === true) return undefined;
-  if (intent.kind === "release" && intent.lacksGrant === true)
+  if (desired.kind === "release" && desired.lacksGrant === true)
     return refusal("Blocked", `RheaData ${applier.name} has no grant for its prefix, and owns no keys there`);
   // Only applying takes over from rheactl. An object that was never applied must not delete rheactl's keys.
-  if (manager === "" || (manager === CLI_MANAGER && intent.kind === "apply")) return undefined;
+  if (manager === "" || (manager === CLI_MANAGER && desired.kind === "apply")) return undefined;
   return refusal(
     "Blocked",
     `RheaData ${applier.name} with this prefix is managed by ${manager}: change or delete it there`,
@@ -135,10 +136,10 @@ function findManagerConflict({ applier, intent, inventory }: State): Refusal | u
 }
 
 function findKeyConflict(state: State): Refusal | undefined {
-  const { applier, intent, values } = state;
-  if (intent.kind === "release") return undefined;
+  const { applier, desired, values } = state;
+  if (desired.kind === "release") return undefined;
   const existing: string[] = [];
-  for (const [key, { value }] of intent.entries) {
+  for (const [key, { value }] of desired.entries) {
     const owner = ownerOf(state, key);
     if (owner === undefined) {
       if (values.get(key)?.equals(value) === false) existing.push(key);
@@ -147,7 +148,7 @@ function findKeyConflict(state: State): Refusal | undefined {
       return refusal("Blocked", `key ${JSON.stringify(key)} belongs to ${other}: remove it from one of the two`);
     }
   }
-  if (existing.length === 0 || intent.adoptionPolicy === "Overwrite") return undefined;
+  if (existing.length === 0 || desired.adoptionPolicy === "Overwrite") return undefined;
   return refusal(
     "KeyExists",
     `the store already has another value for ${listKeys(existing)}: to replace it, set adoptionPolicy: Overwrite`,
@@ -155,15 +156,15 @@ function findKeyConflict(state: State): Refusal | undefined {
 }
 
 function changeOf(state: State, key: string): Change | undefined {
-  const { applier, intent, inventory, values } = state;
-  const [entry, current] = [entriesOf(intent).get(key), values.get(key)];
+  const { applier, desired, inventory, values } = state;
+  const [entry, current] = [entriesOf(desired).get(key), values.get(key)];
   const isOwned = isSameObject(applier, ownerOf(state, key));
   // A key without an owner may hold a Secret's value that a deleted object has retained.
   const wasPublic = isOwned && inventory?.secretKeys.includes(key.slice(applier.prefix.length)) === false;
   const before = wasPublic && entry?.isSecret !== true ? current : undefined;
   if (entry === undefined) {
     if (!isOwned || current === undefined) return undefined;
-    return intent.kind === "release" && !intent.deletesKeys
+    return desired.kind === "release" && !desired.deletesKeys
       ? { key, action: "release" }
       : { key, action: "delete", before };
   }
@@ -176,17 +177,17 @@ function changeOf(state: State, key: string): Change | undefined {
   };
 }
 
-/** Still has the current sequence number, so that it equals the stored inventory if the intent is applied. */
-function nextInventory({ applier, intent, inventory, salt: newSalt }: State): Inventory {
+/** Still has the current sequence number, so that it equals the stored inventory if the desired state is applied. */
+function nextInventory({ applier, desired, inventory, salt: newSalt }: State): Inventory {
   const { sequence = 0, salt = newSalt } = inventory ?? {};
-  const entries = [...entriesOf(intent)];
+  const entries = [...entriesOf(desired)];
   const hash = createHmac("sha256", salt);
   for (const [key, { value }] of entries) hash.update(JSON.stringify([key, value.length])).update(value);
   const relative = (list: typeof entries) => list.map(([key]) => key.slice(applier.prefix.length));
   return {
     sequence,
-    manager: intent.kind === "apply" ? applier.manager : "",
-    generation: intent.kind === "apply" ? intent.generation : 0,
+    manager: desired.kind === "apply" ? applier.manager : "",
+    generation: desired.kind === "apply" ? desired.generation : 0,
     salt,
     digest: hash.digest("hex"),
     keys: relative(entries),
@@ -194,9 +195,9 @@ function nextInventory({ applier, intent, inventory, salt: newSalt }: State): In
   };
 }
 
-function nextClaims({ applier, intent, claims }: State): Map<string, Buffer | undefined> {
+function nextClaims({ applier, desired, claims }: State): Map<string, Buffer | undefined> {
   const { name, prefix, manager } = applier;
-  const paths = [...entriesOf(intent).keys()].map(claimPath);
+  const paths = [...entriesOf(desired).keys()].map(claimPath);
   const records = new Map<string, Buffer | undefined>();
   for (const [record, current] of claims) {
     const keys = paths.filter((path) => path.record === record).map(({ leaf }) => leaf);
@@ -210,7 +211,7 @@ function nextClaims({ applier, intent, claims }: State): Map<string, Buffer | un
 }
 
 /** Counts unchanged keys too, so that an accepted object can also be restored or deleted in one transaction. */
-function checkSize({ intent, keys, values, limits }: State, records: Values): Refusal | undefined {
+function checkSize({ desired, keys, values, limits }: State, records: Values): Refusal | undefined {
   const all = [...keys, ...records.keys()];
   const tooLarge = (size: string, limit: number) =>
     refusal(
@@ -220,20 +221,20 @@ function checkSize({ intent, keys, values, limits }: State, records: Values): Re
   if (all.length > limits.keys) return tooLarge(`${all.length} keys`, limits.keys);
   let bytes = 0;
   for (const key of all) bytes += 2 * Buffer.byteLength(key) + OVERHEAD_BYTES;
-  for (const { value } of entriesOf(intent).values()) bytes += value.length;
+  for (const { value } of entriesOf(desired).values()) bytes += value.length;
   for (const [key, value] of records) bytes += 2 * Math.max(value?.length ?? 0, values.get(key)?.length ?? 0);
   return bytes > limits.bytes ? tooLarge(`${bytes} bytes`, limits.bytes) : undefined;
 }
 
 function transactionOf(state: State, records: Values, changes: readonly Change[]): Transaction {
-  const { intent, values } = state;
+  const { desired, values } = state;
   const writes = new Map([...records].filter(([key, value]) => !isEqual(value, values.get(key))));
   const checks = new Map([...writes.keys()].map((key) => [key, values.get(key)]));
-  const protectsExisting = intent.kind === "apply" && intent.adoptionPolicy === "IfEqual";
+  const protectsExisting = desired.kind === "apply" && desired.adoptionPolicy === "IfEqual";
   for (const { key, action } of changes) {
     // Owned keys are not checked, so a client that keeps writing one cannot hold up a change.
     if (protectsExisting && ownerOf(state, key) === undefined) checks.set(key, values.get(key));
-    if (action !== "adopt" && action !== "release") writes.set(key, entriesOf(intent).get(key)?.value);
+    if (action !== "adopt" && action !== "release") writes.set(key, entriesOf(desired).get(key)?.value);
   }
   return { checks, writes };
 }

@@ -1,6 +1,6 @@
 /** Runs the planner against a store: read, plan, commit. */
 import { RheaError, type Rng } from "@rhea/common";
-import { keysInvolved, planData, type Applier, type DataPlan, type Intent } from "./plan.js";
+import { keysInvolved, planData, type Applier, type DataPlan, type DesiredData } from "./plan.js";
 import { inventoryKey } from "./records.js";
 import { refusal, type Refusal } from "./refusal.js";
 import type { DataStore } from "./store.js";
@@ -12,21 +12,21 @@ interface SyncOptions {
   readonly applier: Applier;
   readonly rng: Rng;
   /**
-   * Must return the newest intent, not a cached one. It is called after the inventory is read, and the transaction checks that inventory. So each
-   * commit carries an intent that was read after the previous commit, and a paused or deposed operator cannot bring back an older one.
+   * Must return the newest desired state, not a cached one. It is called after the inventory is read, and the transaction checks that inventory. So
+   * each commit carries a state that was read after the previous commit, and a paused or deposed operator cannot bring back an older one.
    */
-  readonly loadIntent: () => Intent | Refusal | Promise<Intent | Refusal>;
+  readonly loadDesired: () => DesiredData | Refusal | Promise<DesiredData | Refusal>;
 }
 
 /** Plans without writing. */
-export async function previewData({ store, applier, rng, loadIntent }: SyncOptions): Promise<DataPlan | Refusal> {
+export async function previewData({ store, applier, rng, loadDesired }: SyncOptions): Promise<DataPlan | Refusal> {
   const key = inventoryKey(applier);
   const inventory = (await store.read([key])).get(key);
-  const intent = await loadIntent();
-  if (intent.kind === "refused") return intent;
+  const desired = await loadDesired();
+  if (desired.kind === "refused") return desired;
   try {
-    const values = new Map(await store.read(keysInvolved(applier, intent, inventory))).set(key, inventory);
-    return planData({ applier, intent, values, limits: store.limits, salt: rng.bytes(16).toString("hex") });
+    const values = new Map(await store.read(keysInvolved(applier, desired, inventory))).set(key, inventory);
+    return planData({ applier, desired, values, limits: store.limits, salt: rng.bytes(16).toString("hex") });
   } catch (error) {
     return refuseIfTooLarge(error);
   }

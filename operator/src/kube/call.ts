@@ -111,7 +111,7 @@ async function withAttempts<R>(
   accept: (response: IncomingMessage, request: HttpRequest) => Promise<R>,
 ): Promise<R> {
   const request = requestOf(context, call);
-  const givesUpAt = context.clock.monotonicMs() + call.timeoutMs;
+  const deadlineMs = context.clock.monotonicMs() + call.timeoutMs;
   let mayRefresh = true;
   let refresh = false;
   for (let attempt = 0; ; attempt += 1) {
@@ -134,7 +134,7 @@ async function withAttempts<R>(
     if (!shouldRetry(call, error)) throw error;
     const backoffMs = Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** attempt);
     const waitMs = error.details.retryAfterMs ?? backoffMs / 2 + context.rng.int(backoffMs / 2);
-    if (context.clock.monotonicMs() + waitMs >= givesUpAt) throw error;
+    if (context.clock.monotonicMs() + waitMs >= deadlineMs) throw error;
     await delay(context.scheduler, waitMs, scope.signal);
   }
 }

@@ -128,18 +128,18 @@ export function createKubeClient(endpoint: KubeEndpoint, options: KubeClientOpti
   const context: CallContext = { endpoint, maxResponseBytes: MAX_RESPONSE_BYTES, ...options };
   return {
     ...writes(context),
-    find: async (resource, key, given) =>
-      unlessNotFound(objectCall(context, callOf("get", objectPath(resource, key), given))),
-    list: (resource, given = {}) => list(context, resource, given),
-    watch: (resource, given) => watch(context, resource, given),
-    podLog: (key, given) =>
+    find: async (resource, key, callOptions) =>
+      unlessNotFound(objectCall(context, callOf("get", objectPath(resource, key), callOptions))),
+    list: (resource, callOptions = {}) => list(context, resource, callOptions),
+    watch: (resource, callOptions) => watch(context, resource, callOptions),
+    podLog: (key, callOptions) =>
       callText(context, {
-        ...callOf("log", objectPath(RESOURCES.pods, key, "log"), given),
+        ...callOf("log", objectPath(RESOURCES.pods, key, "log"), callOptions),
         accept: "*/*",
         query: {
-          container: given.container,
-          tailLines: String(given.tailLines),
-          previous: given.previous ? "true" : undefined,
+          container: callOptions.container,
+          tailLines: String(callOptions.tailLines),
+          previous: callOptions.previous ? "true" : undefined,
         },
       }),
     close: () => endpoint.close(),
@@ -156,35 +156,35 @@ function writes(
     verb: Verb,
     resource: Resource<T>,
     object: KubeObject,
-    given: CallOptions | undefined,
+    callOptions: CallOptions | undefined,
     overrides: Partial<Call>,
     subresource?: string,
   ): Promise<T> => {
     const key = keyOf(object);
     const path = verb === "create" ? collectionPath(resource, key.namespace) : objectPath(resource, key, subresource);
     const body = { ...object, apiVersion: apiVersionOf(resource), kind: resource.kind };
-    return objectCall(context, { ...callOf(verb, path, given), body, ...overrides });
+    return objectCall(context, { ...callOf(verb, path, callOptions), body, ...overrides });
   };
   return {
-    create(resource, object, given) {
-      const dryRun = given?.isDryRun === true ? "All" : undefined;
-      const fieldValidation = given?.isStrict === true ? "Strict" : undefined;
-      return write("create", resource, object, given, {
+    create(resource, object, callOptions) {
+      const dryRun = callOptions?.isDryRun === true ? "All" : undefined;
+      const fieldValidation = callOptions?.isStrict === true ? "Strict" : undefined;
+      return write("create", resource, object, callOptions, {
         query: { ...query, dryRun, fieldValidation },
         retry: "unapplied",
       });
     },
-    apply: (resource, object, given) => write("apply", resource, object, given, forceApply),
-    applyStatus: (resource, object, given) => write("apply", resource, object, given, forceApply, "status"),
-    replace: (resource, object, given) => write("update", resource, object, given, { query }),
-    async mergePatch(resource, key, body, given) {
-      const call = callOf("patch", objectPath(resource, key), given);
+    apply: (resource, object, callOptions) => write("apply", resource, object, callOptions, forceApply),
+    applyStatus: (resource, object, callOptions) => write("apply", resource, object, callOptions, forceApply, "status"),
+    replace: (resource, object, callOptions) => write("update", resource, object, callOptions, { query }),
+    async mergePatch(resource, key, body, callOptions) {
+      const call = callOf("patch", objectPath(resource, key), callOptions);
       return objectCall(context, { ...call, query, body, contentType: "application/merge-patch+json" });
     },
-    async delete(resource, key, given = {}) {
-      const { propagationPolicy, preconditions, gracePeriodSeconds } = given;
+    async delete(resource, key, callOptions = {}) {
+      const { propagationPolicy, preconditions, gracePeriodSeconds } = callOptions;
       const body = { apiVersion: "v1", kind: "DeleteOptions", propagationPolicy, preconditions, gracePeriodSeconds };
-      const call = { ...callOf("delete", objectPath(resource, key), given), body };
+      const call = { ...callOf("delete", objectPath(resource, key), callOptions), body };
       const left = await unlessNotFound(objectCall(context, call));
       return left === undefined || left.kind === "Status" ? "gone" : "deleting";
     },
@@ -194,11 +194,11 @@ function writes(
 async function list<T extends KubeObject>(
   context: CallContext,
   resource: Resource<T>,
-  given: ListOptions,
+  callOptions: ListOptions,
 ): Promise<KubePage<T>> {
-  const { namespace, labelSelector } = given;
+  const { namespace, labelSelector } = callOptions;
   const read = async (query: Call["query"]) => {
-    const call = callOf("list", collectionPath(resource, namespace), given);
+    const call = callOf("list", collectionPath(resource, namespace), callOptions);
     return parsePage(await callJson(context, { ...call, query: { labelSelector, ...query } }), resource, call);
   };
   const limit = String(PAGE_SIZE);
@@ -219,19 +219,19 @@ async function list<T extends KubeObject>(
 async function* watch<T extends KubeObject>(
   context: CallContext,
   resource: Resource<T>,
-  given: WatchOptions,
+  callOptions: WatchOptions,
 ): AsyncGenerator<WatchEvent<T>> {
-  const { namespace, labelSelector, resourceVersion, idleTimeoutMs } = given;
-  const timeoutSeconds = String(given.timeoutSeconds);
+  const { namespace, labelSelector, resourceVersion, idleTimeoutMs } = callOptions;
+  const timeoutSeconds = String(callOptions.timeoutSeconds);
   const { response, request, scope } = await openStream(context, {
-    ...callOf("watch", collectionPath(resource, namespace), { signal: given.signal }),
+    ...callOf("watch", collectionPath(resource, namespace), { signal: callOptions.signal }),
     retry: "none",
     query: { watch: "true", allowWatchBookmarks: "true", resourceVersion, timeoutSeconds, labelSelector },
   });
   const what = describeRequest(request);
-  const silent = `${what}: the watch was silent for ${idleTimeoutMs} ms and was closed`;
+  const idleMessage = `${what}: the watch was silent for ${idleTimeoutMs} ms and was closed`;
   const rearm = () =>
-    context.scheduler.setTimer(idleTimeoutMs, () => scope.abort(new RheaError("DEADLINE_EXCEEDED", silent)));
+    context.scheduler.setTimer(idleTimeoutMs, () => scope.abort(new RheaError("DEADLINE_EXCEEDED", idleMessage)));
   let watchdog = rearm();
   try {
     for await (const line of splitLines(response as AsyncIterable<Uint8Array>, MAX_EVENT_BYTES, what)) {
@@ -249,8 +249,8 @@ async function* watch<T extends KubeObject>(
   }
 }
 
-function callOf(verb: Verb, path: string, given: CallOptions = {}): Call {
-  const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = given;
+function callOf(verb: Verb, path: string, callOptions: CallOptions = {}): Call {
+  const { timeoutMs = DEFAULT_TIMEOUT_MS, signal } = callOptions;
   return { verb, method: METHODS[verb], path, retry: "all", timeoutMs, signal };
 }
 

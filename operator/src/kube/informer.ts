@@ -242,8 +242,8 @@ export class Informer<T extends KubeObject> implements InformerView<T> {
       this.#counters.failures += 1;
       this.#consecutiveFailures += 1;
       // After an idle timeout, resuming would replay minutes of stale states to the listeners.
-      const wasSilent = error.code === "DEADLINE_EXCEEDED";
-      if (isGone(error) || wasSilent || this.#consecutiveFailures % FAILURES_BEFORE_RELIST === 0)
+      const wasIdle = error.code === "DEADLINE_EXCEEDED";
+      if (isGone(error) || wasIdle || this.#consecutiveFailures % FAILURES_BEFORE_RELIST === 0)
         this.#wantsRelist = true;
       this.#options.logger.log("warn", "informer: list or watch failed", {
         kind: this.resource.kind,

@@ -36,7 +36,7 @@ export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
     const what = `port-forward to ${namespace}/${pod}:${port}`;
     const fail = (cause: unknown): RheaError => new RheaError("UNAVAILABLE", `${what}: ${describe(cause)}`, { cause });
     const errors = new PassThrough();
-    const tunnel = await withinTime(
+    const tunnel = await withTimeout(
       new PortForward(config).portForward(namespace, pod, [port], socket, errors, socket),
     ).catch((cause: unknown) => {
       throw fail(cause);
@@ -56,7 +56,7 @@ export function createPortForward(endpoint: KubeEndpoint): PortForwarder {
 }
 
 /** Adds the timeout that client-node lacks. A tunnel that opens too late is closed. */
-async function withinTime(opening: Promise<unknown>): Promise<Tunnel> {
+async function withTimeout(opening: Promise<unknown>): Promise<Tunnel> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {

@@ -80,7 +80,7 @@ export interface PlanPart {
 }
 
 /** The empty part. Callers compare with it by identity. */
-export const NOTHING: PlanPart = { actions: [], blocked: [] };
+export const EMPTY_PLAN: PlanPart = { actions: [], blocked: [] };
 
 /** Joins parts in order. */
 export function joinParts(...parts: readonly PlanPart[]): PlanPart {

@@ -45,7 +45,7 @@ export function decideScaling(context: Context): Scaling {
   const regionsPerStore = Math.round((peers / Math.max(1, before)) * 10) / 10;
   const reports = context.stores.filter(isMember).map(({ pd }) => pd?.pressure);
   const pressure = evaluatePressure(reports, autoscale);
-  const fewer = Math.max(fewerStores(peers, before, autoscale, desired), pressure.enough);
+  const fewer = Math.max(fewerStores(peers, before, autoscale, desired), pressure.minStores);
   const isHigh = pressure.isHigh && reports.length === before && before < autoscale.maxReplicas;
   const state = stateOf(fewer < before ? (lowBefore ?? now) : undefined, isHigh ? (highBefore ?? now) : undefined);
   const signal = pressure.message === undefined ? "" : `; ${pressure.message}`;
@@ -102,8 +102,8 @@ function fewerStores(
   { minReplicas, maxStep, targetRegionsPerStore }: DesiredAutoscale,
   { regionReplicas }: DesiredCluster,
 ): number {
-  const enough = Math.ceil(peers / (LOW_RATIO * targetRegionsPerStore));
-  return Math.min(before, Math.max(enough, before - maxStep, minReplicas, regionReplicas));
+  const minStores = Math.ceil(peers / (LOW_RATIO * targetRegionsPerStore));
+  return Math.min(before, Math.max(minStores, before - maxStep, minReplicas, regionReplicas));
 }
 
 /** Why autoscaling is on hold, if it is. */

@@ -1,12 +1,12 @@
 import { TENANT_WEIGHT, WEIGHTS_LEVEL, weightOf } from "@rhea/proto";
 import { clusterSettings } from "../api/index.js";
-import { NOTHING, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdUser } from "./observed.js";
 
 /** Plans an update of PD's dynamic configuration, including users, if it differs from the spec. */
 export function planClusterConfig({ view, desired }: Context): PlanPart {
-  if (view === undefined) return NOTHING;
+  if (view === undefined) return EMPTY_PLAN;
   const wanted = { ...clusterSettings(desired), logLevel: desired.logLevel };
   const known = { ...view.config, logLevel: view.config.logLevel || "info" }; // processes default to info
   // Skip settings that this version of PD lacks, or every reconcile would send them again.
@@ -33,7 +33,7 @@ export function planClusterConfig({ view, desired }: Context): PlanPart {
       ? [unsupported("an isolation level", "spec.regions.isolationLevel")]
       : []),
   ];
-  if (changes.length === 0) return blocked.length === 0 ? NOTHING : { actions: [], blocked };
+  if (changes.length === 0) return blocked.length === 0 ? EMPTY_PLAN : { actions: [], blocked };
   return {
     actions: [
       {

@@ -1,5 +1,5 @@
 /** Finds the regions that have a majority of their voters on one node or in one zone. */
-import type { TimelessCondition } from "./conditions.js";
+import type { ConditionWithoutTime } from "./conditions.js";
 import type { Context } from "./store-health.js";
 import type { Host, PdView } from "./observed.js";
 
@@ -30,7 +30,7 @@ function majorityHolders({ regions }: PdView, domainOf: (storeId: number) => str
 }
 
 /** The ReplicasSpread condition. It is independent of Ready, which a cluster on one node must reach too. */
-export function spreadCondition(colocation: Colocation | undefined, observedGeneration: number): TimelessCondition {
+export function spreadCondition(colocation: Colocation | undefined, observedGeneration: number): ConditionWithoutTime {
   const common = { type: "ReplicasSpread", observedGeneration };
   if (colocation === undefined) return { ...common, status: "Unknown", reason: "RegionsUnknown", message: "" };
   const level = colocation.node.length > 0 ? "node" : "zone";

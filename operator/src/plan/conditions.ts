@@ -2,9 +2,9 @@ import type { Condition } from "../api/gen/rhea-cluster.js";
 import { describeStep, type Action, type Blocked } from "./action.js";
 
 /** A condition without `lastTransitionTime`, which the platform adds. */
-export type TimelessCondition = Omit<Condition, "lastTransitionTime">;
+export type ConditionWithoutTime = Omit<Condition, "lastTransitionTime">;
 
-export interface Facts {
+export interface ConditionInput {
   readonly generation: number;
   readonly mode: "Reconcile" | "Plan" | "Paused";
   readonly isSuspended: boolean;
@@ -17,7 +17,7 @@ export interface Facts {
   /** Whether a majority of PD's voters is healthy; undefined while PD is unreachable. */
   readonly isPdHealthy: boolean | undefined;
   /** The cluster matches the spec, and no action is planned. */
-  readonly isSettled: boolean;
+  readonly isConverged: boolean;
   readonly actions: readonly Action[];
   readonly blocked: readonly Blocked[];
   /** Stores, members and regions in one line. */
@@ -28,33 +28,38 @@ export interface Facts {
  * Computes a RheaCluster's conditions. Ready, Reconciling and Stalled follow kstatus: Stalled means that the user must intervene. Available: every
  * region serves. QuorumHealthy: every region and PD have a quorum. Blocked: something waits for the user or for a retry.
  */
-export function makeConditions(facts: Facts): readonly TimelessCondition[] {
-  const { generation, mode, isSuspended, regions, actions, counts } = facts;
-  const condition = (type: string, holds: boolean | undefined, reason: string, message: string): TimelessCondition => ({
+export function makeConditions(input: ConditionInput): readonly ConditionWithoutTime[] {
+  const { generation, mode, isSuspended, regions, actions, counts } = input;
+  const condition = (
+    type: string,
+    isTrue: boolean | undefined,
+    reason: string,
+    message: string,
+  ): ConditionWithoutTime => ({
     type,
-    status: holds === undefined ? "Unknown" : holds ? "True" : "False",
+    status: isTrue === undefined ? "Unknown" : isTrue ? "True" : "False",
     reason,
     message,
     observedGeneration: generation,
   });
-  const isReady = facts.isSettled && !isSuspended && !facts.isPartial;
-  const held = facts.blocked.filter(({ isWaiting }) => isWaiting !== true);
-  const stuck = held.filter(({ nextTryMs }) => nextTryMs === undefined);
+  const isReady = input.isConverged && !isSuspended && !input.isPartial;
+  const blocking = input.blocked.filter(({ isWaiting }) => isWaiting !== true);
+  const stuck = blocking.filter(({ nextTryMs }) => nextTryMs === undefined);
   const isStalled = !isReady && actions.length === 0 && stuck.length > 0;
   const isReconciling = !isReady && !isStalled && !isSuspended && mode === "Reconcile";
   // An incomplete list of regions can prove a condition false, but never true.
-  const known = (holds: boolean | undefined) => (holds === true && facts.isPartial ? undefined : holds);
+  const known = (isTrue: boolean | undefined) => (isTrue === true && input.isPartial ? undefined : isTrue);
   const isAvailable = known(regions && regions.total > 0 && regions.noQuorum === 0);
-  const hasQuorum = known(regions && facts.isPdHealthy !== false && regions.noQuorum === 0);
-  const waits = facts.blocked.filter(({ isWaiting }) => isWaiting === true);
-  const doing = actions.length > 0 ? actions.map(describeStep).join("; ") : waits.map(describeBlocked).join("; ");
+  const hasQuorum = known(regions && input.isPdHealthy !== false && regions.noQuorum === 0);
+  const waits = input.blocked.filter(({ isWaiting }) => isWaiting === true);
+  const progress = actions.length > 0 ? actions.map(describeStep).join("; ") : waits.map(describeBlocked).join("; ");
   return [
-    condition("Ready", isReady, readyReason(facts, isReady), counts),
+    condition("Ready", isReady, readyReason(input, isReady), counts),
     condition(
       "Reconciling",
       isReconciling,
       actions.length > 0 ? "Acting" : isReady ? "Settled" : "Waiting",
-      isReconciling ? doing : "",
+      isReconciling ? progress : "",
     ),
     condition(
       "Stalled",
@@ -64,11 +69,16 @@ export function makeConditions(facts: Facts): readonly TimelessCondition[] {
     ),
     condition("Available", isAvailable, isAvailable === true ? "AllRegionsServe" : "SomeRegionsDoNot", counts),
     condition("QuorumHealthy", hasQuorum, "Counted", counts),
-    condition("Blocked", held.length > 0, held.length === 0 ? "Nothing" : "Held", held.map(describeBlocked).join("; ")),
+    condition(
+      "Blocked",
+      blocking.length > 0,
+      blocking.length === 0 ? "Nothing" : "Held",
+      blocking.map(describeBlocked).join("; "),
+    ),
   ];
 }
 
-function readyReason({ isSuspended, isDeleted, hasView, mode }: Facts, isReady: boolean): string {
+function readyReason({ isSuspended, isDeleted, hasView, mode }: ConditionInput, isReady: boolean): string {
   if (isReady) return "Ready";
   if (isDeleted) return "DeletedWithGuests";
   if (isSuspended) return "Suspended";

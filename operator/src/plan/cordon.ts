@@ -1,4 +1,4 @@
-import { NOTHING, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { outdatedOf } from "./member-state.js";
 import { LEASE_MS, RENEW_BELOW_MS } from "./rollout.js";
@@ -9,19 +9,19 @@ import { isRegistered } from "./victim.js";
  * one at a time, and the last store that can lead is never evicted.
  */
 export function planCordons({ view, stores }: Context): PlanPart {
-  if (view === undefined) return NOTHING;
+  if (view === undefined) return EMPTY_PLAN;
   const live = stores.filter(isRegistered).filter(({ health }) => health.kind === "live");
   const cordoned = live.filter(({ record }) => record.host?.isCordoned === true);
   const canLead = live.filter((store) => store.pd.evictLeadersMsLeft === 0 && !cordoned.includes(store));
-  if (canLead.length === 0) return NOTHING;
-  const held = cordoned.filter(({ pd }) => pd.evictLeadersMsLeft > 0);
-  const isLeaving = held.some(({ pd }) => pd.leaderCount > 0);
+  if (canLead.length === 0) return EMPTY_PLAN;
+  const evicted = cordoned.filter(({ pd }) => pd.evictLeadersMsLeft > 0);
+  const isEvicting = evicted.some(({ pd }) => pd.leaderCount > 0);
   // A rollout also evicts leaders, so it needs one more store that can lead.
   const isRollingOut = stores.some(({ record }) => outdatedOf(record.process) !== undefined);
   const isEnough = canLead.length > (isRollingOut ? 1 : 0);
   const next = cordoned.find(({ pd }) => pd.evictLeadersMsLeft === 0);
-  const due = held.filter(({ pd }) => pd.evictLeadersMsLeft < RENEW_BELOW_MS);
-  const chosen = [...due, ...(next === undefined || isLeaving || !isEnough ? [] : [next])];
+  const due = evicted.filter(({ pd }) => pd.evictLeadersMsLeft < RENEW_BELOW_MS);
+  const chosen = [...due, ...(next === undefined || isEvicting || !isEnough ? [] : [next])];
   return {
     actions: chosen.map(({ record, pd }) => ({
       kind: "evictLeaders",

@@ -1,4 +1,4 @@
-import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { spreadLossByReplacement } from "./spread.js";
 import {
   isTransient,
@@ -17,7 +17,7 @@ import { chooseVictim, describeVictim, isRegistered, type RegisteredStore } from
 export interface Drains {
   readonly part: PlanPart;
   /** Number of cancelled drains. Each saves creating a store. */
-  readonly returning: number;
+  readonly cancelledCount: number;
 }
 
 /**
@@ -32,10 +32,10 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
   const ofScaleIn = draining
     .filter(({ record, isLeaving }) => record.drainedByOperator && !isLeaving && !mustLeave(record))
     .sort((a, b) => b.pd.regionCount - a.pd.regionCount || a.record.ordinal - b.record.ordinal);
-  const wantedBack = ofScaleIn.slice(0, Math.max(0, missing));
-  const ended = draining.filter((store) => !wantedBack.includes(store) && (missing <= 0 || !ofScaleIn.includes(store)));
+  const toCancel = ofScaleIn.slice(0, Math.max(0, missing));
+  const ended = draining.filter((store) => !toCancel.includes(store) && (missing <= 0 || !ofScaleIn.includes(store)));
   const part = joinParts(
-    ...wantedBack.map((store) =>
+    ...toCancel.map((store) =>
       cancel(
         store,
         `${missing} more stores are wanted: a drain in progress is cancelled before a store is added`,
@@ -46,17 +46,17 @@ export function planDrains(context: Context, view: PdView, missing: number): Dra
     ...ended.map((store) => removeDrained(store, view)),
     startNextDrain(context, missing, draining),
   );
-  return { part: part.actions.length + part.blocked.length === 0 ? NOTHING : part, returning: wantedBack.length };
+  return { part: part.actions.length + part.blocked.length === 0 ? EMPTY_PLAN : part, cancelledCount: toCancel.length };
 }
 
 /** Cancels a drain if another store is much cheaper to remove. Each switch halves the regions to move, so it cannot oscillate. */
 function switchVictim(store: RegisteredStore, context: Context): PlanPart {
   const { health, pd } = store;
-  if (health.kind !== "draining" || !health.isRunning || pd.regionCount === 0) return NOTHING;
-  if (context.stores.some((other) => other.health.kind === "dead" || isTransient(other))) return NOTHING;
+  if (health.kind !== "draining" || !health.isRunning || pd.regionCount === 0) return EMPTY_PLAN;
+  if (context.stores.some((other) => other.health.kind === "dead" || isTransient(other))) return EMPTY_PLAN;
   const back: RegisteredStore = { ...store, health: { kind: "live" } };
   const victim = chooseVictim([...context.stores.filter(isMember).filter(isRegistered), back], context);
-  if (victim === undefined || victim === back || victim.pd.regionCount * 2 > pd.regionCount) return NOTHING;
+  if (victim === undefined || victim === back || victim.pd.regionCount * 2 > pd.regionCount) return EMPTY_PLAN;
   const reason = `${describeVictim(victim)}: it is removed instead`;
   return cancel(store, reason, "mark the store: it is drained again");
 }
@@ -68,9 +68,9 @@ function cancel({ record: { name }, pd }: RegisteredStore, reason: string, undo:
 
 /** Removes a drained store from PD, once both the store's and the regions' records show it as empty. */
 function removeDrained({ record, pd }: RegisteredStore, view: PdView): PlanPart {
-  if (pd.regionCount > 0 || pd.drainBlocked !== "") return NOTHING;
+  if (pd.regionCount > 0 || pd.drainBlocked !== "") return EMPTY_PLAN;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
-  if (left > 0) return NOTHING;
+  if (left > 0) return EMPTY_PLAN;
   return act({
     kind: "removeStore",
     name: record.name,
@@ -86,7 +86,7 @@ function removeDrained({ record, pd }: RegisteredStore, view: PdView): PlanPart 
 function startNextDrain(context: Context, missing: number, draining: readonly ClassifiedStore[]): PlanPart {
   const { desired, stores } = context;
   const next = stores.find(({ isLeaving, health }) => isLeaving && health.kind !== "draining");
-  if (next === undefined) return NOTHING;
+  if (next === undefined) return EMPTY_PLAN;
   const { record, pd, health } = next;
   const { why, undo } = causeOfLeaving(record);
   const wait = (reason: string) => blocked(record.name, `${why}: ${reason}`, { isWaiting: true });

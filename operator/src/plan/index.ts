@@ -25,4 +25,4 @@ export type {
 export { EXIT_DISK_LOST } from "./member-state.js";
 export { describeBlocked } from "./conditions.js";
 export { hasLeft } from "./store-health.js";
-export { JUST_POLLED_MS } from "./member-state.js";
+export { FRESH_POLL_MS } from "./member-state.js";

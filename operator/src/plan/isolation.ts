@@ -1,6 +1,6 @@
 /** The planner's copy of PD's isolation rule: no two voters of a region may share a failure domain at `regions.isolationLevel`. */
 import { labelNames } from "@rhea/proto";
-import { NOTHING, blocked, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import type { PdConfig, PdStore } from "./observed.js";
 
@@ -9,14 +9,14 @@ export function isIsolated(store: PdStore, others: readonly PdStore[], config: P
   const { isolationLevel: level = "", locationLabels = "" } = config;
   if (level === "") return true;
   const labels = labelNames(locationLabels);
-  const tellsApart = (other: PdStore, label: string) => {
+  const differsIn = (other: PdStore, label: string) => {
     const [value, otherValue] = [store.labels[label], other.labels[label]];
     return value !== undefined && otherValue !== undefined && value !== otherValue;
   };
   const wider = labels.slice(0, labels.indexOf(level));
-  const isApart = (other: PdStore) =>
-    other.labels[level] !== store.labels[level] || wider.some((label) => tellsApart(other, label));
-  return store.labels[level] !== undefined && others.every(isApart);
+  const isInOtherDomain = (other: PdStore) =>
+    other.labels[level] !== store.labels[level] || wider.some((label) => differsIn(other, label));
+  return store.labels[level] !== undefined && others.every(isInOtherDomain);
 }
 
 /** The stores without which there would be fewer domains than a region has voters. Draining one would never finish. */
@@ -37,5 +37,5 @@ export function soleInDomain(stores: readonly PdStore[], config: PdConfig): read
 /** Reports the first region for which PD cannot meet the isolation level: the others have the same cause, as a rule. */
 export function checkIsolation({ view }: Context): PlanPart {
   const region = view?.regions.find(({ isolationProblem = "" }) => isolationProblem !== "");
-  return region === undefined ? NOTHING : blocked(`region ${region.regionId}`, region.isolationProblem ?? "");
+  return region === undefined ? EMPTY_PLAN : blocked(`region ${region.regionId}`, region.isolationProblem ?? "");
 }

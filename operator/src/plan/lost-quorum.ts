@@ -1,5 +1,5 @@
 /** The part of the plan that reports a lost quorum of regions or PD, and protects volumes after a forced recovery. */
-import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isTransient, type Context, type ClassifiedStore } from "./store-health.js";
 import { hostLossOf } from "./member-state.js";
 import type { PdRegion, PdView } from "./observed.js";
@@ -19,7 +19,7 @@ export function checkQuorum(context: Context): PlanPart {
     const voters = peers.filter(({ isVoter }) => isVoter);
     return !hasQuorum && voters.filter(({ storeId }) => missingIds.has(storeId)).length * 2 >= voters.length;
   };
-  if (!view.regions.some(isLost)) return NOTHING;
+  if (!view.regions.some(isLost)) return EMPTY_PLAN;
   return blocked(
     "regions",
     `some have no quorum: bring back ${missing.map(({ record }) => record.name).join(", ")}; ` +
@@ -29,14 +29,14 @@ export function checkQuorum(context: Context): PlanPart {
 
 function checkPdHosts({ pds, desired }: Context): PlanPart {
   const lost = pds.filter(({ record }) => hostLossOf(record) !== undefined).map(({ record }) => record.name);
-  if (lost.length * 2 <= pds.length) return NOTHING;
+  if (lost.length * 2 <= pds.length) return EMPTY_PLAN;
   return blocked(
     "nodes",
     `PD has no quorum: bring back the nodes of ${lost.join(", ")}; if they are permanently lost, run kubectl rhea recover ${desired.name} --reset-pd`,
   );
 }
 
-/** Keeps the volume of a store that a recovery has banned, since it may be a region's only other copy. Undefined if it may be deleted. */
+/** Retains the volume of a store that a forced recovery has removed, since it may be a region's only other copy. Undefined if it may be deleted. */
 export function retainVolume({ record, pd }: ClassifiedStore, { regions }: PdView): PlanPart | undefined {
   const { name, directory, process } = record;
   if (pd?.drainOrigin !== "recovery" || directory === "missing" || directory === "terminating") return undefined;
@@ -49,7 +49,7 @@ export function retainVolume({ record, pd }: ClassifiedStore, { regions }: PdVie
   return joinParts(
     hasIdlePod
       ? act({ kind: "stopProcess", name, reason, proof: "it is a tombstone in PD", undo: "none needed" })
-      : NOTHING,
+      : EMPTY_PLAN,
     blocked(name, `${reason}: ${advice}`, { isWaiting: true }),
   );
 }

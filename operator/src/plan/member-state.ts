@@ -1,10 +1,10 @@
 /** Predicates and status messages about a member (a store or a PD member), shared by the parts of the plan. */
 import type { MemberRecord, PdView, ProcessState } from "./observed.js";
 
-/** Time for a started process to contact PD before it counts as silent. */
+/** Time for a started process to contact PD before it counts as unresponsive. */
 export const START_GRACE_MS = 20_000;
 /** A view of PD younger than this was polled in this reconcile or the previous one. */
-export const JUST_POLLED_MS = 1_000;
+export const FRESH_POLL_MS = 1_000;
 /** Exit code of DISK_LOST and STALE_IDENTITY in the error table. */
 export const EXIT_DISK_LOST = 7;
 
@@ -59,7 +59,7 @@ export function hadEnded(process: ProcessState, { ageMs }: PdView, now: number):
     case "pending":
       return process.sinceMs <= now - ageMs;
     case "stopped":
-      return ageMs < JUST_POLLED_MS; // the stop time is unknown, so the view must be new
+      return ageMs < FRESH_POLL_MS; // the stop time is unknown, so the view must be new
     case "running":
     case "stopping":
       return false;

@@ -93,7 +93,7 @@ export interface StoreRecord extends MemberRecord {
   /** The user wants it to be the first to go at a scale-in. */
   readonly removeFirst: boolean;
   /** The operator created its volume empty. Otherwise it may hold data that PD does not know of. */
-  readonly isMadeEmpty?: boolean;
+  readonly wasCreatedEmpty?: boolean;
   /** When its record was made; absent where that is not known. */
   readonly createdMs?: number;
 }
@@ -155,7 +155,7 @@ export interface PdMember {
   readonly isVoter: boolean;
   /** The leader has had a message from it in the last few seconds. */
   readonly isHealthy: boolean;
-  /** Time since the present leader last heard from it. Absent: an earlier version does not say. */
+  /** Time since the current leader's last message from it. Absent if PD runs an earlier version. */
   readonly silentMs?: number;
 }
 
@@ -191,7 +191,7 @@ export interface PdOperation {
 }
 
 /** A region whose replicas have diverged, with no quorum in agreement. */
-export interface PdDispute {
+export interface PdDivergence {
   readonly regionId: number;
   readonly message: string;
 }
@@ -233,7 +233,7 @@ export interface PdView {
   /** All stores, tombstones too. */
   readonly stores: readonly PdStore[];
   readonly regions: readonly PdRegion[];
-  readonly disputes: readonly PdDispute[];
+  readonly disputes: readonly PdDivergence[];
   /** Running and recently finished operations. */
   readonly operations: readonly PdOperation[];
 }
@@ -273,8 +273,8 @@ export interface Observed {
   readonly view: PdView | undefined;
   /** The error of the last poll, as `CODE: message`, with stable text while the cause persists. Absent if it succeeded. */
   readonly pdError?: string;
-  /** Set for a guest cluster, which uses the PD of this host cluster. `obstacle` says why it cannot, as a phrase that follows the host's name. */
-  readonly host?: { readonly name: string; readonly obstacle?: string };
+  /** Set for a guest cluster, which uses the PD of this host cluster. `blocker` says why it cannot, as a phrase that follows the host's name. */
+  readonly host?: { readonly name: string; readonly blocker?: string };
   /** Set for a host cluster: the guests that need its PD now. A deleted host is planned like a suspended one. */
   readonly guests?: { readonly names: readonly string[]; readonly isHostDeleted: boolean };
   /** The previous plan's `autoscale`. */

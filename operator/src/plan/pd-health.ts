@@ -9,7 +9,7 @@ export type PdHealth =
   | { readonly kind: "live" }
   /** Running, but still starting or catching up as a learner. Also used while PD is unreachable. */
   | { readonly kind: "starting" }
-  /** A running voter that the leader cannot reach. */
+  /** Unresponsive: a running voter that the leader cannot reach. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
   | { readonly kind: "pending"; readonly why: string }
   | { readonly kind: "down"; readonly why: string }
@@ -61,7 +61,7 @@ export function classifyPds(
   });
 }
 
-interface Facts {
+interface HealthInput {
   readonly member: PdMember | undefined;
   readonly hasLeader: boolean;
   readonly isRollingOut: boolean;
@@ -69,7 +69,7 @@ interface Facts {
 
 function classifyPd(
   record: PdRecord,
-  { member, hasLeader, isRollingOut }: Facts,
+  { member, hasLeader, isRollingOut }: HealthInput,
   { deadAfterMs }: DesiredCluster,
   now: number,
 ): PdHealth {
@@ -79,12 +79,12 @@ function classifyPd(
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const isHostLostForLong = host?.sinceMs !== undefined && now - host.sinceMs >= deadAfterMs;
   const hostLoss = isHostLostForLong ? hostLossOf(record) : undefined;
-  // Kubernetes' timestamps may be skewed by minutes, so also require the silence that PD itself measured.
-  const isSilentForLong = member?.isHealthy !== true && (member?.silentMs ?? Infinity) >= deadAfterMs;
-  if (hasLeader && !initialised && hostLoss !== undefined && isSilentForLong) {
+  // Kubernetes' timestamps may be skewed by minutes, so also require that PD itself has had no contact for that long.
+  const isUnreachableForLong = member?.isHealthy !== true && (member?.silentMs ?? Infinity) >= deadAfterMs;
+  if (hasLeader && !initialised && hostLoss !== undefined && isUnreachableForLong) {
     return { kind: "dead", isDiskLost: false, why: `${hostLoss}, and it has never served` };
   }
-  if (hasLeader && initialised && isSilentForLong) {
+  if (hasLeader && initialised && isUnreachableForLong) {
     const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
     const why = hostLoss ?? failure;
     if (why !== undefined) return { kind: "dead", isDiskLost: false, why: `${why}, and PD's leader cannot reach it` };

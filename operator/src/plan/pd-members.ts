@@ -1,8 +1,8 @@
-import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isGone, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { recoverCommand } from "./lost-quorum.js";
-import { JUST_POLLED_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
+import { FRESH_POLL_MS, describeProcessState, hadEnded, hostLossOf } from "./member-state.js";
 import type { PdRecord, PdView } from "./observed.js";
 import { isVolumeTerminating } from "./volumes.js";
 
@@ -23,27 +23,27 @@ export function planPdMembers(context: Context): PlanPart {
     const isReinitialized =
       context.observed.view?.recordsLost !== undefined ||
       pds.some(({ record, health }) => !record.initialised && !joins(record) && health.kind !== "dead");
-    if (isReinitialized) return NOTHING;
+    if (isReinitialized) return EMPTY_PLAN;
     const joiner = pds.find(({ record }) => joins(record));
     if (joiner === undefined || pds.some((pd) => pd !== joiner && !isGone(pd)))
       return joinParts(...pds.map((pd) => reportDataLoss(pd, context)));
     // The members that it was to join are gone. Stop it, so that it restarts as the bootstrap member.
     const { name, process } = joiner.record;
     return process.kind === "stopping"
-      ? NOTHING
+      ? EMPTY_PLAN
       : act({ kind: "stopProcess", name, reason: `${reason}, and it was to join them`, proof, undo: "none needed" });
   }
   const deletions = joinParts(...pds.map((pd) => deleteRemovedMember(pd, context, view)));
   if (deletions.actions.length > 0 || pds.some(({ health }) => health.kind === "removed")) return deletions;
   const orphans = removeOrphans(context, view);
-  if (orphans !== NOTHING) return orphans;
+  if (orphans !== EMPTY_PLAN) return orphans;
   const dead = pds.find(({ health }) => health.kind === "dead");
   if (dead !== undefined) return replaceMember(dead, context, view);
   const members = pds.filter(({ health }) => health.kind !== "removed");
   const terminating = members.find(({ record, member }) => member !== undefined && isVolumeTerminating(record));
   if (terminating !== undefined) return replaceTerminating(terminating, context, view, members);
-  if (members.length < desired.pdReplicas) return grow(context, view, members);
-  return members.length > desired.pdReplicas ? shrink(context, view, members) : NOTHING;
+  if (members.length < desired.pdReplicas) return scaleOut(context, view, members);
+  return members.length > desired.pdReplicas ? scaleIn(context, view, members) : EMPTY_PLAN;
 }
 
 /** Whether a member that has never served is trying to join the others. */
@@ -54,9 +54,9 @@ function joins({ initialised, process, joins: isJoiner }: PdRecord): boolean {
 /** Reports that PD's quorum of disks is lost. The user decides, because restoring them would avoid a rebuild. */
 function reportDataLoss({ record, health }: ClassifiedPd, context: Context): PlanPart {
   const { pds } = context;
-  if (health.kind !== "dead" || !health.isDiskLost) return NOTHING;
+  if (health.kind !== "dead" || !health.isDiskLost) return EMPTY_PLAN;
   const isLost = (pd: ClassifiedPd) => pd.health.kind === "dead" && pd.health.isDiskLost;
-  if (pds.filter(isLost).length * 2 < pds.length) return NOTHING; // the others can still form a quorum
+  if (pds.filter(isLost).length * 2 < pds.length) return EMPTY_PLAN; // the others can still form a quorum
   const others = pds.length - 1;
   const second = others === 0 ? "it has no second member" : `its ${others} other members have no quorum`;
   return blocked(
@@ -69,14 +69,14 @@ function reportDataLoss({ record, health }: ClassifiedPd, context: Context): Pla
 
 /** Stops a removed member, then deletes its data. */
 function deleteRemovedMember({ record, health, member }: ClassifiedPd, { pds, now }: Context, view: PdView): PlanPart {
-  if (health.kind !== "removed" || member !== undefined || view.ageMs >= JUST_POLLED_MS) return NOTHING; // it may have joined since
+  if (health.kind !== "removed" || member !== undefined || view.ageMs >= FRESH_POLL_MS) return EMPTY_PLAN; // it may have joined since
   const { name, process } = record;
   const proof = `PD's ${pds.length - 1} other members no longer list it`;
   if (process.kind === "running") {
     return act({ kind: "stopProcess", name, reason: "it is no longer a PD member", proof, undo: "none needed" });
   }
   const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined;
-  if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
+  if (!isStuck && !hadEnded(process, view, now)) return EMPTY_PLAN;
   return act({ kind: "deletePd", name, reason: "it has left PD's group", proof, undo: "none: a new one joins" });
 }
 
@@ -86,7 +86,7 @@ function replaceMember({ record, health, member }: ClassifiedPd, context: Contex
   if (context.pds.length === 1) return joinParts(...context.pds.map((pd) => reportDataLoss(pd, context)));
   if (member === undefined) {
     // It has never been a voter, so nothing is lost with it.
-    if (!hadEnded(record.process, view, context.now)) return NOTHING;
+    if (!hadEnded(record.process, view, context.now)) return EMPTY_PLAN;
     const proof = `PD's ${view.members.length} members do not list it`;
     return act({ kind: "deletePd", name, reason: why, proof, undo: "none: a new one joins" });
   }
@@ -113,7 +113,7 @@ function replaceTerminating(
   const { name } = terminating.record;
   const others = members.filter((other) => other !== terminating);
   if (others.length < context.desired.pdReplicas)
-    return grow(context, view, members, `the volume of ${name} is being deleted`);
+    return scaleOut(context, view, members, `the volume of ${name} is being deleted`);
   const reason = "its volume is being deleted";
   const transferee = others.find(({ health }) => health.kind === "live");
   const unhealthy = others.filter(({ health }) => health.kind !== "live").map(({ record }) => record.name);
@@ -134,7 +134,7 @@ function replaceTerminating(
     : act({ kind: "removePdMember", name, reason, proof, undo: "none: another one has taken its place" });
 }
 
-function grow(context: Context, view: PdView, members: readonly ClassifiedPd[], why = ""): PlanPart {
+function scaleOut(context: Context, view: PdView, members: readonly ClassifiedPd[], why = ""): PlanPart {
   const goal = `pd.replicas is ${context.desired.pdReplicas} and ${members.length} exist${why === "" ? "" : `; ${why}`}`;
   const unhealthy = members.filter(({ health }) => health.kind !== "live");
   if (unhealthy.length === 0) return addMember(context, false, goal, pdQuorum(view).text);
@@ -147,10 +147,10 @@ function grow(context: Context, view: PdView, members: readonly ClassifiedPd[], 
   });
 }
 
-function shrink({ desired, now }: Context, view: PdView, members: readonly ClassifiedPd[]): PlanPart {
+function scaleIn({ desired, now }: Context, view: PdView, members: readonly ClassifiedPd[]): PlanPart {
   const goal = `pd.replicas is ${desired.pdReplicas} and ${members.length} exist`;
   const victim = [...members].sort((a, b) => rank(a) - rank(b) || b.record.ordinal - a.record.ordinal)[0];
-  if (victim === undefined) return NOTHING;
+  if (victim === undefined) return EMPTY_PLAN;
   const { record, member, health } = victim;
   const { name, process } = record;
   if (member === undefined) {
@@ -158,7 +158,7 @@ function shrink({ desired, now }: Context, view: PdView, members: readonly Class
     const proof = "PD does not list it";
     const undo = "raise pd.replicas: another one joins";
     if (process.kind === "running") return act({ kind: "stopProcess", name, reason: goal, proof, undo });
-    if (!hadEnded(process, view, now)) return NOTHING;
+    if (!hadEnded(process, view, now)) return EMPTY_PLAN;
     return act({ kind: "deletePd", name, reason: `${goal}; ${describeProcessState(record)}`, proof, undo });
   }
   const before = pdQuorum(view);
@@ -179,7 +179,7 @@ function removeOrphans({ pds }: Context, view: PdView): PlanPart {
   const orphan = view.members.find(
     ({ name, isHealthy }) => !isHealthy && !pds.some(({ record }) => record.name === name),
   );
-  if (orphan === undefined) return NOTHING;
+  if (orphan === undefined) return EMPTY_PLAN;
   const { name } = orphan;
   const { healthy, needed, text } = pdQuorum(view);
   const after = pdQuorum(view, [name]);

@@ -1,4 +1,4 @@
-import { NOTHING, act, blocked, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, type PlanPart } from "./action.js";
 import type { Context } from "./store-health.js";
 import { isHealthStale, pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { isPodUnready, outdatedOf } from "./member-state.js";
@@ -8,11 +8,11 @@ import { isPodUnready, outdatedOf } from "./member-state.js";
  * the others are healthy voters. Regions and stores do not matter here: they serve without PD.
  */
 export function planPdRollout({ pds, view, desired, now }: Context): PlanPart {
-  const kept = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");
-  const outdated = kept.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
-  if (outdated.length === 0) return NOTHING;
+  const members = pds.filter(({ health }) => health.kind !== "dead" && health.kind !== "removed");
+  const outdated = members.filter(({ record: { process } }) => outdatedOf(process) !== undefined);
+  if (outdated.length === 0) return EMPTY_PLAN;
   // Finish membership changes first: a group of two cannot tolerate a restart.
-  if (view === undefined || kept.length !== desired.pdReplicas) return waitForPd(outdated);
+  if (view === undefined || members.length !== desired.pdReplicas) return waitForPd(outdated);
   const running = outdated.filter(({ record }) => record.process.kind === "running");
   const next = running.sort((a, b) => rank(a) - rank(b) || a.record.ordinal - b.record.ordinal)[0];
   if (next === undefined) return waitForPd(outdated);

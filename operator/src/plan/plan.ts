@@ -1,6 +1,6 @@
 import type { DesiredCluster } from "../api/resolve.js";
 import { defined } from "../defined.js";
-import { NOTHING, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { decideScaling, type Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { findColocation, type Colocation } from "./colocation.js";
@@ -19,7 +19,7 @@ import { planRollout } from "./rollout.js";
 import { planScale } from "./scale.js";
 import { planForGuests, waitForHost } from "./shared-pd.js";
 import { makeStatus, type PlannedStatus } from "./status.js";
-import { keepVolumes } from "./volumes.js";
+import { protectVolumes } from "./volumes.js";
 
 /** The actions to take now, the blocked work, and the cluster's status. */
 export interface Plan {
@@ -51,7 +51,7 @@ export function plan(observed: Observed, desired: DesiredCluster, now: number): 
   const scaling = decideScaling(context);
   const spread = decideSpread(context, scaling.wanted);
   const colocation = findColocation(context);
-  const part = keepVolumes(context, placeStores(context, spread, decide(context, scaling, spread)));
+  const part = protectVolumes(context, placeStores(context, spread, decide(context, scaling, spread)));
   return {
     mode,
     actions: part.actions,
@@ -77,7 +77,7 @@ function decide(context: Context, scaling: Scaling, spread: SpreadDecision): Pla
   return dropRedundantActions(
     joinParts(
       checkQuorum(context),
-      observed.host === undefined ? planPdMembers(context) : NOTHING,
+      observed.host === undefined ? planPdMembers(context) : EMPTY_PLAN,
       planProcesses(context),
       planClusterConfig(context),
       context.view?.isPartial === true ? waitForRegions(context) : changeStores(context, scaling, spread),
@@ -108,12 +108,12 @@ function changeStores(context: Context, { wanted, cause }: Scaling, spread: Spre
 }
 
 /** Keeps at most one start, stop or restart per process, and none for a member that is being deleted. */
-function dropRedundantActions({ actions, blocked: held }: PlanPart): PlanPart {
+function dropRedundantActions({ actions, blocked: blockers }: PlanPart): PlanPart {
   const touched = new Set<string>();
   const deleted = new Set(
     actions.flatMap((action) => (action.kind === "deleteStore" || action.kind === "deletePd" ? [action.name] : [])),
   );
-  const kept = actions.filter((action) => {
+  const deduplicated = actions.filter((action) => {
     switch (action.kind) {
       case "startStore":
       case "startPd":
@@ -126,7 +126,7 @@ function dropRedundantActions({ actions, blocked: held }: PlanPart): PlanPart {
         return true;
     }
   });
-  return { actions: kept, blocked: held };
+  return { actions: deduplicated, blocked: blockers };
 }
 
 /** The effective mode: a pause expires at `untilMs`. */
@@ -137,8 +137,8 @@ function modeNow({ mode, pause }: DesiredCluster, wallMs: number): DesiredCluste
 function checkPdView(context: Context): PlanPart {
   const { view, pds, desired, observed } = context;
   const { pdError, host } = observed;
-  if (host?.obstacle !== undefined) return waitForHost(host, pdError);
-  if (view !== undefined) return NOTHING;
+  if (host?.blocker !== undefined) return waitForHost(host, pdError);
+  if (view !== undefined) return EMPTY_PLAN;
   if (observed.view?.recordsLost !== undefined) {
     return blocked(
       "pd",
@@ -150,7 +150,7 @@ function checkPdView(context: Context): PlanPart {
   if (host !== undefined) return waitForHost(host, pdError);
   const running = pds.filter(({ record }) => record.initialised && record.process.kind === "running");
   const [first] = running;
-  if (first === undefined) return NOTHING;
+  if (first === undefined) return EMPTY_PLAN;
   const object = running.length === 1 ? first.record.name : "pd";
   const why = pdError === undefined ? "" : ` (${pdError})`;
   return blocked(object, `PD is not responding${why}: regions and stores are left unchanged until it does`);
@@ -169,7 +169,7 @@ function checkDivergence({ view }: Context): PlanPart {
 
 /** Reports stores that have filled nine tenths of `stores.storage.size`. */
 function checkSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
-  if (storageBytes === undefined) return NOTHING;
+  if (storageBytes === undefined) return EMPTY_PLAN;
   const tenthOf = (bytes: number) => Math.floor((bytes / storageBytes) * 10);
   return joinParts(
     ...stores.map(({ record, pd }) =>
@@ -178,7 +178,7 @@ function checkSpace({ stores, desired: { storageBytes } }: Context): PlanPart {
             record.name,
             `it uses more than ${10 * Math.min(10, tenthOf(pd.usedBytes))}% of ${storageBytes} bytes: raise stores.storage.size or add stores`,
           )
-        : NOTHING,
+        : EMPTY_PLAN,
     ),
   );
 }

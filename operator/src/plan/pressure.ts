@@ -13,7 +13,7 @@ interface Pressure {
   /** Whether a target is exceeded and another store would help. */
   readonly isHigh: boolean;
   /** The fewest stores that would stay well below the targets. Infinity forbids scaling in. */
-  readonly enough: number;
+  readonly minStores: number;
   /** Names the signal that is above its target or missing. */
   readonly message?: string;
 }
@@ -37,17 +37,17 @@ export function evaluatePressure(reports: readonly (PdPressure | undefined)[], a
   ];
   if (signals.length > 0 && stores.length < reports.length) {
     const message = "not every store reports queueing delay and memory (if this lasts, upgrade the stores and PD)";
-    return { isHigh: false, enough: Infinity, message };
+    return { isHigh: false, minStores: Infinity, message };
   }
   const worst = signals.find(({ isHigh }) => isHigh) ?? signals.find(({ message }) => message !== undefined);
-  return worst ?? { isHigh: false, enough: Math.max(0, ...signals.map(({ enough }) => enough)) };
+  return worst ?? { isHigh: false, minStores: Math.max(0, ...signals.map(({ minStores }) => minStores)) };
 }
 
 /** While half of the stores keep up, PD has somewhere to move load. */
 function evaluateQueueing(stores: readonly PdPressure[], targetMs: number): Pressure {
   const slow = stores.filter(({ queueDelayMs }) => queueDelayMs > targetMs);
   const busy = stores.reduce((sum, { busyPercent }) => sum + busyPercent, 0);
-  if (slow.length === 0) return { isHigh: false, enough: Math.ceil(busy / MAX_BUSY_PERCENT) };
+  if (slow.length === 0) return { isHigh: false, minStores: Math.ceil(busy / MAX_BUSY_PERCENT) };
   const divisible = slow.filter(hasDivisibleLoad).length;
   return exceeded(`queueing delay is above ${targetMs} ms`, divisible > 0, divisible > stores.length / 2);
 }
@@ -56,7 +56,7 @@ function evaluateMemory(stores: readonly PdPressure[], targetPercent: number): P
   return MEMORY_BUDGETS.map(({ name, field, isDivisible }) => {
     const full = stores.filter((store) => store[field] > targetPercent);
     const needed = stores.reduce((sum, store) => sum + store[field], 0) / targetPercent;
-    if (full.length === 0) return { isHigh: false, enough: Math.ceil(needed / LOW_RATIO) };
+    if (full.length === 0) return { isHigh: false, minStores: Math.ceil(needed / LOW_RATIO) };
     return exceeded(`${name} is above ${targetPercent} %`, full.some(isDivisible), needed > stores.length);
   });
 }
@@ -64,5 +64,5 @@ function evaluateMemory(stores: readonly PdPressure[], targetPercent: number): P
 function exceeded(signal: string, isDivisible: boolean, isWidespread: boolean): Pressure {
   const extent = isWidespread ? "" : " on some stores only";
   const message = signal + (isDivisible ? extent : " because of a single keyspace, which more stores cannot help");
-  return { isHigh: isDivisible && isWidespread, enough: Infinity, message };
+  return { isHigh: isDivisible && isWidespread, minStores: Infinity, message };
 }

@@ -1,5 +1,5 @@
 /** The part of the plan that starts, stops and restarts the processes of stores and PD members. */
-import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import type { Context, ClassifiedStore } from "./store-health.js";
 import { isGone, type ClassifiedPd } from "./pd-health.js";
 import {
@@ -20,9 +20,9 @@ const BACKOFF_MAX_MS = 30_000;
 export function planProcesses(context: Context): PlanPart {
   const isFirst = context.pds.every((pd) => !pd.record.initialised || isGone(pd));
   return joinParts(
-    ...context.pds.map((pd) => keepPdRunning(pd, context, isFirst)),
-    ...context.stores.map((store) => keepStoreRunning(store, context)),
-    restartSilent(context),
+    ...context.pds.map((pd) => ensurePdRunning(pd, context, isFirst)),
+    ...context.stores.map((store) => ensureStoreRunning(store, context)),
+    restartUnresponsive(context),
   );
 }
 
@@ -51,8 +51,8 @@ export function planSuspend({ observed, stores, pds }: Context): PlanPart {
   );
 }
 
-function keepPdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
-  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return NOTHING; // see planPdMembers
+function ensurePdRunning({ record, health }: ClassifiedPd, { now }: Context, isFirst: boolean): PlanPart {
+  if (health.kind === "removed" || (health.kind === "dead" && health.isDiskLost)) return EMPTY_PLAN; // see planPdMembers
   return start(record, now, {
     kind: "startPd",
     name: record.name,
@@ -63,18 +63,18 @@ function keepPdRunning({ record, health }: ClassifiedPd, { now }: Context, isFir
   });
 }
 
-function keepStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
+function ensureStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
   const { record, health } = store;
   const { name, process } = record;
   if (health.kind === "removed") {
-    if (process.kind !== "running") return NOTHING;
+    if (process.kind !== "running") return EMPTY_PLAN;
     const proof = "it holds no vote that counts";
     return act({ kind: "stopProcess", name, reason: "it is a tombstone", proof, undo: "none needed" });
   }
   if (health.kind === "dead" && health.isDiskLost && process.kind === "running") {
     return stopLostStore(store, health.why, context);
   }
-  if (diskLossOf(record) !== undefined) return NOTHING;
+  if (diskLossOf(record) !== undefined) return EMPTY_PLAN;
   // A store whose disk only PD considers lost is started: if its identity is intact, PD clears the mark.
   return start(record, context.now, {
     kind: "startStore",
@@ -89,17 +89,17 @@ function keepStoreRunning(store: ClassifiedStore, context: Context): PlanPart {
 function stopLostStore(store: ClassifiedStore, why: string, context: Context): PlanPart {
   const { record, pd } = store;
   const { name } = record;
-  const isThere = diskLossOf(record) === undefined;
+  const hasDisk = diskLossOf(record) === undefined;
   // PD clears the mark when the restarted store connects, so wait for its first heartbeat.
-  if (isThere && !hasHeartbeatSinceStart(store, context)) return NOTHING;
+  if (hasDisk && !hasHeartbeatSinceStart(store, context)) return EMPTY_PLAN;
   const { view } = context;
-  const unsure = (view?.regions ?? []).filter(
+  const atRisk = (view?.regions ?? []).filter(
     (region) =>
       region.peers.some(({ storeId }) => storeId === pd?.storeId) &&
-      !(view !== undefined && isFresh(region, view) && quorumOf(context, region, store).holds),
+      !(view !== undefined && isFresh(region, view) && quorumOf(context, region, store).hasQuorum),
   );
-  if (view === undefined || view.isPartial === true || unsure.length > 0) {
-    const regions = unsure.length === 0 ? "regions" : `region ${unsure.map(({ regionId }) => regionId).join(", ")}`;
+  if (view === undefined || view.isPartial === true || atRisk.length > 0) {
+    const regions = atRisk.length === 0 ? "regions" : `region ${atRisk.map(({ regionId }) => regionId).join(", ")}`;
     return blocked(
       name,
       `${why}; it is not stopped: nothing proves that ${regions} can spare it: bring up other stores`,
@@ -107,7 +107,7 @@ function stopLostStore(store: ClassifiedStore, why: string, context: Context): P
   }
   const proof = `the ${view.regions.length} regions have a quorum without it`;
   const undo = "none needed";
-  return act({ kind: isThere ? "restartProcess" : "stopProcess", name, reason: why, proof, undo });
+  return act({ kind: hasDisk ? "restartProcess" : "stopProcess", name, reason: why, proof, undo });
 }
 
 function hasHeartbeatSinceStart({ record: { process }, pd }: ClassifiedStore, { view, now }: Context): boolean {
@@ -119,14 +119,14 @@ function hasHeartbeatSinceStart({ record: { process }, pd }: ClassifiedStore, { 
 function start(record: MemberRecord, now: number, action: PlanPart["actions"][number]): PlanPart {
   const { name, process, directory, initialised } = record;
   if (process.kind === "running") return reportRunning(record, now);
-  if (process.kind === "stopping") return NOTHING;
+  if (process.kind === "stopping") return EMPTY_PLAN;
   if (process.kind === "pending") {
     return process.cause === "starting" ? blocked(name, process.why, { isWaiting: true }) : blocked(name, process.why);
   }
   const isTerminating = initialised && directory === "terminating";
   if (process.kind === "exited" && process.restartsByItself === true) {
     if (process.failures <= 1)
-      return process.oomKill === undefined ? NOTHING : blocked(name, describeProcessState(record));
+      return process.oomKill === undefined ? EMPTY_PLAN : blocked(name, describeProcessState(record));
     const command = `kubectl logs ${name} -c ${action.kind === "startPd" ? "pd" : "store"} --previous`;
     const hint = process.oomKill === undefined ? `: see its log (${command})` : "";
     const advice = isTerminating
@@ -144,10 +144,10 @@ function start(record: MemberRecord, now: number, action: PlanPart["actions"][nu
 /** Reports a recent OOM kill or an unready sidecar. Neither is a reason to restart or replace a process that runs. */
 function reportRunning(record: MemberRecord, now: number): PlanPart {
   const { name, process } = record;
-  if (process.kind !== "running") return NOTHING;
+  if (process.kind !== "running") return EMPTY_PLAN;
   const oomKill = earlierOomKill(record);
   if (oomKill !== undefined && process.failingSinceMs !== undefined) return blocked(name, oomKill);
-  if (process.unreadySidecars === undefined || now - process.sinceMs < START_GRACE_MS) return NOTHING;
+  if (process.unreadySidecars === undefined || now - process.sinceMs < START_GRACE_MS) return EMPTY_PLAN;
   const why = `it runs, but its pod is not ready because of ${process.unreadySidecars}: see kubectl describe pod ${name}`;
   return blocked(name, why);
 }
@@ -156,27 +156,27 @@ function reportRunning(record: MemberRecord, now: number): PlanPart {
  * Restarts a running store that has long sent no heartbeat; sooner if its settings are outdated. Only one restarts at a time, and never one that a
  * quorum may depend on, because stores that are merely partitioned from PD still serve. Stores on lost hosts are skipped, since no kubelet would act.
  */
-function restartSilent(context: Context): PlanPart {
+function restartUnresponsive(context: Context): PlanPart {
   const { stores, now, desired, view } = context;
-  if (view?.isPartial === true) return NOTHING; // a region that is not known may need it
+  if (view?.isPartial === true) return EMPTY_PLAN; // a region that is not known may need it
   const isRestartInProgress = stores.some(({ record: { process }, health }) => {
     if (process.kind === "running") return health.kind === "starting" && now - process.sinceMs < START_GRACE_MS;
     return process.kind === "stopping" || (process.kind === "stopped" && health.kind === "down");
   });
-  if (isRestartInProgress) return NOTHING;
+  if (isRestartInProgress) return EMPTY_PLAN;
   const hung = stores.flatMap((store) => {
     const { record, health, pd } = store;
     const { process } = record;
     if (process.kind !== "running" || health.kind !== "silent" || hostLossOf(record) !== undefined) return [];
     if (record.directory === "terminating") return []; // its volume would go with it
     if (pd?.isConnected === true) return []; // it has reconnected, and a heartbeat is due
-    const silentMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
-    const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), silentMs);
+    const heartbeatAgeMs = (pd?.heartbeatMsAgo ?? 0) + (context.view?.ageMs ?? 0);
+    const noHeartbeatMs = Math.min(now - Math.max(process.sinceMs, record.host?.sinceMs ?? 0), heartbeatAgeMs);
     const limitMs = outdatedOf(process) === undefined ? desired.deadAfterMs : START_GRACE_MS;
     return noHeartbeatMs < limitMs ? [] : [{ store, noHeartbeatMs, why: health.why }];
   });
   const next = hung.sort((a, b) => b.noHeartbeatMs - a.noHeartbeatMs)[0];
-  if (next === undefined) return NOTHING;
+  if (next === undefined) return EMPTY_PLAN;
   const { name, process } = next.store.record;
   const outdated = outdatedOf(process);
   const reason = outdated === undefined ? next.why : `${next.why}; its settings are outdated: ${outdated}`;

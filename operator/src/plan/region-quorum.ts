@@ -21,7 +21,7 @@ export function quorumOf(
   { stores }: Context,
   region: PdRegion,
   without?: ClassifiedStore,
-): { readonly holds: boolean; readonly text: string } {
+): { readonly hasQuorum: boolean; readonly text: string } {
   const responsive = new Set(
     stores
       .filter((store) => store !== without && isResponsive(store))
@@ -31,7 +31,7 @@ export function quorumOf(
   const live = voters.filter(({ peerId, storeId }) => responsive.has(storeId) && !region.downPeerIds.includes(peerId));
   const needed = Math.floor(voters.length / 2) + 1;
   return {
-    holds: region.hasQuorum && live.length >= needed,
+    hasQuorum: region.hasQuorum && live.length >= needed,
     text: `${live.length} of ${voters.length} voters are up, quorum is ${needed}`,
   };
 }

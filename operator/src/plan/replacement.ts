@@ -1,4 +1,4 @@
-import { NOTHING, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type Action, type Blocked, type PlanPart } from "./action.js";
 import { isIsolated } from "./isolation.js";
 import { isMember, isServing, neverRegistered, type Context, type ClassifiedStore } from "./store-health.js";
 import { retainVolume } from "./lost-quorum.js";
@@ -16,7 +16,7 @@ const RETRY_AFTER_MS = 5_000;
  */
 export function planReplacement(context: Context): PlanPart {
   const { view } = context;
-  if (view === undefined) return NOTHING;
+  if (view === undefined) return EMPTY_PLAN;
   const { taken, left } = deadStores(context);
   const limit = `and not replaced: failover.maxReplacements is ${context.desired.maxReplacements}`;
   return joinParts(
@@ -69,7 +69,7 @@ function holdsNothing({ pd }: ClassifiedStore): boolean {
 }
 
 function reportLoss({ record, pd, health }: ClassifiedStore): PlanPart {
-  if (health.kind !== "dead" || !health.isDiskLost || pd === undefined || pd.diskLost) return NOTHING;
+  if (health.kind !== "dead" || !health.isDiskLost || pd === undefined || pd.diskLost) return EMPTY_PLAN;
   return act({
     kind: "reportDiskLost",
     name: record.name,
@@ -82,7 +82,7 @@ function reportLoss({ record, pd, health }: ClassifiedStore): PlanPart {
 
 function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedStore[]): PlanPart {
   const actions: Action[] = [];
-  const held: Blocked[] = [];
+  const blockers: Blocked[] = [];
   const fromIds = new Map(dead.flatMap(({ pd, record }) => (pd === undefined ? [] : [[pd.storeId, record.name]])));
   const running = view.operations.filter(({ isRunning }) => isRunning);
   let budget = context.desired.operationLimit - running.filter(isReplacement).length;
@@ -97,7 +97,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
     const fromName = fromIds.get(lost.storeId) ?? "";
     const unsafe = unsafeReason(context, view, region);
     if (unsafe !== undefined) {
-      held.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
+      blockers.push({ object, reason: `its peer on ${fromName} is not replaced: ${unsafe.reason}` });
       continue;
     }
     // A learner needs no target: PD removes it, and adds another when it can.
@@ -106,7 +106,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       const live = context.stores.filter(({ health }) => health.kind === "live").length;
       const level = view.config.isolationLevel ?? "";
       const barred = level === "" ? "" : `, or is ruled out by regions.isolationLevel: add a store in another ${level}`;
-      held.push({
+      blockers.push({
         object,
         reason: `its peer on ${fromName} has no store to move to: each of the ${live} live stores already has a peer of it${barred}`,
       });
@@ -127,7 +127,7 @@ function replacePeers(context: Context, view: PdView, dead: readonly ClassifiedS
       undo: "cancel the operation; a peer that was added is removed as surplus",
     });
   }
-  return { actions, blocked: held };
+  return { actions, blocked: blockers };
 }
 
 function recentlyFailed(view: PdView, { regionId }: PdRegion): boolean {
@@ -148,7 +148,7 @@ function unsafeReason(context: Context, view: PdView, region: PdRegion): { reado
     return { reason: `its last report is older than ${seconds(REPORT_FRESH_MS)}; ${advice}` };
   }
   const quorum = quorumOf(context, region);
-  return quorum.holds ? undefined : { reason: quorum.text };
+  return quorum.hasQuorum ? undefined : { reason: quorum.text };
 }
 
 /**
@@ -194,15 +194,15 @@ function isSameDomain({ host: a }: MemberRecord, { host: b }: MemberRecord, topo
 /** Marks an empty dead store as a tombstone, or deletes it if it never registered. */
 function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView): PlanPart {
   const { record, pd, health } = store;
-  if (health.kind !== "dead") return NOTHING;
+  if (health.kind !== "dead") return EMPTY_PLAN;
   if (pd === undefined) {
-    if (!neverRegistered(store, context)) return keepUnknown(store);
+    if (!neverRegistered(store, context)) return protectUnknownStore(store);
     return deleteUnregistered(store, `dead: ${health.why}`);
   }
   // Until PD knows of the loss it may put peers there, which a view from before that does not show.
-  if (health.isDiskLost && !pd.diskLost) return NOTHING;
+  if (health.isDiskLost && !pd.diskLost) return EMPTY_PLAN;
   const left = view.regions.filter(({ peers }) => peers.some(({ storeId }) => storeId === pd.storeId)).length;
-  if (left > 0 || pd.regionCount > 0) return NOTHING;
+  if (left > 0 || pd.regionCount > 0) return EMPTY_PLAN;
   return act({
     kind: "removeStore",
     name: record.name,
@@ -215,9 +215,9 @@ function removeDeadStore(store: ClassifiedStore, context: Context, view: PdView)
 }
 
 /** Blocks the deletion of a store that PD does not know but whose volume may hold data, for example from a restore. */
-export function keepUnknown({ record, pd }: ClassifiedStore): PlanPart {
-  const { name, initialised, isMadeEmpty, directory } = record;
-  if (pd !== undefined || initialised || isMadeEmpty === true || directory === "missing") return NOTHING;
+export function protectUnknownStore({ record, pd }: ClassifiedStore): PlanPart {
+  const { name, initialised, wasCreatedEmpty, directory } = record;
+  if (pd !== undefined || initialised || wasCreatedEmpty === true || directory === "missing") return EMPTY_PLAN;
   const reason =
     "the placement driver does not know it, and its volume was not created by the operator, so it may hold data: let it start, or delete its volume yourself";
   return blocked(name, reason);
@@ -227,7 +227,7 @@ export function keepUnknown({ record, pd }: ClassifiedStore): PlanPart {
 function deleteRemoved({ record, pd }: ClassifiedStore, view: PdView, now: number): PlanPart {
   const { process } = record;
   const isStuck = process.kind === "stopping" && hostLossOf(record) !== undefined; // a lost host never confirms the stop
-  if (!isStuck && !hadEnded(process, view, now)) return NOTHING;
+  if (!isStuck && !hadEnded(process, view, now)) return EMPTY_PLAN;
   return deletion(record.name, "it has left the cluster", `store ${pd?.storeId ?? 0} is a tombstone in PD`);
 }
 

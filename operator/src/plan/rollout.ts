@@ -1,4 +1,4 @@
-import { NOTHING, act, blocked, joinParts, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type PlanPart } from "./action.js";
 import { isResponsive, isMember, isServing, type Context } from "./store-health.js";
 import { START_GRACE_MS, isPodUnready, outdatedOf } from "./member-state.js";
 import type { PdView } from "./observed.js";
@@ -24,21 +24,21 @@ const RECENT_RUN_MS = 600_000;
 export function planRollout(context: Context): PlanPart {
   const broken = restartBroken(context);
   const pds = planPdRollout(context);
-  if (pds !== NOTHING) return joinParts(broken, pds);
+  if (pds !== EMPTY_PLAN) return joinParts(broken, pds);
   return joinParts(broken, rollStores(context));
 }
 
 /** Restarts pending or crashing processes with outdated settings at once, since no quorum depends on them. */
 function restartBroken({ stores, pds }: Context): PlanPart {
-  const kept = [
+  const members = [
     ...pds.filter(({ health }) => health.kind === "pending" || health.kind === "down" || health.kind === "dead"),
     ...stores.filter(({ health }) => health.kind !== "removed"),
   ];
   return joinParts(
-    ...kept.map(({ record: { name, process } }) => {
+    ...members.map(({ record: { name, process } }) => {
       const outdated = outdatedOf(process);
       const isStuck = process.kind === "pending" || (process.kind === "exited" && process.restartsByItself === true);
-      if (!isStuck || outdated === undefined) return NOTHING;
+      if (!isStuck || outdated === undefined) return EMPTY_PLAN;
       return act({
         kind: "restartProcess",
         name,
@@ -52,23 +52,23 @@ function restartBroken({ stores, pds }: Context): PlanPart {
 
 function rollStores(context: Context): PlanPart {
   const { view, stores, now } = context;
-  if (view === undefined) return NOTHING;
+  if (view === undefined) return EMPTY_PLAN;
   const members = stores
     .filter((store) => isMember(store) && store.record.directory !== "terminating") // its volume would go with it
     .filter(isRegistered);
   const isOutdated = ({ record: { process } }: RegisteredStore) =>
     process.kind === "running" && outdatedOf(process) !== undefined;
-  const isUnderWay = (store: RegisteredStore) => {
+  const isInProgress = (store: RegisteredStore) => {
     const { process, host } = store.record;
     if (store.pd.evictLeadersMsLeft === 0 || host?.isCordoned === true) return false;
     return isOutdated(store) || process.kind !== "running" || now - process.sinceMs < RECENT_RUN_MS;
   };
-  const underWay = members.filter(isUnderWay);
+  const inProgress = members.filter(isInProgress);
   const outdated = members.filter(isOutdated);
   // A store with down peers goes first: it blocks all others, and may need the new settings (such as more memory) to recover.
   const next = outdated.find((store) => store.health.kind === "live" && hasDownPeer(view, store)) ?? outdated[0];
-  const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;
-  if (current === undefined) return NOTHING;
+  const current = inProgress.find((store) => !isOutdated(store)) ?? inProgress[0] ?? next;
+  if (current === undefined) return EMPTY_PLAN;
   const remaining = outdated.filter((store) => store !== current).length;
   const blocker = blockerOf(context, view, current);
   const unready = isOutdated(current) && blocker === undefined ? unreadyPod(members, current, now) : undefined;
@@ -152,7 +152,7 @@ function evictAndRestart(
 }
 
 function renew({ record, pd }: RegisteredStore): PlanPart {
-  if (pd.evictLeadersMsLeft >= RENEW_BELOW_MS) return NOTHING;
+  if (pd.evictLeadersMsLeft >= RENEW_BELOW_MS) return EMPTY_PLAN;
   return act({
     kind: "evictLeaders",
     name: record.name,
@@ -190,13 +190,13 @@ function blockerOf({ stores }: Context, view: PdView, current: RegisteredStore):
     if (region.isFullyReplicated) return false;
     const isOwn = region.peers.some(({ storeId }) => storeId === current.pd.storeId);
     const voters = region.peers.filter(({ isVoter }) => isVoter).length;
-    const isWhole = spareLearners(region) <= 0 && voters >= view.config.replicas;
+    const hasDesiredPeers = spareLearners(region) <= 0 && voters >= view.config.replicas;
     const downElsewhere = region.downPeerIds.some(
       (peerId) => region.peers.find((peer) => peer.peerId === peerId)?.storeId !== current.pd.storeId,
     );
     const hasOwnCause =
       current.health.kind !== "live" || current.pd.pendingPeerCount > 0 || region.downPeerIds.length > 0;
-    return !isOwn || !isWhole || downElsewhere || isLagging || !hasOwnCause;
+    return !isOwn || !hasDesiredPeers || downElsewhere || isLagging || !hasOwnCause;
   });
   if (unhealthy.length + degraded.length === 0) return undefined;
   const names = unhealthy.map(({ record }) => record.name).join(", ");

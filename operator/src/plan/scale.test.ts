@@ -210,8 +210,11 @@ describe("plan of scaling", () => {
       });
     assert.deepEqual(actionsOf(at({})), ["delete the data of demo-store-3"]);
     assert.deepEqual(actionsOf(at({}, false)), []);
-    assert.deepEqual(actionsOf(at({ isMadeEmpty: false })), []);
-    assert.match(blockedOf(at({ isMadeEmpty: false })), /demo-store-3: .* it may hold data: let it start, or delete/);
+    assert.deepEqual(actionsOf(at({ wasCreatedEmpty: false })), []);
+    assert.match(
+      blockedOf(at({ wasCreatedEmpty: false })),
+      /demo-store-3: .* it may hold data: let it start, or delete/,
+    );
   });
 
   it("ends the deletion of a store that never registered, rather than recreate it, when its volume goes after its pod", () => {

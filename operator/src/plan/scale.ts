@@ -1,4 +1,4 @@
-import { NOTHING, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, act, blocked, joinParts, type Action, type PlanPart } from "./action.js";
 import {
   isTransient,
   isMember,
@@ -10,7 +10,7 @@ import {
 import type { SpreadDecision } from "./spread.js";
 import { planDrains } from "./drains.js";
 import { START_GRACE_MS, hadEnded } from "./member-state.js";
-import { deadStores, deleteUnregistered, keepUnknown } from "./replacement.js";
+import { deadStores, deleteUnregistered, protectUnknownStore } from "./replacement.js";
 import { chooseVictim, describeVictim, isRegistered } from "./victim.js";
 
 /**
@@ -38,7 +38,7 @@ export function planScale(
     // Without a view of PD, add stores only to bootstrap a new cluster. A cluster on another's PD must be admitted first.
     const isNew =
       observed.host === undefined && [...observed.pds, ...observed.stores].every(({ initialised }) => !initialised);
-    return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : NOTHING;
+    return isNew && missing > 0 ? addStores(context, missing, "the cluster is new") : EMPTY_PLAN;
   }
   // Finish deleting stores that have only a record left, or they would be started on a new volume during any wait below.
   const recordOnly = members.filter(
@@ -50,15 +50,16 @@ export function planScale(
   const spare = members.find((store) => isEmpty(store, context));
   if (missing < 0 && spare !== undefined && context.stores.some(({ isLeaving }) => isLeaving))
     return deleteUnregistered(spare, goal);
-  const { returning, part: drains } = planDrains(context, view, missing);
-  if (missing - returning > 0) return joinParts(drains, scaleOut(context, members, missing - returning, goal));
-  if (drains !== NOTHING) return drains;
-  return missing < 0 ? scaleIn(context, members, -missing, goal) : NOTHING;
+  const { cancelledCount, part: drains } = planDrains(context, view, missing);
+  if (missing - cancelledCount > 0)
+    return joinParts(drains, scaleOut(context, members, missing - cancelledCount, goal));
+  if (drains !== EMPTY_PLAN) return drains;
+  return missing < 0 ? scaleIn(context, members, -missing, goal) : EMPTY_PLAN;
 }
 
 /** Like {@link neverRegistered}, but also for a store that has a volume and no process, as when a quota refuses its pod. */
 function isEmpty({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
-  const isUnused = pd === undefined && !record.initialised && record.isMadeEmpty === true;
+  const isUnused = pd === undefined && !record.initialised && record.wasCreatedEmpty === true;
   return isUnused && view?.isBootstrapped === true && hadEnded(record.process, view, now);
 }
 
@@ -69,7 +70,7 @@ function scaleOut(context: Context, members: readonly ClassifiedStore[], missing
   const neededForRepair =
     taken.length > 0 ? Math.min(desired.regionReplicas, members.length + missing) - members.length : 0;
   const allowed = Math.max(missing - left.length, neededForRepair);
-  if (allowed <= 0) return NOTHING;
+  if (allowed <= 0) return EMPTY_PLAN;
   if (view?.isBootstrapped !== true) return addStores(context, allowed, goal);
   const joining = members.filter(({ pd }) => pd === undefined);
   const capacity = desired.maxParallelScaleOut - joining.length;
@@ -109,8 +110,8 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   if (dead.length > 0) return wait(`no store drains while ${dead.map(({ record }) => record.name).join(", ")} is dead`);
   const unregistered = members.find((store) => neverRegistered(store, context));
   if (unregistered !== undefined) return deleteUnregistered(unregistered, goal);
-  const unknown = members.filter(({ record }) => record.process.kind !== "running").map(keepUnknown);
-  if (unknown.some((part) => part !== NOTHING)) return joinParts(...unknown);
+  const unknown = members.filter(({ record }) => record.process.kind !== "running").map(protectUnknownStore);
+  if (unknown.some((part) => part !== EMPTY_PLAN)) return joinParts(...unknown);
   const unsettled = members.filter(
     (store) => store.pd === undefined || isTransient(store) || isConnecting(store, context),
   );
@@ -123,7 +124,7 @@ function scaleIn(context: Context, members: readonly ClassifiedStore[], surplus:
   const idle =
     live - 1 < desired.regionReplicas + desired.regionLearners ? known.filter((store) => !isServing(store)) : [];
   const victim = chooseVictim(idle.length > 0 ? idle : known, context);
-  if (victim === undefined) return NOTHING;
+  if (victim === undefined) return EMPTY_PLAN;
   const victimLive = isServing(victim) ? 1 : 0;
   const remaining = live - victimLive;
   const proof = `${live} live stores - ${victimLive} = ${remaining}, regions.replicas is ${desired.regionReplicas}`;

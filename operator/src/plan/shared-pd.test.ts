@@ -46,7 +46,7 @@ describe("the plan of a guest", () => {
   });
 
   it("is Stalled while its host cannot serve it, and keeps its stores running", () => {
-    const host = { name: "main", obstacle: "does not exist" };
+    const host = { name: "main", blocker: "does not exist" };
     assert.match(blockedOf(guest({ host, view: undefined })), /^pd: RheaCluster main, whose PD .* does not exist$/);
     assert.equal(conditionOf(guest({ host, view: undefined }), "Stalled"), "True Blocked");
     const killed = guest({ host, view: undefined, stores: [record(0, { process: KILLED }), record(1), record(2)] });

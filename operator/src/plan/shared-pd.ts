@@ -28,8 +28,8 @@ export function planForGuests(context: Context, { names, isHostDeleted }: NonNul
 }
 
 /** Reports why a guest has no view of PD. */
-export function waitForHost({ name, obstacle }: NonNullable<Observed["host"]>, pdError: string | undefined): PlanPart {
-  if (obstacle !== undefined) return blocked("pd", `RheaCluster ${name}, whose PD this cluster uses, ${obstacle}`);
+export function waitForHost({ name, blocker }: NonNullable<Observed["host"]>, pdError: string | undefined): PlanPart {
+  if (blocker !== undefined) return blocked("pd", `RheaCluster ${name}, whose PD this cluster uses, ${blocker}`);
   const why = pdError === undefined ? "" : ` (${pdError})`;
   const reason = `the PD of RheaCluster ${name} does not serve this cluster now${why}: regions and stores are left unchanged until it does`;
   return blocked("pd", reason, { isWaiting: true });

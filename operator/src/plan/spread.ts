@@ -34,23 +34,23 @@ export function decideSpread(context: Context, wanted: number): SpreadDecision {
   const { observed, desired, view, now } = context;
   if (view === undefined || view.isPartial === true || desired.suspend) return { attempt: observed.spread };
   const members = context.stores.filter(isMember);
-  const settled = members.filter(isRegistered);
+  const registered = members.filter(isRegistered);
   const joining = members.filter((store) => !isRegistered(store));
-  const attempt = openAttempt(observed.spread, settled, wanted);
+  const attempt = openAttempt(observed.spread, registered, wanted);
   const abandoned = joining.find((store) => store.record.ordinal === attempt?.ordinal && hasTimedOut(store, now));
   if (abandoned !== undefined) return { attempt, abandoned };
-  if (settled.length !== wanted || joining.length > 1) return { attempt };
-  const targets = targetsOf(settled, context);
+  if (registered.length !== wanted || joining.length > 1) return { attempt };
+  const targets = targetsOf(registered, context);
   const [newest] = targets;
   if (newest === undefined) return { attempt };
-  const [coming] = joining;
+  const [pendingStore] = joining;
   const isWanted =
-    coming === undefined
+    pendingStore === undefined
       ? isDue(attempt, newest, context) && (isSteady(context) || lacksDomain(context))
-      : !hasTimedOut(coming, now);
+      : !hasTimedOut(pendingStore, now);
   if (!isWanted) return { attempt };
-  const ordinal = coming?.record.ordinal ?? observed.nextOrdinal;
-  const extra = { ordinal, reason: describe(settled, newest.host), hosts: targets.map(({ host }) => host) };
+  const ordinal = pendingStore?.record.ordinal ?? observed.nextOrdinal;
+  const extra = { ordinal, reason: describe(registered, newest.host), hosts: targets.map(({ host }) => host) };
   const isRecorded = attempt?.ordinal === ordinal && now - attempt.startedMs < REGISTER_TIMEOUT_MS;
   if (isRecorded || desired.mode !== "Reconcile") return { extra, attempt };
   return { extra, attempt: { ordinal, startedMs: now, count: (attempt?.count ?? 0) + 1 } };
@@ -81,11 +81,11 @@ export function spreadLossByReplacement(leaving: ClassifiedStore, { stores, desi
 /** An attempt is forgotten once its store, or a later one, has joined and was not chosen for scale-in. */
 function openAttempt(
   attempt: SpreadAttempt | undefined,
-  settled: readonly ClassifiedStore[],
+  registered: readonly ClassifiedStore[],
   wanted: number,
 ): SpreadAttempt | undefined {
-  const hasJoined = attempt !== undefined && settled.some(({ record }) => record.ordinal >= attempt.ordinal);
-  return hasJoined && settled.length <= wanted ? undefined : attempt;
+  const hasJoined = attempt !== undefined && registered.some(({ record }) => record.ordinal >= attempt.ordinal);
+  return hasJoined && registered.length <= wanted ? undefined : attempt;
 }
 
 function isDue(attempt: SpreadAttempt | undefined, newest: SchedulableHost, { observed, now }: Context): boolean {
@@ -104,14 +104,18 @@ function hasTimedOut({ record: { process, createdMs = -Infinity } }: ClassifiedS
 /** The hosts where a new store, followed by a scale-in, would lower the cost. The most recently ready comes first. */
 function targetsOf(stores: readonly RegisteredStore[], context: Context): readonly SchedulableHost[] {
   const { observed, desired, now } = context;
-  const [like] = stores;
+  const [template] = stores;
   const hosts = hostsOf(stores);
-  if (like === undefined || hosts.length < stores.length) return [];
+  if (template === undefined || hosts.length < stores.length) return [];
   const helps = (host: Host): boolean => {
     const keys = desired.storePod.topologyKeys.filter((key) => [host, ...hosts].every(({ labels }) => key in labels));
     const before = costOf(hosts, keys, desired.regionReplicas);
     if (keys.length === 0 || before.every((pairs) => pairs === 0)) return false;
-    const added = { ...like, record: { ...like.record, host, removeFirst: false }, pd: { ...like.pd, regionCount: 0 } };
+    const added = {
+      ...template,
+      record: { ...template.record, host, removeFirst: false },
+      pd: { ...template.pd, regionCount: 0 },
+    };
     const victim = chooseVictim([added, ...stores], context);
     const remaining = hostsOf([added, ...stores].filter((store) => store !== victim));
     return compareSortKeys(costOf(remaining, keys, desired.regionReplicas), before) < 0;
@@ -157,9 +161,9 @@ function describe(stores: readonly ClassifiedStore[], target: Host): string {
 
 /** Whether all stores and regions are healthy, with no replacement or rollout in progress. */
 function isSteady({ stores, view }: Context): boolean {
-  const isFine = (store: ClassifiedStore) =>
+  const isHealthy = (store: ClassifiedStore) =>
     isServing(store) && !store.isLeaving && outdatedOf(store.record.process) === undefined;
-  return stores.every(isFine) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
+  return stores.every(isHealthy) && view?.regions.every(({ isFullyReplicated }) => isFullyReplicated) === true;
 }
 
 /** Whether the isolation level blocks a repair. The cluster then stays degraded until a store runs in another failure domain. */

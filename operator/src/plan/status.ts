@@ -1,9 +1,9 @@
 import type { PdMemberStatus, PlannedAction, RheaClusterStatus, StoreStatus } from "../api/index.js";
-import { NOTHING, describeStep, type PlanPart } from "./action.js";
+import { EMPTY_PLAN, describeStep, type PlanPart } from "./action.js";
 import type { Scaling } from "./autoscale.js";
 import { planClusterConfig } from "./cluster-config.js";
 import { spreadCondition, type Colocation } from "./colocation.js";
-import { makeConditions, type Facts, type TimelessCondition } from "./conditions.js";
+import { makeConditions, type ConditionInput, type ConditionWithoutTime } from "./conditions.js";
 import { isMember, type Context, type ClassifiedStore } from "./store-health.js";
 import { pdQuorum, type ClassifiedPd } from "./pd-health.js";
 import { earlierOomKill, outdatedOf } from "./member-state.js";
@@ -15,7 +15,7 @@ import { spareLearners } from "./region-quorum.js";
  */
 export interface PlannedStatus {
   readonly observedGeneration: number;
-  readonly conditions: readonly TimelessCondition[];
+  readonly conditions: readonly ConditionWithoutTime[];
   /** Stores that serve. */
   readonly replicas: number;
   readonly pd: NonNullable<RheaClusterStatus["pd"]> & {
@@ -52,7 +52,7 @@ export function makeStatus(
   return {
     observedGeneration: desired.generation,
     conditions: [
-      ...makeConditions(factsOf(context, scaling, part, regions)),
+      ...makeConditions(conditionInput(context, scaling, part, regions)),
       ...(context.observed.schedulableHosts === undefined ? [] : [spreadCondition(colocation, desired.generation)]),
     ],
     replicas: stores.filter((store) => isMember(store) && store.health.kind === "live").length,
@@ -84,7 +84,12 @@ export function makeStatus(
   };
 }
 
-function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions: PlannedStatus["regions"]): Facts {
+function conditionInput(
+  context: Context,
+  { wanted }: Scaling,
+  part: PlanPart,
+  regions: PlannedStatus["regions"],
+): ConditionInput {
   const { desired, stores, pds, view } = context;
   const members = stores.filter(isMember);
   const live = members.filter(({ health }) => health.kind === "live").length;
@@ -92,7 +97,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
   const outdated = [...stores, ...pds].filter(({ record }) => outdatedOf(record.process) !== undefined).length;
   // Keeping leaders off a store moves no data and stops nothing.
   const acting = part.actions.filter(({ kind }) => kind !== "evictLeaders" && kind !== "releaseLeaders");
-  const isConfigured = planClusterConfig(context) === NOTHING; // a paused cluster's plan has no actions to check
+  const isConfigured = planClusterConfig(context) === EMPTY_PLAN; // a paused cluster's plan has no actions to check
   const leaving = stores.length - members.length;
   const wantedPds = context.observed.host === undefined ? desired.pdReplicas : 0;
   const isComplete =
@@ -111,7 +116,7 @@ function factsOf(context: Context, { wanted }: Scaling, part: PlanPart, regions:
     isPartial: view?.isPartial === true,
     regions,
     isPdHealthy: quorum === undefined ? undefined : quorum.healthy >= quorum.needed,
-    isSettled:
+    isConverged:
       isComplete &&
       !areAllUnready &&
       isConfigured &&

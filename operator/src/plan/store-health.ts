@@ -21,7 +21,7 @@ export type StoreHealth =
   | { readonly kind: "live" }
   /** Running, with no heartbeat yet. */
   | { readonly kind: "starting" }
-  /** Running, but its heartbeats do not reach PD. */
+  /** Unresponsive: running, but its heartbeats do not reach PD. The CRD status calls this Silent. */
   | { readonly kind: "silent"; readonly why: string }
   /** Created, but unable to start. A pending store is never replaced. */
   | { readonly kind: "pending"; readonly why: string }
@@ -141,7 +141,7 @@ export function mustLeave({ wantsDrain, initialised, directory }: StoreRecord): 
 
 /** Whether the store provably holds no data: its volume was created empty, a bootstrapped PD does not know it, and it has not run since PD was polled. */
 export function neverRegistered({ record, pd }: ClassifiedStore, { view, now }: Context): boolean {
-  if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.isMadeEmpty !== true)
+  if (pd !== undefined || view?.isBootstrapped !== true || record.initialised || record.wasCreatedEmpty !== true)
     return false;
   const { process, directory } = record;
   if (process.kind === "exited") return process.atMs <= now - view.ageMs;
@@ -187,7 +187,7 @@ function leavingNames(
   return new Set(ordered.slice(0, allowed).map(({ record }) => record.name));
 }
 
-interface Facts {
+interface HealthInput {
   readonly pd: PdStore | undefined;
   readonly view: PdView | undefined;
   /** Some store still runs with outdated settings. */
@@ -196,7 +196,7 @@ interface Facts {
 
 function classifyStore(
   record: StoreRecord,
-  { pd, view, isRollingOut }: Facts,
+  { pd, view, isRollingOut }: HealthInput,
   { deadAfterMs }: DesiredCluster,
   now: number,
 ): StoreHealth {
@@ -204,11 +204,11 @@ function classifyStore(
   const lost = diskLossOf(record) ?? (pd?.diskLost === true ? "PD has marked its disk as lost" : undefined);
   if (lost !== undefined) return { kind: "dead", isDiskLost: true, why: lost };
   const { process } = record;
-  const silentMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
+  const heartbeatAgeMs = pd === undefined || view === undefined ? 0 : pd.heartbeatMsAgo + view.ageMs;
   // A store that crashes on new settings stalls the rollout and is not replaced, because its replacement would crash too.
   const failure = isRollingOut && outdatedOf(process) === undefined ? undefined : failureOf(record, deadAfterMs, now);
   const cause = hostLossOf(record) ?? failure;
-  if (silentMs >= deadAfterMs && cause !== undefined) {
+  if (heartbeatAgeMs >= deadAfterMs && cause !== undefined) {
     const why = `${cause}, and PD has had no heartbeat for more than ${seconds(deadAfterMs)}`;
     return { kind: "dead", isDiskLost: false, why };
   }
@@ -221,12 +221,13 @@ function classifyStore(
   if (process.kind === "pending") return { kind: "pending", why: process.why };
   if (process.kind !== "running") return { kind: "down", why: describeProcessState(record) };
   if (pd === undefined || view === undefined) return { kind: "starting" };
-  const hasHeartbeatSinceStart = now - silentMs >= process.sinceMs;
-  if (!hasHeartbeatSinceStart) return now - process.sinceMs < START_GRACE_MS ? { kind: "starting" } : silent(record);
-  return pd.state === "up" ? { kind: "live" } : silent(record);
+  const hasHeartbeatSinceStart = now - heartbeatAgeMs >= process.sinceMs;
+  if (!hasHeartbeatSinceStart)
+    return now - process.sinceMs < START_GRACE_MS ? { kind: "starting" } : unresponsive(record);
+  return pd.state === "up" ? { kind: "live" } : unresponsive(record);
 }
 
-function silent(record: StoreRecord): StoreHealth {
+function unresponsive(record: StoreRecord): StoreHealth {
   const where = hostLossOf(record);
   return {
     kind: "silent",

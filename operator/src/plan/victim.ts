@@ -27,7 +27,7 @@ export function chooseVictim(
           members.map(({ pd }) => pd),
           view.config,
         );
-  const facts = members.map((store) => {
+  const ranked = members.map((store) => {
     const { record, pd, health } = store;
     return {
       store,
@@ -43,7 +43,7 @@ export function chooseVictim(
       ],
     };
   });
-  return facts.sort((a, b) => compareSortKeys(a.order, b.order))[0]?.store;
+  return ranked.sort((a, b) => compareSortKeys(a.order, b.order))[0]?.store;
 }
 
 /** Explains the choice, for the action's reason. */

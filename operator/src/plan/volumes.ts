@@ -11,11 +11,11 @@ export function isVolumeTerminating({ initialised, directory, process }: MemberR
  * The plan's last safety filter: blocks stops and restarts of members whose volume is being deleted, because Kubernetes deletes it once it is unused.
  * Members already removed from the cluster may stop.
  */
-export function keepVolumes(context: Context, { actions, blocked: held }: PlanPart): PlanPart {
-  return joinParts(...actions.map((action) => keepVolume(context, action)), { actions: [], blocked: held });
+export function protectVolumes(context: Context, { actions, blocked: blockers }: PlanPart): PlanPart {
+  return joinParts(...actions.map((action) => protectVolume(context, action)), { actions: [], blocked: blockers });
 }
 
-function keepVolume({ stores, pds, view, desired }: Context, action: Action): PlanPart {
+function protectVolume({ stores, pds, view, desired }: Context, action: Action): PlanPart {
   if (action.kind !== "stopProcess" && action.kind !== "restartProcess") return act(action);
   const { name, kind, reason } = action;
   const store = stores.find(({ record }) => record.name === name);

@@ -90,8 +90,8 @@ async function readRegions(
     const page = await admin.regions({ timeoutMs, withHealth: true, startKey, limit: REGION_PAGE });
     // A merge between two pages can make the first region cover the end of the previous page. Drop those duplicates.
     const first = page.routes[0]?.region?.startKey;
-    const isTakenIn = ({ region }: RegionRoute) => first && region && Buffer.compare(region.startKey, first) >= 0;
-    routes.length = routes.findLastIndex((route) => !isTakenIn(route)) + 1;
+    const isSuperseded = ({ region }: RegionRoute) => first && region && Buffer.compare(region.startKey, first) >= 0;
+    routes.length = routes.findLastIndex((route) => !isSuperseded(route)) + 1;
     routes.push(...page.routes);
     health.push(...page.health);
     startKey = page.routes.at(-1)?.region?.endKey;

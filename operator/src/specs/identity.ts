@@ -49,7 +49,7 @@ export const COMPONENT_LABEL = "app.kubernetes.io/component";
 /** Annotation of a data volume's claim: the member has served, so without this volume its data are lost. */
 export const INITIALISED_ANNOTATION = "rheakv.io/initialised";
 /** Annotation of volume claims: uid of the RheaCluster for which the operator made the volume, empty. */
-export const MADE_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
+export const CREATED_EMPTY_ANNOTATION = "rheakv.io/made-empty-for";
 /** Annotations of volume claims: the size and class that the operator requested, whatever a webhook or a user made of them. */
 export const REQUESTED_SIZE_ANNOTATION = "rheakv.io/requested-size";
 export const REQUESTED_CLASS_ANNOTATION = "rheakv.io/requested-class";
@@ -69,8 +69,8 @@ const COPY_OF_ANNOTATION = "rheakv.io/copy-of";
 export const RESTARTED_AT_ANNOTATION = "rheakv.io/restarted-at";
 /** Annotation of PD's pods: `initialState`, what an empty volume means. The container reads it at each start, so it can change while the pod lives. */
 export const INITIAL_STATE_ANNOTATION = "rheakv.io/initial-state";
-/** Annotation of pods: the user's settings that the pod was created with, as JSON. See intent.ts. */
-export const INTENT_ANNOTATION = "rheakv.io/intent";
+/** Annotation of pods: the user's settings that the pod was created with, as JSON. See pod-settings.ts. */
+export const POD_SETTINGS_ANNOTATION = "rheakv.io/intent";
 
 /** Computes the id that earlier versions gave to a cluster: the first 48 bits of a hash of `namespace/name`, at least 1. */
 export function legacyClusterId(namespace: string, name: string): number {
@@ -78,13 +78,13 @@ export function legacyClusterId(namespace: string, name: string): number {
 }
 
 /** Returns the cluster's id that an object names; undefined if it names none. */
-export function namedClusterId({ metadata }: KubeObject): number | undefined {
+export function annotatedClusterId({ metadata }: KubeObject): number | undefined {
   const id = Number(metadata?.annotations?.[CLUSTER_ID_ANNOTATION] ?? 0);
   return Number.isSafeInteger(id) && id > 0 ? id : undefined;
 }
 
 /** Returns the ids that an object names as those of which it is a copy. */
-export function namedOriginals({ metadata }: KubeObject): readonly number[] {
+export function annotatedSourceIds({ metadata }: KubeObject): readonly number[] {
   const ids = (metadata?.annotations?.[COPY_OF_ANNOTATION] ?? "").split(",").map(Number);
   return ids.filter((id) => Number.isSafeInteger(id) && id > 0);
 }

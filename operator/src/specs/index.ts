@@ -5,9 +5,9 @@ export {
   COMPONENT_LABEL,
   INITIALISED_ANNOTATION,
   INITIAL_STATE_ANNOTATION,
-  INTENT_ANNOTATION,
+  POD_SETTINGS_ANNOTATION,
   LOG_VOLUME_ANNOTATION,
-  MADE_EMPTY_ANNOTATION,
+  CREATED_EMPTY_ANNOTATION,
   MANAGED_BY,
   MANAGER,
   NEXT_ORDINAL_ANNOTATION,
@@ -28,8 +28,8 @@ export {
   labelsOf,
   memberAddress,
   memberHost,
-  namedClusterId,
-  namedOriginals,
+  annotatedClusterId,
+  annotatedSourceIds,
   ordinalOf,
   ownedBy,
   pdTrustSecretName,
@@ -41,8 +41,14 @@ export {
   userSecretName,
 } from "./identity.js";
 export type { ClusterIdentity, Component } from "./identity.js";
-export { describeDifference, hasSameTemplate, intentOf, parseIntent, withTemplateOf } from "./intent.js";
-export type { Intent } from "./intent.js";
+export {
+  describeDifference,
+  hasSameTemplate,
+  podSettingsOf,
+  parsePodSettings,
+  withTemplateOf,
+} from "./pod-settings.js";
+export type { PodSettings } from "./pod-settings.js";
 export { buildDisruptionBudget } from "./disruption-budget.js";
 export {
   KEYSPACE_CLUSTER_LABEL,

@@ -1,4 +1,4 @@
-/** What the objects of a RheaKeyspace are called, how they are marked, and what its clients' Secret holds. */
+/** The names, labels and contents of a RheaKeyspace's Secrets. */
 import {
   API_VERSION,
   KEYSPACE_KIND,
@@ -15,7 +15,7 @@ export const KEYSPACE_LABEL = "rheakv.io/keyspace";
 export const KEYSPACE_CLUSTER_LABEL = "rheakv.io/keyspace-cluster";
 /** Label of a keyspace's Secrets, only outside its cluster's namespace: that namespace. */
 export const KEYSPACE_CLUSTER_NAMESPACE_LABEL = "rheakv.io/keyspace-cluster-namespace";
-/** On a RheaKeyspace before anything is done to its keyspace: its deletion waits for the data to go, or for its certificates to be locked out. */
+/** Added before the first change to the keyspace. Deletion then waits until the data is deleted or its certificates are revoked. */
 export const KEYSPACE_FINALIZER = "rheakv.io/keyspace";
 /** On a RheaKeyspace: the id of its keyspace. It outlives a backup that drops the status, and a user changes it to adopt another. */
 export const KEYSPACE_ID_ANNOTATION = "rheakv.io/keyspace-id";
@@ -38,7 +38,7 @@ export function keyspaceLabels(keyspace: Keyspace): Record<string, string> {
   };
 }
 
-/** Returns the reference by which a Secret goes when its RheaKeyspace goes. */
+/** The owner reference by which a Secret is garbage-collected with its RheaKeyspace. */
 export function keyspaceOwner({ metadata }: Keyspace) {
   const { name = "", uid = "" } = metadata ?? {};
   return { apiVersion: API_VERSION, kind: KEYSPACE_KIND, name, uid, controller: true };

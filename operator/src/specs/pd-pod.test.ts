@@ -6,7 +6,7 @@ describe("a PD pod with restoreFrom", () => {
   it("has the flag, which an older image refuses, only in a new cluster", () => {
     const cluster = { name: "demo", namespace: "ns", uid: "u", clusterId: 1 };
     const desired = resolveCluster({ spec: { stores: { replicas: 3 } } }, 1);
-    const common = { cluster, desired, name: "demo-pd-0", image: "rhea:1", intent: {}, others: [], isFirst: true };
+    const common = { cluster, desired, name: "demo-pd-0", image: "rhea:1", podSettings: {}, others: [], isFirst: true };
     const settings = (awaitsRestore: boolean, hasServed: boolean) =>
       JSON.stringify(buildPdPod({ ...common, awaitsRestore, hasServed, isInitialised: hasServed })).match(
         /await.restore/gi,

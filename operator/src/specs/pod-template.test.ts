@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import fc from "fast-check";
 import { resolveCluster, type PodTemplate, type RheaClusterSpec } from "../api/index.js";
 import type { Component } from "./identity.js";
-import { describeDifference, intentOf } from "./intent.js";
+import { describeDifference, podSettingsOf } from "./pod-settings.js";
 import { buildPdPod } from "./pd-pod.js";
 import { buildStorePod } from "./store-pod.js";
 
@@ -14,14 +14,14 @@ function podOf(given: Partial<RheaClusterSpec>, component: Component = "store") 
     desired: resolveCluster(object, 1),
     name: `demo-${component}-0`,
     image: "rhea:1",
-    intent: intentOf(object, component, undefined),
+    podSettings: podSettingsOf(object, component, undefined),
   };
   const first = { isFirst: true, hasServed: false, isInitialised: false, others: [] };
   const { metadata, spec } = component === "store" ? buildStorePod(input) : buildPdPod({ ...input, ...first });
   assert.ok(metadata && spec?.containers[0]);
   const main = spec.containers[0];
   const env = Object.fromEntries((main.env ?? []).map(({ name, value }) => [name, value]));
-  return { metadata, spec, main, env, intent: input.intent };
+  return { metadata, spec, main, env, podSettings: input.podSettings };
 }
 
 const templated = (podTemplate: PodTemplate) => podOf({ stores: { replicas: 3, podTemplate } });
@@ -78,15 +78,15 @@ describe("podTemplate", () => {
   });
 
   it("outdates pods when it is set, changed or removed, without showing its values", () => {
-    const intent = (value: string) => templated(inStore({ env: [{ name: "TOKEN", value }] })).intent;
-    const none = podOf({}).intent;
+    const podSettings = (value: string) => templated(inStore({ env: [{ name: "TOKEN", value }] })).podSettings;
+    const none = podOf({}).podSettings;
     for (const [made, wanted] of [
-      [none, intent("a")],
-      [intent("a"), intent("b")],
-      [intent("a"), none],
+      [none, podSettings("a")],
+      [podSettings("a"), podSettings("b")],
+      [podSettings("a"), none],
     ] as const)
       assert.equal(describeDifference(made, "rhea:1", wanted), "podTemplate");
-    assert.equal(describeDifference(none, "rhea:1", templated({}).intent), undefined);
+    assert.equal(describeDifference(none, "rhea:1", templated({}).podSettings), undefined);
   });
 
   const refused: readonly (readonly [path: string, template: object])[] = [
@@ -173,11 +173,14 @@ describe("podTemplate", () => {
 describe("user IDs of pods", () => {
   it("are omitted for a platform that assigns them, and certificates stay readable", () => {
     for (const component of ["store", "pd"] as const) {
-      const { spec, intent } = podOf({ userIds: "Platform" }, component);
+      const { spec, podSettings } = podOf({ userIds: "Platform" }, component);
       assert.doesNotMatch(JSON.stringify(spec), /"(runAsUser|runAsGroup|fsGroup)"/);
       assert.equal(spec.securityContext?.runAsNonRoot, true);
       assert.equal(spec.volumes?.find(({ name }) => name === "tls")?.secret?.defaultMode, 0o444);
-      assert.equal(describeDifference(intent, "rhea:1", podOf({}, component).intent), "userIds Platform -> default");
+      assert.equal(
+        describeDifference(podSettings, "rhea:1", podOf({}, component).podSettings),
+        "userIds Platform -> default",
+      );
     }
   });
 

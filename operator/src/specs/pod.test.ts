@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { resolveCluster, type RheaCluster } from "../api/index.js";
 import type { ClusterIdentity } from "./identity.js";
-import { intentOf } from "./intent.js";
+import { podSettingsOf } from "./pod-settings.js";
 import { buildPdPod } from "./pd-pod.js";
 import { buildStorePod } from "./store-pod.js";
 
@@ -13,7 +13,7 @@ function rheaCluster(spec: Partial<RheaCluster["spec"]> = {}): RheaCluster {
 
 function inputOf(object: RheaCluster) {
   const desired = resolveCluster(object, 1);
-  return { cluster, desired, image: "rhea:1", intent: intentOf(object, "store", desired.image) };
+  return { cluster, desired, image: "rhea:1", podSettings: podSettingsOf(object, "store", desired.image) };
 }
 
 /** Whom a member is told to join, and what an empty volume means to it. */
@@ -241,8 +241,8 @@ describe("plugins", () => {
     assert.deepEqual(spec?.volumes?.find(({ name }) => name === "plugins")?.configMap, { name: "rules-1" });
     assert.ok(spec.containers[0]?.args?.includes(`--plugins=/opt/a.mjs,${mount?.mountPath ?? ""}`));
     assert.doesNotMatch(JSON.stringify(buildStorePod(input).spec), /plugins/);
-    assert.equal(intentOf(wanted, "pd", undefined)["plugins.configMap"], "rules-1");
-    assert.equal(intentOf(wanted, "store", undefined)["plugins.configMap"], undefined);
+    assert.equal(podSettingsOf(wanted, "pd", undefined)["plugins.configMap"], "rules-1");
+    assert.equal(podSettingsOf(wanted, "store", undefined)["plugins.configMap"], undefined);
   });
 });
 

@@ -6,7 +6,7 @@ import { etcdPorts } from "./etcd-ports.js";
 import { heapFlags } from "./heap.js";
 import {
   INITIAL_STATE_ANNOTATION,
-  INTENT_ANNOTATION,
+  POD_SETTINGS_ANNOTATION,
   PORTS,
   claimName,
   memberAddress,
@@ -17,7 +17,7 @@ import {
   type ClusterIdentity,
   type Component,
 } from "./identity.js";
-import { templateOf, type Intent } from "./intent.js";
+import { templateOf, type PodSettings } from "./pod-settings.js";
 import { placement } from "./placement.js";
 import { checkMergedPod } from "./pod-template-rules.js";
 import { mergeTemplate, type BuiltPod, type Container, type PodSpec } from "./pod-template.js";
@@ -69,7 +69,7 @@ export interface PodInput {
   readonly name: string;
   /** Full reference. */
   readonly image: string;
-  readonly intent: Intent;
+  readonly podSettings: PodSettings;
 }
 
 interface PodOptions extends PodInput {
@@ -90,12 +90,12 @@ interface PodOptions extends PodInput {
 type Probe = NonNullable<Container["livenessProbe"]>;
 
 /**
- * Builds a pod, with the template and user IDs of its intent. The claims and the secret that it names are made by others.
+ * Builds a pod, with the template and user IDs of its `podSettings`. The caller creates its claims and Secret.
  *
  * @throws {RheaError} INVALID_CONFIG if the template is malformed or would break Rhea
  */
 export function buildPod(options: PodOptions): Pod {
-  const { template, hasFixedIds } = templateOf(options.intent);
+  const { template, hasFixedIds } = templateOf(options.podSettings);
   const path = `spec.${options.component === "pd" ? "pd" : "stores"}.podTemplate`;
   const ours = defaultPod(options, hasFixedIds);
   const { spec, ...pod } = mergeTemplate(ours, template, path);
@@ -125,12 +125,12 @@ function withReadableSecrets({ securityContext, volumes = [] }: PodSpec): NonNul
 }
 
 function defaultPod(options: PodOptions, hasFixedIds: boolean): BuiltPod {
-  const { cluster, desired, component, name, image, intent, initialState } = options;
+  const { cluster, desired, component, name, image, podSettings, initialState } = options;
   const desiredPod = component === "pd" ? desired.pdPod : desired.storePod;
   const metadata = metadataOf(cluster, name, component, name);
   const annotations = {
     "kubectl.kubernetes.io/default-container": component,
-    [INTENT_ANNOTATION]: JSON.stringify({ ...intent, image }),
+    [POD_SETTINGS_ANNOTATION]: JSON.stringify({ ...podSettings, image }),
     ...(initialState === undefined ? {} : { [INITIAL_STATE_ANNOTATION]: initialState }),
   };
   return {

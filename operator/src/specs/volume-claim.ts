@@ -2,7 +2,7 @@ import type { MetadataSpec, DesiredStorage } from "../api/index.js";
 import type { ObjectMeta, PersistentVolumeClaim } from "../kube/index.js";
 import {
   DEFAULT_CLASS,
-  MADE_EMPTY_ANNOTATION,
+  CREATED_EMPTY_ANNOTATION,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
   claimAnnotations,
@@ -51,7 +51,7 @@ export function buildVolumeClaim(
       annotations: {
         ...extra.annotations,
         ...claimAnnotations(cluster),
-        [MADE_EMPTY_ANNOTATION]: cluster.uid,
+        [CREATED_EMPTY_ANNOTATION]: cluster.uid,
         [REQUESTED_SIZE_ANNOTATION]: size,
         [REQUESTED_CLASS_ANNOTATION]: className ?? DEFAULT_CLASS,
       },

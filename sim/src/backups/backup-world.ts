@@ -1,5 +1,5 @@
 /** The backup simulation: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
-import { foldPoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
+import { materializePoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
 import { InvariantError, RheaError } from "@rhea/common";
 import { Port } from "../keyspaces/ports.js";
 import { regionsOf, splitAt } from "../merges/merge-context.js";
@@ -168,7 +168,7 @@ async function checkPoints(
 }
 
 async function restoreRows(repository: Repository, point: RestorePoint): Promise<Map<string, RestoredRow>> {
-  const folded = await foldPoint(repository, point);
+  const folded = await materializePoint(repository, point);
   const rows = new Map<string, RestoredRow>();
   for (const namespace of NAMESPACES)
     for await (const batch of folded.rows(namespace)) for (const row of batch) rows.set(namespace + row.key, row);

@@ -9,7 +9,7 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: "writesSpec",
     file: `${KUBERNETES}/reconcile.ts`,
-    find: 'rememberWrite(memory, "cluster", status, times.nowMs);',
+    find: 'rememberWrite(reconcilerState, "cluster", status, times.nowMs);',
     replace: 'await deps.kube.mergePatch(CLUSTERS, { name, namespace }, { spec: { mode: "Reconcile" } });',
     breaks: "the operator writes a default into the spec",
     profile: "chaos",
@@ -27,8 +27,8 @@ export const OPERATOR_MUTANTS: readonly Mutant[] = [
   {
     name: "rollsWithoutWaiting",
     file: "operator/src/plan/rollout.ts",
-    find: "const current = underWay.find((store) => !isOutdated(store)) ?? underWay[0] ?? next;",
-    replace: "const current = next ?? underWay[0];",
+    find: "const current = inProgress.find((store) => !isOutdated(store)) ?? inProgress[0] ?? next;",
+    replace: "const current = next ?? inProgress[0];",
     also: [{ file: "operator/src/plan/rollout.ts", find: "unhealthy.length + degraded.length === 0", replace: "true" }],
     breaks: "a rollout restarts the next store before the last one is back",
     profile: "rollouts",

@@ -2,7 +2,7 @@
  * The transaction simulation: list appends and bank transfers run while regions split, merge and move, and stores, links and clients fail. The history
  * must be strictly serializable, no intent or transaction record may outlive the faults, and no backup may hold half a transaction.
  */
-import { foldPoint, listPoints, resolvePoint, type Repository } from "@rhea/backup";
+import { materializePoint, listPoints, resolvePoint, type Repository } from "@rhea/backup";
 import { InvariantError } from "@rhea/common";
 import { TRANSACTION_PROCEDURE, type TransactionWorkload } from "@rhea/history";
 import { compileProcedures } from "@rhea/store";
@@ -134,7 +134,7 @@ async function checkBackups(
 ): Promise<string | undefined> {
   for (const { id, isComplete } of await listPoints(repository.store)) {
     if (!isComplete) continue;
-    const folded = await foldPoint(repository, await resolvePoint(repository, { id, covering: [] }));
+    const folded = await materializePoint(repository, await resolvePoint(repository, { id, covering: [] }));
     const rows = new Map<string, string>();
     for await (const batch of folded.rows(NAMESPACE.values))
       for (const { key, value } of batch) rows.set(key, value.toString());

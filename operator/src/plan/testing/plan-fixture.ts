@@ -65,7 +65,7 @@ export function record(ordinal: number, change: Partial<StoreRecord> = {}): Stor
     drainedByOperator: false,
     wantsDrain: false,
     removeFirst: false,
-    isMadeEmpty: true,
+    wasCreatedEmpty: true,
     process: RUNNING,
     directory: "present",
     ...change,

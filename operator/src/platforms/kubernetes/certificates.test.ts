@@ -38,14 +38,14 @@ const base64 = (data: Data) =>
 /** A cluster with certificates from the operator's own CA. */
 async function runningCluster() {
   const fixture = makeFixture({ etcd: { enabled: true } });
-  const memory = {};
+  const reconcilerState = {};
   let wallMs = Date.now();
   const pass = async (advanceMs = 0, settings = {}) => {
     wallMs += advanceMs;
     fixture.writes.splice(0);
     const { blocked } = await syncCertificates({
       deps: { ...fixture, settings, rng: nodeRng, logger: silentLogger },
-      memory,
+      reconcilerState,
       times: { wallMs, nowMs: wallMs },
       objects: fixture.objects(),
       observed: { pds: [], stores: [record(0)] },

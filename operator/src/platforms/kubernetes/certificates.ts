@@ -1,6 +1,6 @@
 /** Reconciles a cluster's certificate Secrets: runs the planner of ../../certificates and writes the result to the API server. */
 import { RheaError } from "@rhea/common";
-import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates, trialGivenCa } from "../../certificates/index.js";
+import { DEFAULT_CERTIFICATE_POLICY, makeSecret, planCertificates, validateUserCa } from "../../certificates/index.js";
 import type {
   CertificateInput,
   CertificatePlan,
@@ -21,9 +21,9 @@ import {
 } from "../../specs/index.js";
 import { isForeign, isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import { trustOfKeyspaces } from "./keyspaces/trust.js";
-import { wantedLeaves } from "./leaves.js";
+import { desiredLeaves } from "./leaf-certificates.js";
 import type { ReconcileContext } from "./reconcile-context.js";
-import { pdTrustOf, trustElsewhere } from "./shared-pd.js";
+import { pdTrustOf, externalTrustBundles } from "./shared-pd.js";
 import { ensureObject } from "./sync-objects.js";
 import { attempt } from "./writer.js";
 
@@ -41,7 +41,7 @@ export interface CertificatesOutcome {
 /** Create the CA, issue, and check that nothing is left. A rotation takes one step per reconcile. */
 const ROUNDS = 3;
 /** The poll interval for a user-provided CA, whose Secret is not watched. */
-const GIVEN_EVERY_MS = 30_000;
+const USER_CA_POLL_MS = 30_000;
 
 /**
  * Reconciles the Secrets of the CA, the members and the clients. Without TLS there is only the client Secret, with addresses. Modes other than Reconcile
@@ -60,7 +60,7 @@ export async function syncCertificates(context: ReconcileContext): Promise<Certi
 
 /** `pdTrust` is set for a cluster that uses another cluster's PD: the CAs with which its clients verify that PD. */
 async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undefined): Promise<CertificatesOutcome> {
-  const { deps, memory, times, objects, writer } = context;
+  const { deps, reconcilerState, times, objects, writer } = context;
   const { identity, desired } = objects;
   const mayWrite = context.plan.mode === "Reconcile";
   if (!desired.tls.isEnabled) {
@@ -72,40 +72,40 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
     );
     return { state: undefined, blocked };
   }
-  const given = await givenAuthority(context);
+  const userCa = await fetchUserCa(context);
   const ofUsers = userSecretsOf(context);
   const hasSecret = (name: string) => ofUsers.has(name);
-  const leaves = wantedLeaves(objects, context.observed, context.plan.actions, hasSecret, deps.settings.clusterDomain);
-  const wanted = leaves.map((leaf) => (leaf.usages === "client" ? { ...leaf, alsoTrusts: pdTrust } : leaf));
+  const leaves = desiredLeaves(objects, context.observed, context.plan.actions, hasSecret, deps.settings.clusterDomain);
+  const wanted = leaves.map((leaf) => (leaf.usages === "client" ? { ...leaf, extraCas: pdTrust } : leaf));
   const surplus = [...ofUsers].filter(([name]) => !wanted.some((leaf) => leaf.name === name));
   const caName = caSecretName(identity);
   const live = secretsOf(context, [caName, ...wanted.map(({ name }) => name)]);
   const { "rheakv.io/rotate-ca": rotateCa, "rheakv.io/rotate-certificates": rotateCertificates } =
     objects.object.metadata?.annotations ?? {};
-  const elsewhere = [...trustElsewhere(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
-  const asked = { caName, wanted, rotateCa, rotateCertificates, elsewhere };
+  const externalTrust = [...externalTrustBundles(deps, objects), ...trustOfKeyspaces(deps.caches, objects)];
+  const request = { caName, wanted, rotateCa, rotateCertificates, externalTrust };
   const versions = [...live, ...surplus].map(([name, { metadata }]) => `${name}@${metadata?.resourceVersion ?? ""}`);
-  const basis = JSON.stringify([versions, asked, given?.content, desired.tls, identity.uid]);
-  const known = memory.certificates;
-  if (known?.basis === basis && known.plan.actions.length === 0 && times.wallMs < known.plan.nextMs)
+  const cacheKey = JSON.stringify([versions, request, userCa?.content, desired.tls, identity.uid]);
+  const known = reconcilerState.certificates;
+  if (known?.cacheKey === cacheKey && known.plan.actions.length === 0 && times.wallMs < known.plan.nextMs)
     return outcome(known.plan, objects);
 
   const policy = { ...DEFAULT_CERTIFICATE_POLICY, leafValidMs: desired.tls.leafValidMs };
   const contents = new Map([...live].map(([name, secret]) => [name, contentOf(secret)]));
   const env = { nowMs: times.wallMs, policy, rng: deps.rng };
-  const decide = (givenError?: string) => {
+  const decide = (userCaError?: string) => {
     const existing = new Map([...contents].filter(([name]) => name !== caName));
-    return planCertificates({ ...asked, ...env, given, givenError, ca: contents.get(caName), leaves: existing });
+    return planCertificates({ ...request, ...env, userCa, userCaError, ca: contents.get(caName), leaves: existing });
   };
   let plan = decide();
   const isChangingCa = plan.actions.some((action) => action.kind === "write-ca" && action.step !== "drop");
-  const trialError = isChangingCa ? await trialGivenCa({ given, wanted }, env) : undefined;
-  if (trialError !== undefined) plan = decide(trialError);
+  const validationError = isChangingCa ? await validateUserCa({ userCa, wanted }, env) : undefined;
+  if (validationError !== undefined) plan = decide(validationError);
   if (!mayWrite) return outcome(plan, objects);
   const refused: Blocked[] = [];
   for (let round = 0; plan.actions.length > 0 && refused.length === 0 && round < ROUNDS; round++) {
     for (const action of plan.actions) {
-      if (action.kind === "write-ca" && !live.has(action.name) && (await isHidden(context, action.name)))
+      if (action.kind === "write-ca" && !live.has(action.name) && (await relabelIfUncached(context, action.name)))
         return outcome(plan, objects);
       const write = async () => {
         const made = await makeSecret(action, env);
@@ -116,13 +116,13 @@ async function syncOwnSecrets(context: ReconcileContext, pdTrust: string | undef
       };
       refused.push(...(await attempt(action.name, write)));
     }
-    plan = decide(trialError);
+    plan = decide(validationError);
   }
   for (const { name } of wanted.filter(({ usages }) => usages === "client"))
     refused.push(...(await attempt(name, () => syncClientFiles(context, name, live.get(name), contents.get(name)))));
   for (const [name, secret] of surplus)
     refused.push(...(await attempt(name, () => writer.remove(RESOURCES.secrets, secret))));
-  if (refused.length === 0) memory.certificates = { basis, plan };
+  if (refused.length === 0) reconcilerState.certificates = { cacheKey, plan };
   const { state, blocked } = outcome(plan, objects);
   return { state, blocked: [...blocked, ...refused] };
 }
@@ -186,7 +186,7 @@ async function syncClientFiles(
 }
 
 /** Relabels a CA Secret that lost its labels and so left the cache. It must not be mistaken for missing and replaced. */
-async function isHidden(
+async function relabelIfUncached(
   { deps: { kube }, objects: { identity }, writer }: ReconcileContext,
   name: string,
 ): Promise<boolean> {
@@ -197,21 +197,21 @@ async function isHidden(
   return true;
 }
 
-async function givenAuthority({
+async function fetchUserCa({
   deps: { kube },
-  memory,
+  reconcilerState,
   times: { nowMs },
   objects,
-}: ReconcileContext): Promise<CertificateInput["given"]> {
+}: ReconcileContext): Promise<CertificateInput["userCa"]> {
   const { identity, desired } = objects;
   const name = desired.tls.issuerSecret;
   if (name === undefined) return undefined;
-  const known = memory.givenCa;
-  if (known?.name === name && nowMs - known.atMs < GIVEN_EVERY_MS) return known;
+  const known = reconcilerState.userCa;
+  if (known?.name === name && nowMs - known.atMs < USER_CA_POLL_MS) return known;
   try {
     const secret = await kube.find(RESOURCES.secrets, { namespace: identity.namespace, name });
-    memory.givenCa = { name, content: secret === undefined ? undefined : contentOf(secret), atMs: nowMs };
-    return memory.givenCa;
+    reconcilerState.userCa = { name, content: secret === undefined ? undefined : contentOf(secret), atMs: nowMs };
+    return reconcilerState.userCa;
   } catch (error) {
     if (known?.name === name) return known; // it was good a moment ago
     throw RheaError.from(error);

@@ -5,8 +5,8 @@ import type { PersistentVolumeClaim } from "../../kube/index.js";
 import {
   legacyClusterId,
   isCopiedFrom,
-  namedClusterId,
-  namedOriginals,
+  annotatedClusterId,
+  annotatedSourceIds,
   type ClusterIdentity,
 } from "../../specs/index.js";
 import type { RheaClusterObject } from "./deps.js";
@@ -28,14 +28,14 @@ export function clusterIdOf(
   const { name = "", namespace = "", uid = "" } = cluster.metadata ?? {};
   const copies = claims.filter((claim) => isCopiedFrom(claim, { namespace, name }));
   const originals = [
-    ...copies.flatMap((claim) => namedClusterId(claim) ?? []),
-    ...[cluster, ...claims].flatMap(namedOriginals),
+    ...copies.flatMap((claim) => annotatedClusterId(claim) ?? []),
+    ...[cluster, ...claims].flatMap(annotatedSourceIds),
   ];
-  const known = [cluster.status?.clusterId, ...claims.map(namedClusterId), namedClusterId(cluster)].find(
+  const known = [cluster.status?.clusterId, ...claims.map(annotatedClusterId), annotatedClusterId(cluster)].find(
     (id) => id !== undefined && !originals.includes(id),
   );
   const isOfEarlierVersion = claims.length > 0 && originals.length === 0;
-  const drawn = () => clusterIdFrom(createHash("sha256").update(uid).digest());
-  const clusterId = known ?? (isOfEarlierVersion ? legacyClusterId(namespace, name) : drawn());
+  const idFromUid = () => clusterIdFrom(createHash("sha256").update(uid).digest());
+  const clusterId = known ?? (isOfEarlierVersion ? legacyClusterId(namespace, name) : idFromUid());
   return { clusterId, ...(originals.length === 0 ? {} : { copyOf: [...new Set(originals)] }) };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../kube/index.js";
-import { INTENT_ANNOTATION } from "../../specs/index.js";
+import { POD_SETTINGS_ANNOTATION } from "../../specs/index.js";
 import { currentImage, imageForPods, reportMixedImages } from "./cluster-image.js";
 import { CLUSTERS } from "./deps.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
@@ -11,7 +11,7 @@ function clusterOf(images: { pd: string; store: string }, patch: object = {}) {
   fixture.edit(CLUSTERS, "demo", patch);
   for (const [name, image] of Object.entries(images)) {
     fixture.put(RESOURCES.pods, {
-      metadata: metadataOf(`demo-${name}-0`, { annotations: { [INTENT_ANNOTATION]: JSON.stringify({ image }) } }),
+      metadata: metadataOf(`demo-${name}-0`, { annotations: { [POD_SETTINGS_ANNOTATION]: JSON.stringify({ image }) } }),
       spec: { containers: [{ name, image: `mirror/${image}` }] },
       status: { conditions: [{ type: "Ready", status: "True" }] },
     });

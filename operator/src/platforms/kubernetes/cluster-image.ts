@@ -1,7 +1,7 @@
 /** The image of a cluster. Once the cluster has served, only its spec changes that, and the operator's default image does not. */
 import { rheaContainer, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
-import { INITIALISED_ANNOTATION, INTENT_ANNOTATION, parseIntent } from "../../specs/index.js";
+import { INITIALISED_ANNOTATION, POD_SETTINGS_ANNOTATION, parsePodSettings } from "../../specs/index.js";
 import type { ClusterObjects } from "./cluster-objects.js";
 import { isRheaReady } from "./readiness.js";
 
@@ -48,6 +48,8 @@ function podsOf({ pods }: ClusterObjects): readonly Pod[] {
 
 /** The distinct images as the operator requested them, before any webhook substituted a mirror or a digest. */
 function imagesOf(pods: readonly Pod[]): readonly string[] {
-  const requested = pods.flatMap((pod) => parseIntent(pod.metadata?.annotations?.[INTENT_ANNOTATION])?.["image"] ?? []);
+  const requested = pods.flatMap(
+    (pod) => parsePodSettings(pod.metadata?.annotations?.[POD_SETTINGS_ANNOTATION])?.["image"] ?? [],
+  );
   return [...new Set(requested.length > 0 ? requested : pods.flatMap((pod) => rheaContainer(pod)?.image ?? []))];
 }

@@ -5,10 +5,10 @@ import {
   CLUSTER_LABEL,
   CLUSTER_KEY_ANNOTATION,
   COMPONENT_LABEL,
-  intentOf,
+  podSettingsOf,
   type ClusterIdentity,
   type Component,
-  type Intent,
+  type PodSettings,
 } from "../../specs/index.js";
 import { clusterIdOf } from "./cluster-id.js";
 import type { Caches, OperatorSettings, RheaClusterObject, RheaStoreObject } from "./deps.js";
@@ -23,10 +23,10 @@ export interface ClusterObjects {
   readonly desired: DesiredCluster;
   /** The operator's image for new clusters. */
   readonly defaultImage: string;
-  /** By component, the settings whose change restarts pods. See specs/intent.ts. */
-  readonly intents: Readonly<Record<Component, Intent>>;
-  /** Present while no pod may restart for changed settings. By component, the intent whose template new pods get meanwhile. */
-  readonly heldRollout?: Readonly<Partial<Record<Component, Intent | undefined>>>;
+  /** By component, the settings whose change restarts pods. See specs/pod-settings.ts. */
+  readonly podSettings: Readonly<Record<Component, PodSettings>>;
+  /** Present while no pod may restart for changed settings. By component, the settings whose template new pods get meanwhile. */
+  readonly pausedRollout?: Readonly<Partial<Record<Component, PodSettings | undefined>>>;
   /** By name. */
   readonly pods: Readonly<Record<Component, ReadonlyMap<string, Pod>>>;
   readonly claims: Readonly<Record<Component, ReadonlyMap<string, PersistentVolumeClaim>>>;
@@ -36,7 +36,7 @@ export interface ClusterObjects {
   readonly guests: readonly RheaClusterObject[];
   readonly records: ReadonlyMap<string, RheaStoreObject>;
   /** Claims and RheaStores of a deleted cluster of the same name, which await garbage collection. They are in none of the maps. */
-  readonly leaving: readonly string[];
+  readonly awaitingGc: readonly string[];
 }
 
 /** Whether an object is owned by a deleted RheaCluster of the same name, and so awaits garbage collection. */
@@ -86,26 +86,34 @@ export function gatherObjects(
     pd: pdCluster === undefined ? ofCluster(store, "pd") : new Map<string, T>(),
     store: ofCluster(store, "store"),
   });
-  const stays = ([, item]: readonly [string, KubeObject]) => !isOwnedByPredecessor(item, uid);
+  const isCurrent = ([, item]: readonly [string, KubeObject]) => !isOwnedByPredecessor(item, uid);
   const records = [...caches.rheastores.store.values()]
     .filter(({ metadata, spec }) => metadata?.namespace === namespace && spec.clusterName === name)
     .map((record) => [record.metadata?.name ?? "", record] as const);
   const claims = byComponent(caches.persistentvolumeclaims.store);
-  const leaving = [...claims.pd, ...claims.store, ...records].filter((entry) => !stays(entry)).map(([each]) => each);
-  const kept = { pd: new Map([...claims.pd].filter(stays)), store: new Map([...claims.store].filter(stays)) };
-  const ids = clusterIdOf(object, [...kept.pd.values(), ...kept.store.values()]);
+  const awaitingGc = [...claims.pd, ...claims.store, ...records]
+    .filter((entry) => !isCurrent(entry))
+    .map(([each]) => each);
+  const currentClaims = {
+    pd: new Map([...claims.pd].filter(isCurrent)),
+    store: new Map([...claims.store].filter(isCurrent)),
+  };
+  const ids = clusterIdOf(object, [...currentClaims.pd.values(), ...currentClaims.store.values()]);
   return {
     key,
     object,
     identity: { name, namespace, uid, ...ids, ...(pdCluster === undefined ? {} : { pdCluster }) },
     desired,
     defaultImage: settings.defaultImage,
-    intents: { pd: intentOf(cluster, "pd", desired.image), store: intentOf(cluster, "store", desired.image) },
+    podSettings: {
+      pd: podSettingsOf(cluster, "pd", desired.image),
+      store: podSettingsOf(cluster, "store", desired.image),
+    },
     pods: byComponent(caches.pods.store),
     pdPods: ofCluster(caches.pods.store, "pd", pdCluster),
     guests: guestsOf(caches, object),
-    claims: kept,
-    records: new Map(records.filter(stays)),
-    leaving,
+    claims: currentClaims,
+    records: new Map(records.filter(isCurrent)),
+    awaitingGc,
   };
 }

@@ -11,7 +11,10 @@ import type { SharedCaches } from "./shared-caches.js";
 const WORKERS = 4;
 const MANAGED = `${MANAGED_BY}=${MANAGER}`;
 
-export interface ClusterControllerOptions extends Omit<PlatformDeps, "caches" | "expectations" | "memory" | "metrics"> {
+export interface ClusterControllerOptions extends Omit<
+  PlatformDeps,
+  "caches" | "expectations" | "reconcilerStates" | "metrics"
+> {
   readonly scheduler: Scheduler;
   /** Default all namespaces. */
   readonly namespace: string | undefined;
@@ -44,7 +47,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
     caches,
     expectations: new Expectations({ clock, logger }),
     metrics: metrics?.platform,
-    memory: new Map(),
+    reconcilerStates: new Map(),
   };
   const controller = createController({
     name: "rheacluster",
@@ -76,7 +79,7 @@ export function createClusterController(options: ClusterControllerOptions): Clus
       isClosed = true;
       await controller.close();
       await Promise.all(informers.filter(({ resource }) => resource.namespaced).map((each) => each.close()));
-      for (const key of [...deps.memory.keys()]) forgetCluster(deps, key);
+      for (const key of [...deps.reconcilerStates.keys()]) forgetCluster(deps, key);
     },
   };
 }

@@ -80,5 +80,5 @@ export interface PlatformDeps extends Pick<Environment, "clock" | "rng" | "logge
   readonly settings: OperatorSettings;
   readonly metrics: PlatformMetrics | undefined;
   /** In-memory reconciler state, by the cluster's `namespace/name`. */
-  readonly memory: Map<string, ReconcilerState>;
+  readonly reconcilerStates: Map<string, ReconcilerState>;
 }

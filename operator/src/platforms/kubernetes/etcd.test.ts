@@ -3,7 +3,7 @@ import { RESOURCES } from "../../kube/index.js";
 import { record } from "../../plan/testing/plan-fixture.js";
 import { buildStorePod, describeDifference } from "../../specs/index.js";
 import { CLUSTERS } from "./deps.js";
-import { wantedLeaves } from "./leaves.js";
+import { desiredLeaves } from "./leaf-certificates.js";
 import { syncObjects } from "./sync-objects.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
@@ -17,15 +17,15 @@ describe("spec.etcd", () => {
     };
     const fixture = makeFixture({ etcd });
     const objects = fixture.objects();
-    const { identity: cluster, desired, intents } = objects;
+    const { identity: cluster, desired, podSettings } = objects;
     await syncObjects(
       fixture.caches,
       objects,
       { disruptions: { storesMinAvailable: 2, pdMinAvailable: 2 } },
       fixture.writer,
     );
-    const store = buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", intent: intents.store }).spec
-      ?.containers[0];
+    const store = buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", podSettings: podSettings.store })
+      .spec?.containers[0];
     assert.ok(store);
     assert.deepEqual(store.args?.filter((flag) => flag.includes("etcd")).slice(1), [
       "--etcd.keyspace-ports=a=2400",
@@ -42,12 +42,12 @@ describe("spec.etcd", () => {
       [2379, 2400],
     );
     const seen = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
-    assert.deepEqual(wantedLeaves(objects, seen, [], () => false)[0]?.dnsNames.slice(-2), [
+    assert.deepEqual(desiredLeaves(objects, seen, [], () => false)[0]?.dnsNames.slice(-2), [
       "b.example",
       "*.etcd.example",
     ]);
-    const without = makeFixture({ etcd: { enabled: true } }).objects().intents.store;
-    assert.match(describeDifference(intents.store, "i", without) ?? "", /etcd.keyspacePorts a=2400 -> default/);
+    const without = makeFixture({ etcd: { enabled: true } }).objects().podSettings.store;
+    assert.match(describeDifference(podSettings.store, "i", without) ?? "", /etcd.keyspacePorts a=2400 -> default/);
   });
 
   it("brings the flag, the names, the Service and the policy's port, and takes them away again", async () => {
@@ -55,7 +55,7 @@ describe("spec.etcd", () => {
     const turn = async (enabled: boolean) => {
       fixture.edit(CLUSTERS, "demo", { spec: { etcd: { enabled, dnsNames: ["etcd.example"] } } });
       const objects = fixture.objects();
-      const { identity: cluster, desired, intents } = objects;
+      const { identity: cluster, desired, podSettings } = objects;
       await syncObjects(
         fixture.caches,
         objects,
@@ -63,20 +63,20 @@ describe("spec.etcd", () => {
         fixture.writer,
       );
       const [store] =
-        buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", intent: intents.store }).spec?.containers ??
-        [];
+        buildStorePod({ cluster, desired, name: "demo-store-0", image: "i", podSettings: podSettings.store }).spec
+          ?.containers ?? [];
       const seen = { pds: [], stores: [record(0)], nextOrdinal: 1, nextPdOrdinal: 0, view: undefined, wallMs: 0 };
       const target = fixture.get(RESOURCES.services, "demo-etcd")?.spec?.ports?.[0]?.targetPort;
       const rules = fixture.get(RESOURCES.networkPolicies, "demo")?.spec?.ingress;
       const parts = [
         store?.args?.filter((flag) => flag.includes("etcd")),
         store?.ports?.filter(({ name }) => name === target).map(({ containerPort }) => containerPort),
-        wantedLeaves(objects, seen, [], () => false).flatMap(({ dnsNames }) =>
+        desiredLeaves(objects, seen, [], () => false).flatMap(({ dnsNames }) =>
           dnsNames.filter((name) => name.includes("etcd")),
         ),
         rules?.filter(({ ports }) => ports?.[0]?.port === 2379).flatMap(({ from }) => from),
       ];
-      return { parts, target, intents };
+      return { parts, target, podSettings };
     };
     const on = await turn(true);
     assert.deepEqual(on.parts, [
@@ -89,8 +89,8 @@ describe("spec.etcd", () => {
       ],
     ]);
     const off = await turn(false);
-    assert.deepEqual([off.parts.flat(), off.target, off.intents.pd], [[], undefined, on.intents.pd]);
-    assert.equal(describeDifference(off.intents.store, "i", on.intents.store), "etcd.enabled default -> true");
-    assert.equal(describeDifference(on.intents.store, "i", off.intents.store), "etcd.enabled true -> default");
+    assert.deepEqual([off.parts.flat(), off.target, off.podSettings.pd], [[], undefined, on.podSettings.pd]);
+    assert.equal(describeDifference(off.podSettings.store, "i", on.podSettings.store), "etcd.enabled default -> true");
+    assert.equal(describeDifference(on.podSettings.store, "i", off.podSettings.store), "etcd.enabled true -> default");
   });
 });

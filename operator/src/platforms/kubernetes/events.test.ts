@@ -24,7 +24,7 @@ describe("events of broken replicas", () => {
     const context = {
       deps: { events, logger: silentLogger },
       objects: makeFixture().objects(),
-      memory: new ReconcilerState("uid"),
+      reconcilerState: new ReconcilerState("uid"),
     };
     const record = (...operations: PdOperation[]) => recordRepairEvents(context, operations);
     const done = { isRunning: false, succeeded: true };

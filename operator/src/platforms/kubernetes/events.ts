@@ -13,49 +13,52 @@ const BLOCKED_EVENT_DELAY_MS = 10_000;
 /** Repairs that finished earlier get no event, so that a restarted operator does not repeat them. */
 const MAX_REPAIR_AGE_MS = 60_000;
 
-type EventContext = Pick<ReconcileContext, "objects" | "memory"> & {
+type EventContext = Pick<ReconcileContext, "objects" | "reconcilerState"> & {
   readonly deps: Pick<PlatformDeps, "events" | "logger">;
 };
 
 /** Records executed actions, except those that the previous reconcile also executed. */
 export function recordActionEvents(context: EventContext, actions: readonly Action[]): void {
-  const { deps, objects, memory } = context;
+  const { deps, objects, reconcilerState } = context;
   const now = new Set<string>();
   for (const action of actions) {
     const what = describeStep(action);
     now.add(what);
-    if (memory.lastActions.has(what)) continue;
+    if (reconcilerState.lastActions.has(what)) continue;
     const note = `${what}: ${action.reason} (${action.proof})`;
     const kind = `${action.kind[0]?.toUpperCase() ?? ""}${action.kind.slice(1)}`;
     deps.logger.log("info", note, { cluster: objects.key });
     record(context, { type: "Normal", reason: kind, action: kind, note });
   }
-  memory.lastActions = now;
+  reconcilerState.lastActions = now;
 }
 
 /** Records each blocked entry once, after a delay, because most waits are brief and expected. */
 export function recordBlockedEvents(context: EventContext, blocked: readonly Blocked[], nowMs: number): void {
-  const { deps, objects, memory } = context;
-  const held: typeof memory.held = new Map();
+  const { deps, objects, reconcilerState } = context;
+  const blockedSince: typeof reconcilerState.blockedSince = new Map();
   for (const { object, reason } of blocked) {
-    const shape = `${object}: ${withoutNumbers(reason)}`;
-    const { sinceMs, isRecorded } = memory.held.get(shape) ?? { sinceMs: nowMs, isRecorded: false };
+    const dedupeKey = `${object}: ${withoutNumbers(reason)}`;
+    const { sinceMs, isRecorded } = reconcilerState.blockedSince.get(dedupeKey) ?? {
+      sinceMs: nowMs,
+      isRecorded: false,
+    };
     const isDue = !isRecorded && nowMs - sinceMs >= BLOCKED_EVENT_DELAY_MS;
-    held.set(shape, { sinceMs, isRecorded: isRecorded || isDue });
+    blockedSince.set(dedupeKey, { sinceMs, isRecorded: isRecorded || isDue });
     if (!isDue) continue;
     const note = `${object}: ${reason}`;
     deps.logger.log("info", "blocked", { cluster: objects.key, what: note });
     record(context, { type: "Warning", reason: "Blocked", action: "Plan", note });
   }
-  memory.held = held;
+  reconcilerState.blockedSince = blockedSince;
 }
 
 /** Records, once each, PD's replacements of corrupt or divergent replicas. */
 export function recordRepairEvents(context: EventContext, operations: readonly PdOperation[]): void {
-  const { deps, objects, memory } = context;
+  const { deps, objects, reconcilerState } = context;
   const repairs = operations.filter(({ kind }) => kind === "rebuild-peer");
   for (const { operationId, reason: note, finishedMsAgo } of repairs) {
-    if (memory.repairs.has(operationId) || finishedMsAgo > MAX_REPAIR_AGE_MS) continue;
+    if (reconcilerState.repairs.has(operationId) || finishedMsAgo > MAX_REPAIR_AGE_MS) continue;
     deps.logger.log("warn", note, { cluster: objects.key });
     record(context, {
       type: "Warning",
@@ -64,7 +67,7 @@ export function recordRepairEvents(context: EventContext, operations: readonly P
       note,
     });
   }
-  memory.repairs = new Set(repairs.map(({ operationId }) => operationId));
+  reconcilerState.repairs = new Set(repairs.map(({ operationId }) => operationId));
 }
 
 function record({ deps, objects }: EventContext, event: Omit<EventInput, "regarding">): void {

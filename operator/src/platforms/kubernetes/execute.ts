@@ -20,7 +20,7 @@ import type { ReconcileContext } from "./reconcile-context.js";
 import { imageForPods } from "./cluster-image.js";
 import { createClaim } from "./new-claims.js";
 
-export interface ExecuteContext extends Pick<ReconcileContext, "objects" | "observed" | "writer" | "memory"> {
+export interface ExecuteContext extends Pick<ReconcileContext, "objects" | "observed" | "writer" | "reconcilerState"> {
   readonly deps: Pick<PlatformDeps, "caches" | "kube">;
   /** PD's admin client, created on first use. */
   readonly pd: () => Admin;
@@ -90,11 +90,12 @@ async function start(
     return;
   }
   if (!(await ensureClaims(context, component, name, record))) return;
-  const { identity, desired, intents } = objects;
+  const { identity, desired } = objects;
   const image = imageForPods(objects);
-  const fallback = objects.heldRollout?.[component];
-  const intent = fallback === undefined ? intents[component] : withTemplateOf(intents[component], fallback);
-  const common = { cluster: identity, desired, name, image, intent };
+  const fallback = objects.pausedRollout?.[component];
+  const wanted = objects.podSettings[component];
+  const podSettings = fallback === undefined ? wanted : withTemplateOf(wanted, fallback);
+  const common = { cluster: identity, desired, name, image, podSettings };
   const isInitialised = record?.initialised === true;
   const { pds, stores } = context.observed;
   const others = pds.filter((other) => other.name !== name).map((other) => other.name);

@@ -1,4 +1,4 @@
-/** Which volumes a member has: what it began with, whatever the spec says now. */
+/** Determines the volumes of a store or PD member. They are fixed at its creation, even if the spec changes later. */
 import type { DesiredStorage } from "../../api/index.js";
 import type { PersistentVolumeClaim } from "../../kube/index.js";
 import {
@@ -25,7 +25,7 @@ export function hasLogVolume({ claims, pods, desired }: ClusterObjects, name: st
   const annotations = claims.store.get(claimName(name, "data"))?.metadata?.annotations;
   if (annotations?.[LOG_VOLUME_ANNOTATION] === "true") return true;
   if (annotations?.[INITIALISED_ANNOTATION] !== "true") return desired.logStorage !== undefined;
-  // Served before that was written down. If it is wrong the store finds no log of its own and refuses to serve.
+  // It predates the annotation. If this guess is wrong, the store finds no log and refuses to serve.
   const mounted = pods.store.get(name)?.spec?.volumes ?? [];
   return mounted.some(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName === log);
 }

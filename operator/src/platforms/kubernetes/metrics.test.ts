@@ -9,8 +9,8 @@ describe("the gauge of colocated majorities", () => {
     const cluster = { namespace: "kv", name: "demo" };
     const read = async () =>
       (await registry.metrics()).match(/(?<=^rhea_operator_regions_with_colocated_majority).*/gm);
-    metrics.showColocation(cluster, { node: [], zone: ["a", "a"] });
-    metrics.showColocation(cluster, undefined);
+    metrics.recordColocation(cluster, { node: [], zone: ["a", "a"] });
+    metrics.recordColocation(cluster, undefined);
     assert.deepEqual(await read(), [
       '{namespace="kv",name="demo",level="node"} 0',
       '{namespace="kv",name="demo",level="zone"} 2',
@@ -34,7 +34,7 @@ describe("the gauge of an unreachable PD", () => {
       const registry = new Registry();
       const metrics = createPlatformMetrics(registry);
       const value = async () => /^rhea_cluster_pd_unreachable\S+ (\d)/m.exec(await registry.metrics())?.[1];
-      metrics.showPd({ namespace: "kv", name: "demo" }, { pds: [{}], ...observed }, isSuspended);
+      metrics.recordPd({ namespace: "kv", name: "demo" }, { pds: [{}], ...observed }, isSuspended);
       assert.equal(await value(), expected);
       metrics.forget("kv", "demo");
       assert.equal(await value(), undefined);

@@ -42,7 +42,7 @@ export function createPlatformMetrics(registry: Registry) {
     ca: gauge("rhea_cluster_ca_expiry_seconds", "Seconds until the certificate authority expires"),
     expiry: gauge("rhea_cluster_certificate_expiry_seconds", "Seconds until the first certificate in use expires"),
   };
-  const showBackup = createBackupMetrics(registry);
+  const recordBackup = createBackupMetrics(registry);
   const colocated = new Gauge({
     name: "rhea_operator_regions_with_colocated_majority",
     help: "Regions with a majority of their voters on one node or in one zone",
@@ -50,8 +50,8 @@ export function createPlatformMetrics(registry: Registry) {
     registers: [registry],
   });
   return {
-    showBackup,
-    show(
+    recordBackup,
+    record(
       { namespace, name }: Cluster,
       storesWanted: number,
       status: RheaClusterStatus,
@@ -73,18 +73,18 @@ export function createPlatformMetrics(registry: Registry) {
       if (nextExpiryMs !== undefined) gauges.expiry.set(labels, (nextExpiryMs - wallMs) / 1000);
     },
     /** Keeps the last values while PD's view is missing. */
-    showColocation({ namespace, name }: Cluster, colocation: Plan["colocation"]): void {
+    recordColocation({ namespace, name }: Cluster, colocation: Plan["colocation"]): void {
       if (colocation === undefined) return;
       for (const level of LEVELS) colocated.set({ namespace, name, level }, colocation[level].length);
     },
     /** A cluster on a shared PD has no members, and a suspended cluster keeps its PD running while others use it. */
-    showPd({ namespace, name }: Cluster, { pds, view, guests }: ObservedPd, isSuspended: boolean): void {
+    recordPd({ namespace, name }: Cluster, { pds, view, guests }: ObservedPd, isSuspended: boolean): void {
       const shouldRun = pds.length > 0 && (!isSuspended || guests !== undefined);
       gauges.pdUnreachable.set({ namespace, name }, shouldRun && (view?.ageMs ?? Infinity) > STALE_VIEW_MS ? 1 : 0);
     },
     /** Drops the gauges of a cluster that is gone. */
     forget(namespace: string, name: string): void {
-      showBackup({ namespace, name }, undefined);
+      recordBackup({ namespace, name }, undefined);
       for (const each of Object.values(gauges)) each.remove({ namespace, name });
       for (const level of LEVELS) colocated.remove({ namespace, name, level });
     },

@@ -24,12 +24,12 @@ function repairing(component: "pd" | "store", usedBytes = 0) {
   fixture.edit(CLUSTERS, "demo", { status: { conditions, stores: [{ name: "demo-store-2", state: "Dead" }] } });
   fixture.put(STORES, buildRheaStore(fixture.objects().identity, "demo-store-3", 3));
   fixture.edit(STORES, "demo-store-3", { metadata: { creationTimestamp: at(0) } });
-  const memory = new ReconcilerState("");
+  const reconcilerState = new ReconcilerState("");
   const pds = [record(3, { name: "demo-pd-3", initialised: false })];
   const context = (afterMs: number) => ({
     objects: fixture.objects(),
     writer: fixture.writer,
-    memory,
+    reconcilerState,
     observed: observed({ pds, wallMs: HOUR_MS + afterMs, view: view({ stores: [pdStore(2, { usedBytes })] }) }),
   });
   const create = async (afterMs = 0) => {

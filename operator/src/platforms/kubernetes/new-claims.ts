@@ -7,7 +7,7 @@ import { RESOURCES, type PersistentVolumeClaim, type Pod } from "../../kube/inde
 import type { Blocked } from "../../plan/index.js";
 import {
   DEFAULT_CLASS,
-  MADE_EMPTY_ANNOTATION,
+  CREATED_EMPTY_ANNOTATION,
   REQUESTED_CLASS_ANNOTATION,
   REQUESTED_SIZE_ANNOTATION,
   buildVolumeClaim,
@@ -23,7 +23,7 @@ import { attempt } from "./writer.js";
 const PROVISION_TIMEOUT_MS = 180_000;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
-type Context = Pick<ReconcileContext, "objects" | "observed" | "writer" | "memory">;
+type Context = Pick<ReconcileContext, "objects" | "observed" | "writer" | "reconcilerState">;
 
 interface Member {
   readonly component: Component;
@@ -46,7 +46,7 @@ export async function createClaim(context: Context, member: Member, wanted: Memb
     if (RheaError.from(error).code !== "KUBE_FORBIDDEN" || fallbackSize === storage.size) throw error;
     await create(fallbackSize);
   }
-  if (member.component === "pd") context.memory.discardedPdClaimCreated = undefined;
+  if (member.component === "pd") context.reconcilerState.discardedPdClaimCreated = undefined;
 }
 
 /**
@@ -68,7 +68,8 @@ export async function discardUnboundClaims(
       const claims = outdatedClaims(context, { component, name });
       if (claims.length === 0 && !awaitsMissingClaim(context, { component, name }, pod)) continue;
       names.push(name);
-      if (component === "pd") context.memory.discardedPdClaimCreated ??= claims[0]?.metadata?.creationTimestamp;
+      if (component === "pd")
+        context.reconcilerState.discardedPdClaimCreated ??= claims[0]?.metadata?.creationTimestamp;
       const discard = async () => {
         if (pod !== undefined && (await writer.remove(RESOURCES.pods, pod)) === "changed") return;
         for (const claim of claims) await writer.remove(CLAIMS, claim);
@@ -98,7 +99,9 @@ function isUnused({ metadata, spec, status }: PersistentVolumeClaim): boolean {
     annotations["pv.kubernetes.io/bind-completed"],
   ];
   return (
-    status?.phase === "Pending" && MADE_EMPTY_ANNOTATION in annotations && sources.every((each) => each === undefined)
+    status?.phase === "Pending" &&
+    CREATED_EMPTY_ANNOTATION in annotations &&
+    sources.every((each) => each === undefined)
   );
 }
 
@@ -115,7 +118,7 @@ function outdatedClaims(context: Context, member: Member): readonly PersistentVo
       storage.className === undefined
         ? [undefined, DEFAULT_CLASS].includes(annotations[REQUESTED_CLASS_ANNOTATION])
         : hasClass(claim, storage.className);
-    const isAdopted = annotations[MADE_EMPTY_ANNOTATION] !== objects.identity.uid;
+    const isAdopted = annotations[CREATED_EMPTY_ANNOTATION] !== objects.identity.uid;
     return (isSizeWanted || isAdopted) && isClassWanted ? [] : [claim];
   });
 }
@@ -128,14 +131,14 @@ function storageToRequest(
 ): { readonly storage: DesiredStorage; readonly fallbackSize: string } {
   const { objects, observed } = context;
   const bound = boundClaims(objects, component, volume);
-  const like = bound.find((claim) => hasClass(claim, storage.className)) ?? bound[0];
-  if (like === undefined) return { storage, fallbackSize: storage.size };
+  const reference = bound.find((claim) => hasClass(claim, storage.className)) ?? bound[0];
+  if (reference === undefined) return { storage, fallbackSize: storage.size };
   const smaller = bound.map(grantedSize).findLast((each) => quantityBytes(each) < quantityBytes(storage.size));
   const neededBytes = component === "store" && volume === "data" ? deadStoreBytes(context) : 0;
   const size = smaller !== undefined && quantityBytes(smaller) > neededBytes ? smaller : storage.size;
   const since = awaitedSince(context, { component, name });
   const isOverdue = since !== undefined && observed.wallMs - Date.parse(since) >= PROVISION_TIMEOUT_MS;
-  const className = hasClass(like, storage.className) ? storage.className : like.spec?.storageClassName;
+  const className = hasClass(reference, storage.className) ? storage.className : reference.spec?.storageClassName;
   return { storage: isOverdue ? { ...storage, size, ...defined({ className }) } : storage, fallbackSize: size };
 }
 
@@ -150,13 +153,13 @@ function deadStoreBytes({ objects, observed }: Context): number {
 
 /** Since when a repair has waited for this member. A new PD member has no object that outlasts its claim, so that claim's time is remembered. */
 function awaitedSince(
-  { objects: { object, records, claims }, memory }: Context,
+  { objects: { object, records, claims }, reconcilerState }: Context,
   { component, name }: Member,
 ): string | undefined {
   const { stores = [] } = object.status ?? {};
   if (component === "pd") {
     const created = claims.pd.get(claimName(name, "data"))?.metadata?.creationTimestamp;
-    return created ?? memory.discardedPdClaimCreated;
+    return created ?? reconcilerState.discardedPdClaimCreated;
   }
   return stores.some(({ state }) => state === "Dead") ? records.get(name)?.metadata?.creationTimestamp : undefined;
 }

@@ -11,12 +11,12 @@ import type { Times } from "./times.js";
 export function observe(
   { caches }: Pick<PlatformDeps, "caches">,
   objects: ClusterObjects,
-  memory: ReconcilerState,
+  reconcilerState: ReconcilerState,
   view: PdView | undefined,
   times: Times,
 ): Observed {
-  forgetRuns(objects, memory);
-  const sources = { objects, caches, times, runs: memory.runs, goneNodes: memory.goneNodes, view };
+  forgetRuns(objects, reconcilerState);
+  const sources = { objects, caches, times, runs: reconcilerState.runs, goneNodes: reconcilerState.goneNodes, view };
   return {
     pds: objects.identity.pdCluster === undefined ? pdRecords(sources) : [],
     stores: storeRecords(sources),
@@ -25,7 +25,7 @@ export function observe(
     nextPdOrdinal: objects.identity.pdCluster === undefined ? nextOrdinal(sources, "pd") : 0,
     view,
     ...defined({
-      pdError: memory.pdError?.text,
+      pdError: reconcilerState.pdError?.text,
       autoscale: autoscaleState(objects, times),
       spread: spreadAttempt(objects, times),
     }),

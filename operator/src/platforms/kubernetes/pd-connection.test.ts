@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Admin } from "@rhea/client";
 import { RheaError, silentLogger } from "@rhea/common";
 import { RESOURCES } from "../../kube/index.js";
-import { JUST_POLLED_MS } from "../../plan/index.js";
+import { FRESH_POLL_MS } from "../../plan/index.js";
 import type { PdTarget } from "./deps.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { pollPd } from "./pd-connection.js";
@@ -31,12 +31,12 @@ function makePd(ready: readonly boolean[] = [true]) {
       close: () => undefined,
     } as unknown as Admin;
   };
-  const memory = new ReconcilerState("cluster-1");
+  const reconcilerState = new ReconcilerState("cluster-1");
   const clock = { monotonicMs: () => nowMs, wallMs: () => nowMs };
   return {
     setPod,
     asked,
-    memory,
+    reconcilerState,
     /** Asks 100 ms later, while these stores have pods. Returns the age of the answer. */
     async ageWith(stores: readonly string[], error?: RheaError): Promise<number | undefined> {
       nowMs += 100;
@@ -44,14 +44,18 @@ function makePd(ready: readonly boolean[] = [true]) {
       const objects = fixture.objects();
       const pods = { ...objects.pods, store: new Map(stores.map((name) => [name, {}])) };
       const deps = { caches: fixture.caches, clock, connectPd, logger: silentLogger };
-      return (await pollPd(deps, { ...objects, pods }, memory))?.ageMs;
+      return (await pollPd(deps, { ...objects, pods }, reconcilerState))?.ageMs;
     },
     /** Asks a second later; whoever is asked fails with `error`. Returns what is told of it. */
     async poll(error?: RheaError): Promise<string | undefined> {
       nowMs += 1_000;
       failure = error;
-      await pollPd({ caches: fixture.caches, clock, connectPd, logger: silentLogger }, fixture.objects(), memory);
-      return memory.pdError?.text;
+      await pollPd(
+        { caches: fixture.caches, clock, connectPd, logger: silentLogger },
+        fixture.objects(),
+        reconcilerState,
+      );
+      return reconcilerState.pdError?.text;
     },
   };
 }
@@ -67,7 +71,7 @@ describe("the cached view of PD", () => {
   it("does not pass for a new one when a pod has gone and PD is silent", async () => {
     const pd = makePd();
     await pd.ageWith(["a"]);
-    assert.equal(await pd.ageWith([], unavailable("down")), JUST_POLLED_MS);
+    assert.equal(await pd.ageWith([], unavailable("down")), FRESH_POLL_MS);
   });
 });
 
@@ -117,6 +121,6 @@ describe("the member of PD that is asked", () => {
     const pd = makePd([true, true, true]);
     for (const error of [unavailable("silent"), unavailable("silent"), undefined]) await pd.poll(error);
     assert.deepEqual(pd.asked, ["demo-pd-0", "demo-pd-1", "demo-pd-2"]);
-    assert.notEqual(pd.memory.view, undefined);
+    assert.notEqual(pd.reconcilerState.view, undefined);
   });
 });

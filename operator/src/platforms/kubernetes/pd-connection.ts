@@ -2,7 +2,7 @@
 import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rheaContainerStatus } from "../../kube/index.js";
-import { JUST_POLLED_MS, type PdView } from "../../plan/index.js";
+import { FRESH_POLL_MS, type PdView } from "../../plan/index.js";
 import { clientSecretName, memberAddress, serviceAddress } from "../../specs/index.js";
 import { readPdView } from "../pd-view.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -25,39 +25,43 @@ type Deps = Pick<PlatformDeps, "caches" | "clock" | "connectPd" | "logger">;
 export async function pollPd(
   deps: Deps,
   objects: ClusterObjects,
-  memory: ReconcilerState,
+  reconcilerState: ReconcilerState,
 ): Promise<PdView | undefined> {
   const { clock } = deps;
-  detectDeletedPods(objects, memory);
-  const isOutdated = memory.isViewOutdated || memory.hasPodGone;
-  const isFresh = !isOutdated && memory.view !== undefined && clock.monotonicMs() - memory.view.atMs < REUSE_MS;
-  if (!canAnswer(deps, objects)) {
-    memory.pdError = undefined; // the pods' states already explain it
+  detectDeletedPods(objects, reconcilerState);
+  const isOutdated = reconcilerState.isViewOutdated || reconcilerState.hasPodGone;
+  const isFresh =
+    !isOutdated && reconcilerState.view !== undefined && clock.monotonicMs() - reconcilerState.view.atMs < REUSE_MS;
+  if (!canPollPd(deps, objects)) {
+    reconcilerState.pdError = undefined; // the pods' states already explain it
   } else if (!isFresh) {
     const atMs = clock.monotonicMs();
     try {
-      memory.view = { value: await readPdView(pdCalls(deps, objects, memory), TIMEOUT_MS), atMs };
-      memory.isViewOutdated = memory.hasPodGone = false;
-      memory.pdError = undefined;
-      memory.pdFailures = 0;
+      reconcilerState.view = { value: await readPdView(pdAdmin(deps, objects, reconcilerState), TIMEOUT_MS), atMs };
+      reconcilerState.isViewOutdated = reconcilerState.hasPodGone = false;
+      reconcilerState.pdError = undefined;
+      reconcilerState.pdFailures = 0;
     } catch (error) {
       const text = describeError(RheaError.from(error));
       deps.logger.log("debug", "pd is not responding", { cluster: objects.key, error: text });
-      memory.pdError = debounceError(memory.pdError, text, clock.monotonicMs());
-      memory.dropPd(); // a fresh connection does not wait out the back-off of a broken one
-      memory.pdFailures++; // try another member first next time
+      reconcilerState.pdError = debounceError(reconcilerState.pdError, text, clock.monotonicMs());
+      reconcilerState.dropPd(); // a fresh connection does not wait out the back-off of a broken one
+      reconcilerState.pdFailures++; // try another member first next time
     }
   }
-  if (memory.view === undefined) return undefined;
-  const ageMs = Math.max(clock.monotonicMs() - memory.view.atMs, memory.hasPodGone ? JUST_POLLED_MS : 0);
-  return { ...memory.view.value, ageMs };
+  if (reconcilerState.view === undefined) return undefined;
+  const ageMs = Math.max(
+    clock.monotonicMs() - reconcilerState.view.atMs,
+    reconcilerState.hasPodGone ? FRESH_POLL_MS : 0,
+  );
+  return { ...reconcilerState.view.value, ageMs };
 }
 
 /** Whether a pod has disappeared since the last call. It may have registered just before, so an earlier view cannot prove its volume unused. */
-export function detectDeletedPods({ pods }: ClusterObjects, memory: ReconcilerState): boolean {
-  const hasGone = memory.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
-  memory.podNames = [...pods.pd.keys(), ...pods.store.keys()];
-  memory.hasPodGone ||= hasGone;
+export function detectDeletedPods({ pods }: ClusterObjects, reconcilerState: ReconcilerState): boolean {
+  const hasGone = reconcilerState.podNames.some((name) => !pods.pd.has(name) && !pods.store.has(name));
+  reconcilerState.podNames = [...pods.pd.keys(), ...pods.store.keys()];
+  reconcilerState.hasPodGone ||= hasGone;
   return hasGone;
 }
 
@@ -81,27 +85,27 @@ function debounceError(
 }
 
 /** Returns PD's admin client, and reconnects if the members or the certificate have changed. */
-export function pdCalls(deps: Deps, objects: ClusterObjects, memory: ReconcilerState): Admin {
-  const target = targetOf(deps, objects, memory);
+export function pdAdmin(deps: Deps, objects: ClusterObjects, reconcilerState: ReconcilerState): Admin {
+  const target = targetOf(deps, objects, reconcilerState);
   const identity = [...[...target.addresses].sort(), target.tls?.cert ?? "", target.tls?.ca ?? ""].join(" ");
-  if (memory.pd?.identity === identity) return memory.pd.calls;
-  memory.dropPd();
-  const calls = deps.connectPd(target);
-  memory.pd = { identity, calls };
-  return calls;
+  if (reconcilerState.pd?.identity === identity) return reconcilerState.pd.admin;
+  reconcilerState.dropPd();
+  const admin = deps.connectPd(target);
+  reconcilerState.pd = { identity, admin };
+  return admin;
 }
 
 /** Whether PD can be polled: a member is running, and the client certificate exists. */
-export function canAnswer(deps: Pick<Deps, "caches">, objects: ClusterObjects): boolean {
+export function canPollPd(deps: Pick<Deps, "caches">, objects: ClusterObjects): boolean {
   const { pdPods, desired } = objects;
   if (desired.tls.isEnabled && credentialsOf(deps, objects) === undefined) return false;
   return [...pdPods.values()].some((pod) => rheaContainerStatus(pod)?.state?.running !== undefined);
 }
 
 /** Returns the addresses and credentials of a cluster's PD. */
-export function targetOf(deps: Pick<Deps, "caches">, objects: ClusterObjects, memory: PollHistory): PdTarget {
+export function targetOf(deps: Pick<Deps, "caches">, objects: ClusterObjects, reconcilerState: PollHistory): PdTarget {
   const { identity, desired } = objects;
-  const members = membersByPreference(objects, memory).map((name) => memberAddress(identity, "pd", name));
+  const members = membersByPreference(objects, reconcilerState).map((name) => memberAddress(identity, "pd", name));
   const addresses = members.length > 0 ? members : [serviceAddress(identity, "pd")];
   return {
     clusterId: identity.clusterId,

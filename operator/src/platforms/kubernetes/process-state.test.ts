@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { PersistentVolumeClaim, Pod, StorageClass } from "../../kube/index.js";
 import type { ContainerRun } from "./reconciler-state.js";
 import { processState } from "./process-state.js";
-import { takeTime } from "./times.js";
+import { readClocks } from "./times.js";
 
 const WALL = Date.parse("2026-05-01T12:00:00Z");
 /** The operator's monotonic clock at that moment. */
@@ -40,7 +40,7 @@ function observe(given: Given | undefined) {
     claims: given?.claims ?? [],
     storageClasses: given?.classes ?? [],
     outdated: given?.outdated,
-    times: takeTime({ monotonicMs: () => atMs, wallMs: () => WALL + atMs - NOW }),
+    times: readClocks({ monotonicMs: () => atMs, wallMs: () => WALL + atMs - NOW }),
     runs: given?.runs ?? new Map<string, ContainerRun>(),
   });
 }

@@ -19,7 +19,7 @@ import { isRheaReady, unreadyOthers } from "./readiness.js";
 const STABLE_RUN_MS = 30_000;
 const SIGNALS: Readonly<Record<number, string>> = { 130: "SIGINT", 137: "SIGKILL", 139: "SIGSEGV", 143: "SIGTERM" };
 
-export interface ProcessFacts {
+export interface ProcessStateInput {
   /** Undefined: there is none. */
   readonly pod: Pod | undefined;
   /** The RheaCluster's uid. A pod of a deleted cluster of the same name counts as stopping. */
@@ -36,29 +36,29 @@ export interface ProcessFacts {
 
 type Terminated = NonNullable<NonNullable<ContainerStatus["state"]>["terminated"]>;
 
-/** Pure, except that it updates `facts.runs`. */
-export function processState(facts: ProcessFacts): ProcessState {
-  const { pod, times } = facts;
+/** Pure, except that it updates `input.runs`. */
+export function processState(input: ProcessStateInput): ProcessState {
+  const { pod, times } = input;
   if (pod === undefined) return { kind: "stopped" };
   const { deletionTimestamp, deletionGracePeriodSeconds = 0, creationTimestamp } = pod.metadata ?? {};
-  if (deletionTimestamp !== undefined || isOwnedByPredecessor(pod, facts.clusterUid)) {
+  if (deletionTimestamp !== undefined || isOwnedByPredecessor(pod, input.clusterUid)) {
     const end = times.since(deletionTimestamp) ?? times.nowMs;
     return { kind: "stopping", sinceMs: Math.min(times.nowMs, end - deletionGracePeriodSeconds * 1000) };
   }
-  const outdated = facts.outdated === undefined ? {} : { outdated: facts.outdated };
+  const outdated = input.outdated === undefined ? {} : { outdated: input.outdated };
   const container = rheaContainerStatus(pod);
   const phase = pod.status?.phase;
-  if (phase === "Failed" || phase === "Succeeded") return { ...ended(facts, pod, container), ...outdated };
-  if (container?.state?.running !== undefined) return { ...running(facts, pod, container), ...outdated };
+  if (phase === "Failed" || phase === "Succeeded") return { ...ended(input, pod, container), ...outdated };
+  if (container?.state?.running !== undefined) return { ...running(input, pod, container), ...outdated };
   const last = container?.state?.terminated ?? container?.lastState?.terminated;
   const init = findInitProblem(pod);
   // Time spent waiting for another container does not count towards a failover.
   if (init !== undefined && last !== undefined)
-    facts.runs.set(pod.metadata?.uid ?? "", { id: "init", sinceMs: times.nowMs, failingSinceMs: times.nowMs });
-  const problem = init ?? findProblem(pod, facts.claims, facts.storageClasses);
+    input.runs.set(pod.metadata?.uid ?? "", { id: "init", sinceMs: times.nowMs, failingSinceMs: times.nowMs });
+  const problem = init ?? findProblem(pod, input.claims, input.storageClasses);
   const isStartingAgain =
     init === undefined && last !== undefined && (problem === undefined || problem.cause === "starting");
-  if (isStartingAgain) return { ...ended(facts, pod, container), ...outdated, restartsByItself: true };
+  if (isStartingAgain) return { ...ended(input, pod, container), ...outdated, restartsByItself: true };
   return {
     kind: "pending",
     sinceMs: times.since(creationTimestamp) ?? times.nowMs,
@@ -67,8 +67,8 @@ export function processState(facts: ProcessFacts): ProcessState {
   };
 }
 
-function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): ProcessState & { kind: "running" } {
-  const { times, runs } = facts;
+function running(input: ProcessStateInput, pod: Pod, container: ContainerStatus): ProcessState & { kind: "running" } {
+  const { times, runs } = input;
   const uid = pod.metadata?.uid ?? "";
   const id = `${container.containerID ?? ""}#${container.restartCount}`;
   const before = runs.get(uid);
@@ -76,8 +76,8 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
   // Use the kubelet's time for a pod first seen now. For an observed restart, the local clock bounds the skew.
   const sinceMs =
     before === undefined ? reported : before.id === id ? before.sinceMs : Math.max(reported, times.nowMs - 2_000);
-  const hasLasted = times.nowMs - sinceMs >= STABLE_RUN_MS;
-  const failingSinceMs = hasLasted ? undefined : failingSince(facts, before, container.lastState?.terminated);
+  const isStable = times.nowMs - sinceMs >= STABLE_RUN_MS;
+  const failingSinceMs = isStable ? undefined : failingSince(input, before, container.lastState?.terminated);
   runs.set(uid, { id, sinceMs, failingSinceMs });
   const others = unreadyOthers(pod);
   const unreadySidecars = others.length === 0 ? undefined : others.join(", ");
@@ -91,18 +91,18 @@ function running(facts: ProcessFacts, pod: Pod, container: ContainerStatus): Pro
 }
 
 function ended(
-  facts: ProcessFacts,
+  input: ProcessStateInput,
   pod: Pod,
   container: ContainerStatus | undefined,
 ): ProcessState & { kind: "exited" } {
-  const { times, runs } = facts;
+  const { times, runs } = input;
   const uid = pod.metadata?.uid ?? "";
   const last = container?.state?.terminated ?? container?.lastState?.terminated;
   const before = runs.get(uid);
   const atMs = times.since(last?.finishedAt) ?? times.nowMs;
-  const hadLasted =
+  const wasStable =
     before !== undefined && before.failingSinceMs === undefined && atMs - before.sinceMs >= STABLE_RUN_MS;
-  const failingSinceMs = (hadLasted ? undefined : failingSince(facts, before, last)) ?? atMs;
+  const failingSinceMs = (wasStable ? undefined : failingSince(input, before, last)) ?? atMs;
   runs.set(uid, { id: `ended#${container?.restartCount ?? 0}`, sinceMs: before?.sinceMs ?? atMs, failingSinceMs });
   const code = last?.exitCode ?? null;
   const signal = code === null ? null : (SIGNALS[code] ?? null);
@@ -111,7 +111,7 @@ function ended(
     code: signal === null ? code : null,
     signal,
     atMs,
-    failures: Math.max(1, hadLasted ? 1 : (container?.restartCount ?? 0)),
+    failures: Math.max(1, wasStable ? 1 : (container?.restartCount ?? 0)),
     failingSinceMs,
     ...defined({ oomKill: describeOomKill(pod, last) }),
   };
@@ -127,7 +127,7 @@ function describeOomKill(pod: Pod, last: Terminated | undefined): string | undef
 }
 
 function failingSince(
-  { times }: ProcessFacts,
+  { times }: ProcessStateInput,
   before: ContainerRun | undefined,
   last: Terminated | undefined,
 ): number | undefined {

@@ -8,7 +8,7 @@ import type { Writer } from "./writer.js";
 /** The observation and plan of one reconcile of a RheaCluster, which `reconcileCluster` passes to its remaining steps. */
 export interface ReconcileContext {
   readonly deps: PlatformDeps;
-  readonly memory: ReconcilerState;
+  readonly reconcilerState: ReconcilerState;
   /** The clocks at the time of the observation. */
   readonly times: Times;
   readonly objects: ClusterObjects;

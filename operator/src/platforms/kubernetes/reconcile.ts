@@ -14,7 +14,7 @@ import { ReconcilerState } from "./reconciler-state.js";
 import { relabelUncachedClaims } from "./missing-claims.js";
 import { observe } from "./observe.js";
 import type { ReconcileContext } from "./reconcile-context.js";
-import { detectDeletedPods, pdCalls, pollPd } from "./pd-connection.js";
+import { detectDeletedPods, pdAdmin, pollPd } from "./pd-connection.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { SHARED_PD_FINALIZER, observeSharedPd } from "./shared-pd.js";
 import { needsWrite, rememberWrite } from "./status-writer.js";
@@ -23,15 +23,15 @@ import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { syncLabels } from "./sync-labels.js";
 import { syncMembers, type Refused } from "./sync-members.js";
 import { syncObjects, syncServices } from "./sync-objects.js";
-import { checkTemplates, holdTemplates } from "./template-check.js";
-import { takeTime } from "./times.js";
+import { checkTemplates, pauseRollout } from "./template-check.js";
+import { readClocks } from "./times.js";
 import { Writer, abortsReconcile, isNamespaceTerminating } from "./writer.js";
 import { reportMixedImages } from "./cluster-image.js";
 import { discardUnboundClaims } from "./new-claims.js";
 
 /** Requeue intervals. The placement driver (PD) has no watch, so it is polled. */
 const BUSY_MS = 1_000;
-const SETTLED_MS = 10_000;
+const RESYNC_MS = 10_000;
 /** An older observation is not acted on. */
 const MAX_OBSERVATION_AGE_MS = 5_000;
 /**
@@ -54,55 +54,55 @@ export async function reconcileCluster(
   signal?: AbortSignal,
 ): Promise<{ readonly requeueAfterMs?: number }> {
   const { caches, expectations, clock } = deps;
-  const seen = liveCluster(caches, key);
-  if (seen === undefined) {
+  const cached = liveCluster(caches, key);
+  if (cached === undefined) {
     forgetCluster(deps, key);
     return {}; // garbage collection deletes what it owned
   }
   const state = expectations.satisfied(key, Object.values(caches));
   if (state.kind === "waiting") return { requeueAfterMs: Math.min(state.retryAfterMs, BUSY_MS) };
 
-  const before = gatherObjects(key, seen, caches, deps.settings);
+  const before = gatherObjects(key, cached, caches, deps.settings);
   const writer = new Writer(deps, key, signal);
   const retained = await retainVolumes(before, withSyncBudget(writer, clock));
   if (retained.isChanged) return { requeueAfterMs: 0 };
-  const held = await syncSharedPdFinalizer(before, withSyncBudget(writer, clock));
-  if (held.isChanged) return { requeueAfterMs: BUSY_MS };
-  const memory = stateOf(deps, before);
+  const finalizer = await syncSharedPdFinalizer(before, withSyncBudget(writer, clock));
+  if (finalizer.isChanged) return { requeueAfterMs: BUSY_MS };
+  const reconcilerState = stateOf(deps, before);
   const templates = await checkTemplates(deps, before);
-  const view = await pollPd(deps, before, memory);
+  const view = await pollPd(deps, before, reconcilerState);
   const object = liveCluster(caches, key); // the caches may have changed during the poll
   if (object?.metadata?.uid !== before.identity.uid) return { requeueAfterMs: 0 };
-  if (object.metadata.generation !== seen.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
-  const times = takeTime(clock);
-  const objects = holdTemplates(gatherObjects(key, object, caches, deps.settings), templates);
-  if (detectDeletedPods(objects, memory)) return { requeueAfterMs: 0 };
-  const observed = { ...observe(deps, objects, memory, view, times), ...observeSharedPd(deps, objects) };
-  deps.metrics?.showPd(objects.identity, observed, objects.desired.suspend);
+  if (object.metadata.generation !== cached.metadata?.generation) return { requeueAfterMs: 0 }; // its templates are unchecked
+  const times = readClocks(clock);
+  const objects = pauseRollout(gatherObjects(key, object, caches, deps.settings), templates);
+  if (detectDeletedPods(objects, reconcilerState)) return { requeueAfterMs: 0 };
+  const observed = { ...observe(deps, objects, reconcilerState, view, times), ...observeSharedPd(deps, objects) };
+  deps.metrics?.recordPd(objects.identity, observed, objects.desired.suspend);
   const planned = plan(observed, objects.desired, times.nowMs);
   if (planned.mode === "Reconcile" && (await relabelUncachedClaims(deps, objects, observed, writer)))
     return { requeueAfterMs: BUSY_MS };
   if (await isSuspendOutdated(deps, objects, planned, object)) return { requeueAfterMs: BUSY_MS };
-  const context: ReconcileContext = { deps, memory, times, objects, observed, plan: planned, writer };
+  const context: ReconcileContext = { deps, reconcilerState, times, objects, observed, plan: planned, writer };
   let outcome: Outcome;
   let backup: BackupOutcome;
   try {
-    outcome = await act(context);
+    outcome = await applyPlan(context);
     backup = await syncBackup({ ...context, writer: withSyncBudget(writer, clock) });
   } catch (error) {
-    if (isNamespaceTerminating(error)) return { requeueAfterMs: SETTLED_MS }; // the cluster is about to be deleted
+    if (isNamespaceTerminating(error)) return { requeueAfterMs: RESYNC_MS }; // the cluster is about to be deleted
     throw error;
   }
-  const refused = [...retained.refused, ...held.refused, ...templates.map(({ blocked }) => blocked)];
+  const refused = [...retained.refused, ...finalizer.refused, ...templates.map(({ blocked }) => blocked)];
   await writeStatus(
     context,
     [...outcome.blocked, ...refused, ...reportMixedImages(objects)],
     outcome.certificates,
     backup,
   );
-  const isSettled =
+  const isConverged =
     planned.actions.length === 0 && outcome.failures === 0 && (isReady(planned.status) || isIdle(context));
-  return { requeueAfterMs: isSettled ? SETTLED_MS : BUSY_MS };
+  return { requeueAfterMs: isConverged ? RESYNC_MS : BUSY_MS };
 }
 
 /** A watch can be silent for minutes. Other actions keep the cluster serving, but `suspend` does not, so the API server must confirm it. */
@@ -129,19 +129,19 @@ function liveCluster({ rheaclusters }: Pick<Caches, "rheaclusters">, key: string
   return deletionTimestamp === undefined || finalizers.includes(SHARED_PD_FINALIZER) ? object : undefined;
 }
 
-function stateOf({ memory }: PlatformDeps, { key, identity }: ClusterObjects): ReconcilerState {
-  const known = memory.get(key);
+function stateOf({ reconcilerStates }: PlatformDeps, { key, identity }: ClusterObjects): ReconcilerState {
+  const known = reconcilerStates.get(key);
   if (known?.uid === identity.uid) return known;
   known?.dropPd();
   const fresh = new ReconcilerState(identity.uid);
-  memory.set(key, fresh);
+  reconcilerStates.set(key, fresh);
   return fresh;
 }
 
 /** Releases the connection, state and metrics of a deleted cluster. */
-export function forgetCluster({ memory, expectations, metrics }: PlatformDeps, key: string): void {
-  memory.get(key)?.dropPd();
-  memory.delete(key);
+export function forgetCluster({ reconcilerStates, expectations, metrics }: PlatformDeps, key: string): void {
+  reconcilerStates.get(key)?.dropPd();
+  reconcilerStates.delete(key);
   expectations.forget(key);
   const [namespace = "", name = ""] = key.split("/");
   metrics?.forget(namespace, name);
@@ -160,8 +160,8 @@ interface Outcome {
   readonly certificates: CertificatesState | undefined;
 }
 
-async function act(context: ReconcileContext): Promise<Outcome> {
-  const { deps, memory, objects, observed, plan: planned } = context;
+async function applyPlan(context: ReconcileContext): Promise<Outcome> {
+  const { deps, reconcilerState, objects, observed, plan: planned } = context;
   const syncContext = { ...context, writer: withSyncBudget(context.writer, deps.clock) };
   const { state, blocked } = await syncCertificates(syncContext);
   // The Plan and Paused modes write only the status from here on.
@@ -169,8 +169,8 @@ async function act(context: ReconcileContext): Promise<Outcome> {
     return { failures: 0, blocked: [...planned.blocked, ...blocked], certificates: state };
   const { unpersisted, others } = await syncOwnedObjects(syncContext);
   const pd = () => {
-    memory.isViewOutdated = true;
-    return pdCalls(deps, objects, memory);
+    reconcilerState.isViewOutdated = true;
+    return pdAdmin(deps, objects, reconcilerState);
   };
   const unlabelled = await syncLabels(observed, pd, deps.logger);
   const actions =
@@ -180,9 +180,10 @@ async function act(context: ReconcileContext): Promise<Outcome> {
   const discarded = await discardUnboundClaims(syncContext);
   const possible = actions.filter((action) => !starts(action) || !discarded.names.includes(objectOf(action)));
   const failed = [...discarded.refused, ...(await executeAll({ ...context, pd }, possible))];
-  const isPdReachable = memory.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
+  const isPdReachable =
+    reconcilerState.pdError === undefined && (observed.view?.ageMs ?? Infinity) <= MAX_OBSERVATION_AGE_MS;
   const hasGuestsWaiting =
-    isPdReachable && (await syncGuests(deps, objects, memory, () => pdCalls(deps, objects, memory)));
+    isPdReachable && (await syncGuests(deps, objects, reconcilerState, () => pdAdmin(deps, objects, reconcilerState)));
   return {
     failures: failed.length + Number(hasGuestsWaiting),
     blocked: [...planned.blocked, ...blocked, ...unpersisted, ...others, ...unlabelled, ...failed],
@@ -216,7 +217,7 @@ async function executeAll(
   context: ReconcileContext & ExecuteContext,
   actions: readonly Action[],
 ): Promise<readonly Blocked[]> {
-  const { deps, memory, objects } = context;
+  const { deps, reconcilerState, objects } = context;
   const failed: Blocked[] = [];
   const failures = new Map<string, string>();
   const done: Action[] = [];
@@ -234,11 +235,11 @@ async function executeAll(
       const what = describeStep(action);
       failures.set(what, message);
       failed.push({ object: objectOf(action), reason: `${what} failed: ${code}: ${message}` });
-      if (memory.failures.get(what) !== message)
+      if (reconcilerState.failures.get(what) !== message)
         deps.logger.log("warn", "action failed", { cluster: objects.key, action: what, code, error: message });
     }
   }
-  memory.failures = failures;
+  reconcilerState.failures = failures;
   recordActionEvents(context, done);
   return failed;
 }
@@ -268,16 +269,16 @@ async function writeStatus(
   certificates: Outcome["certificates"],
   backup: BackupOutcome,
 ): Promise<void> {
-  const { deps, memory, objects, observed, plan: planned, writer } = context;
-  const times = takeTime(deps.clock);
+  const { deps, reconcilerState, objects, observed, plan: planned, writer } = context;
+  const times = readClocks(deps.clock);
   const { name, namespace } = objects.identity;
   for (const store of planned.status.stores) {
     const record = objects.records.get(store.name);
     const status = storeStatus(store, observed);
     const id = `store ${store.name} ${record?.metadata?.uid ?? ""}`;
-    if (record === undefined || !needsWrite(memory, id, status, record.status, times.nowMs)) continue;
+    if (record === undefined || !needsWrite(reconcilerState, id, status, record.status, times.nowMs)) continue;
     await writer.applyStatus(STORES, { metadata: { name: store.name, namespace }, status });
-    rememberWrite(memory, id, status, times.nowMs);
+    rememberWrite(reconcilerState, id, status, times.nowMs);
   }
   const status = clusterStatus({
     objects,
@@ -290,9 +291,9 @@ async function writeStatus(
   });
   recordBlockedEvents(context, blocked, times.nowMs);
   recordRepairEvents(context, observed.view?.operations ?? []);
-  deps.metrics?.show(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
-  deps.metrics?.showColocation(objects.identity, planned.colocation);
-  if (!needsWrite(memory, "cluster", status, objects.object.status, times.nowMs)) return;
+  deps.metrics?.record(objects.identity, objects.desired.storeReplicas, status, certificates, times.wallMs);
+  deps.metrics?.recordColocation(objects.identity, planned.colocation);
+  if (!needsWrite(reconcilerState, "cluster", status, objects.object.status, times.nowMs)) return;
   await writer.applyStatus(CLUSTERS, { metadata: { name, namespace }, status });
-  rememberWrite(memory, "cluster", status, times.nowMs);
+  rememberWrite(reconcilerState, "cluster", status, times.nowMs);
 }

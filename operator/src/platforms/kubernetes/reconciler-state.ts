@@ -23,7 +23,7 @@ export interface GuestRegistration {
 export class ReconcilerState {
   /** The RheaCluster's uid. A recreated cluster gets new state. */
   readonly uid: string;
-  pd: { readonly identity: string; readonly calls: Admin } | undefined;
+  pd: { readonly identity: string; readonly admin: Admin } | undefined;
   /** The pods that the previous reconcile saw. */
   podNames: readonly string[] = [];
   /** A pod has disappeared since PD was last polled. */
@@ -47,13 +47,13 @@ export class ReconcilerState {
   /** The errors of the previous reconcile's failed actions, by description. */
   failures = new Map<string, string>();
   /** When each blocked entry first appeared, and whether it has had its event. */
-  held = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
+  blockedSince = new Map<string, { readonly sinceMs: number; readonly isRecorded: boolean }>();
   /** Ids of the PD repair operations that have had their event. */
   repairs = new Set<number>();
   /** The cached certificate plan, valid until its input changes or its next deadline. */
-  certificates: { readonly basis: string; readonly plan: CertificatePlan } | undefined;
+  certificates: { readonly cacheKey: string; readonly plan: CertificatePlan } | undefined;
   /** The user-provided CA, as last read. */
-  givenCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
+  userCa: { readonly name: string; readonly content: SecretContent | undefined; readonly atMs: number } | undefined;
   /** The guests of its PD, by cluster id; absent until PD has been asked. */
   guests: ReadonlyMap<number, GuestRegistration> | undefined;
   /** The backup agent's last report, and the one in the status. */
@@ -62,8 +62,8 @@ export class ReconcilerState {
         readonly podUid: string | undefined;
         readonly report: AgentReport | undefined;
         readonly atMs: number;
-        readonly shown: AgentReport | undefined;
-        readonly shownAtMs: number;
+        readonly published: AgentReport | undefined;
+        readonly publishedAtMs: number;
       }
     | undefined;
   /** Statuses as they were written last, by kind and name. */
@@ -75,7 +75,7 @@ export class ReconcilerState {
 
   /** Closes the connection to PD; the next call makes a new one. */
   dropPd(): void {
-    this.pd?.calls.close();
+    this.pd?.admin.close();
     this.pd = undefined;
   }
 }

@@ -6,10 +6,10 @@ import { ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type RheaStoreObject } from "./deps.js";
 import { containerWith, makeFixture, metadataOf, type Fixture } from "./testing/platform-fixture.js";
 import { nextOrdinal, pdRecords, storeRecords, type RecordSources } from "./records.js";
-import { takeTime } from "./times.js";
+import { readClocks } from "./times.js";
 
 function sources(fixture: Fixture, view?: PdView): RecordSources {
-  const times = takeTime({ monotonicMs: () => 0, wallMs: () => 0 });
+  const times = readClocks({ monotonicMs: () => 0, wallMs: () => 0 });
   return { objects: fixture.objects(), caches: fixture.caches, times, runs: new Map(), goneNodes: new Map(), view };
 }
 
@@ -126,11 +126,11 @@ describe("records of stores", () => {
   });
 
   it("are known to be empty by the mark of whoever made their volume, for this very RheaCluster", () => {
-    const isMadeEmpty = (annotations: Record<string, string>) =>
-      firstStore({ claims: [claim({ annotations })] })?.isMadeEmpty;
-    assert.equal(isMadeEmpty({ "rheakv.io/made-empty-for": "cluster-1" }), true);
-    assert.equal(isMadeEmpty({ "rheakv.io/made-empty-for": "cluster-0" }), false);
-    assert.equal(isMadeEmpty({}), false);
+    const wasCreatedEmpty = (annotations: Record<string, string>) =>
+      firstStore({ claims: [claim({ annotations })] })?.wasCreatedEmpty;
+    assert.equal(wasCreatedEmpty({ "rheakv.io/made-empty-for": "cluster-1" }), true);
+    assert.equal(wasCreatedEmpty({ "rheakv.io/made-empty-for": "cluster-0" }), false);
+    assert.equal(wasCreatedEmpty({}), false);
   });
 
   it("lack no volume that they never had, and have the one that they began with, whatever the spec says now", () => {

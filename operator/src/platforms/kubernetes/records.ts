@@ -11,13 +11,13 @@ import {
 } from "../../plan/index.js";
 import {
   INITIALISED_ANNOTATION,
-  INTENT_ANNOTATION,
-  MADE_EMPTY_ANNOTATION,
+  POD_SETTINGS_ANNOTATION,
+  CREATED_EMPTY_ANNOTATION,
   NEXT_ORDINAL_ANNOTATION,
   describeDifference,
   joinsOthers,
   ordinalOf,
-  parseIntent,
+  parsePodSettings,
   serviceName,
   type Component,
 } from "../../specs/index.js";
@@ -56,8 +56,8 @@ export function storeRecords(sources: RecordSources): readonly StoreRecord[] {
       drainedByOperator: pd?.state === "draining" && pd.drainOrigin === "operator",
       wantsDrain: spec?.drain === true,
       removeFirst: spec?.removeFirst === true,
-      isMadeEmpty: claimsOf(objects, "store", member.name).every(
-        (claim) => claim.metadata?.annotations?.[MADE_EMPTY_ANNOTATION] === objects.identity.uid,
+      wasCreatedEmpty: claimsOf(objects, "store", member.name).every(
+        (claim) => claim.metadata?.annotations?.[CREATED_EMPTY_ANNOTATION] === objects.identity.uid,
       ),
     };
   });
@@ -82,7 +82,7 @@ export function nextOrdinal({ objects, caches, view }: RecordSources, component:
   const reported = component === "pd" ? (objects.object.status?.pd?.nextOrdinal ?? 0) : 0;
   const names = [
     ...objects.pods[component].keys(),
-    ...[...objects.claims[component].keys(), ...objects.leaving].map(memberOfClaim),
+    ...[...objects.claims[component].keys(), ...objects.awaitingGc].map(memberOfClaim),
     ...(component === "store" ? [...objects.records.keys()] : []),
     ...(component === "store" ? (view?.stores ?? []) : (view?.members ?? [])).map(({ name }) => name),
   ];
@@ -123,7 +123,7 @@ function memberRecord(sources: RecordSources, component: Component, name: string
     clusterUid: objects.identity.uid,
     claims,
     storageClasses: [...caches.storageclasses.store.values()],
-    outdated: objects.heldRollout === undefined ? outdated(objects, component, pod) : undefined,
+    outdated: objects.pausedRollout === undefined ? outdated(objects, component, pod) : undefined,
     times,
     runs,
   });
@@ -141,11 +141,11 @@ function memberRecord(sources: RecordSources, component: Component, name: string
 function outdated(objects: ClusterObjects, component: Component, pod: Pod | undefined): string | undefined {
   const image = rheaContainer(pod)?.image;
   if (image === undefined) return undefined;
-  const made = parseIntent(pod?.metadata?.annotations?.[INTENT_ANNOTATION]);
+  const recorded = parsePodSettings(pod?.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
   // Without an image in the spec, running pods keep theirs. One that cannot start gets the cluster's.
-  const isWaiting = made?.["image"] !== undefined && rheaContainerStatus(pod)?.state?.waiting !== undefined;
-  const wanted = objects.intents[component];
-  return describeDifference(made, image, isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted);
+  const isWaiting = recorded?.["image"] !== undefined && rheaContainerStatus(pod)?.state?.waiting !== undefined;
+  const wanted = objects.podSettings[component];
+  return describeDifference(recorded, image, isWaiting ? { ...wanted, image: imageForPods(objects) } : wanted);
 }
 
 /** Whether there is any evidence that the member has served. If so, an empty volume means a lost disk. */

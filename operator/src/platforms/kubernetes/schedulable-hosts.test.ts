@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Node } from "../../kube/index.js";
 import { wanted } from "../../plan/testing/plan-fixture.js";
 import { schedulableHosts } from "./schedulable-hosts.js";
-import { takeTime } from "./times.js";
+import { readClocks } from "./times.js";
 
 const node = (name: string, spec: NonNullable<Node["spec"]> = {}, status = "True", pool = "kv"): Node => ({
   metadata: { name, labels: { pool } },
@@ -22,7 +22,7 @@ describe("nodes that may get a store", () => {
       nodeSelector: { pool: "kv" },
       tolerations: [{ key: "ours", value: "x" }],
     };
-    const found = schedulableHosts(nodes, desiredPod, takeTime({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
+    const found = schedulableHosts(nodes, desiredPod, readClocks({ monotonicMs: () => 7_000, wallMs: () => 10_000 }));
     assert.deepEqual(
       found.map(({ host, readySinceMs }) => `${host.name} ${readySinceMs}`),
       ["plain 1000", "tolerated 1000"],
@@ -35,7 +35,7 @@ describe("nodes that may get a store", () => {
       node("web", {}, "True", "web"),
       node("tainted", { taints: [{ key: "db", effect: "NoSchedule" }] }),
     ];
-    const times = takeTime({ monotonicMs: () => 0, wallMs: () => 0 });
+    const times = readClocks({ monotonicMs: () => 0, wallMs: () => 0 });
     const found = (spec: Record<string, unknown>) =>
       schedulableHosts(nodes, { ...wanted().storePod, template: { spec } }, times)
         .map(({ host }) => host.name)

@@ -19,7 +19,7 @@ export function createSharedCaches(options: Options) {
     for (const listener of listeners) listener();
   };
   const onNodeChange = (change: Change<Node>) => {
-    if (matters(change)) notify();
+    if (isRelevant(change)) notify();
   };
   const informers = {
     persistentvolumes: new Informer({ ...options, resource: RESOURCES.persistentVolumes }), // changes show in their claims
@@ -37,7 +37,7 @@ export function createSharedCaches(options: Options) {
 }
 
 /** A node's status is written every few minutes: only its readiness, its cordon and its labels matter here. */
-function matters({ kind, object, previous }: Change<Node>): boolean {
+function isRelevant({ kind, object, previous }: Change<Node>): boolean {
   return kind !== "updated" || previous === undefined || relevantFields(object) !== relevantFields(previous);
 }
 

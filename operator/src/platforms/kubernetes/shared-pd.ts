@@ -9,14 +9,14 @@ import type { GuestRegistration } from "./reconciler-state.js";
 /** On a host while it has guests: its PD outlives its deletion until they are gone. */
 export const SHARED_PD_FINALIZER = "rheakv.io/shared-pd";
 
-type Deps = Pick<PlatformDeps, "caches" | "memory">;
+type Deps = Pick<PlatformDeps, "caches" | "reconcilerStates">;
 
 /** What the plan has to know of a shared PD. */
 export function observeSharedPd(deps: Deps, objects: ClusterObjects): Pick<Observed, "host" | "guests"> {
   const { identity, object } = objects;
   if (identity.pdCluster !== undefined) {
-    const obstacle = obstacleOf(deps, objects);
-    return { host: { name: identity.pdCluster, ...(obstacle === undefined ? {} : { obstacle }) } };
+    const blocker = blockerOf(deps, objects);
+    return { host: { name: identity.pdCluster, ...(blocker === undefined ? {} : { blocker }) } };
   }
   const isHostDeleted = object.metadata?.deletionTimestamp !== undefined;
   const hasPods = (name: string) =>
@@ -29,23 +29,23 @@ export function observeSharedPd(deps: Deps, objects: ClusterObjects): Pick<Obser
   return needing.length === 0 ? {} : { guests: { names: needing.map(nameOf), isHostDeleted } };
 }
 
-function obstacleOf(deps: Deps, objects: ClusterObjects): string | undefined {
+function blockerOf(deps: Deps, objects: ClusterObjects): string | undefined {
   const { identity, object } = objects;
   const host = deps.caches.rheaclusters.store.get(`${identity.namespace}/${identity.pdCluster ?? ""}`);
   if (host === undefined) return "does not exist in this namespace: create it";
   const known = registrationOf(deps, objects);
   const { mode = "Reconcile" } = host.spec;
-  const isHeld = mode !== "Reconcile" && known === undefined;
+  const isPaused = mode !== "Reconcile" && known === undefined;
   return (
     incompatibilityOf(host, object) ??
     known?.refusal ??
-    (isHeld ? `is in mode ${mode}: it admits no guest until it is Reconcile` : undefined)
+    (isPaused ? `is in mode ${mode}: it admits no guest until it is Reconcile` : undefined)
   );
 }
 
 /** The guest's registration in PD, as of the host's last reconcile. */
-function registrationOf({ memory }: Deps, { identity }: ClusterObjects): GuestRegistration | undefined {
-  return memory.get(`${identity.namespace}/${identity.pdCluster ?? ""}`)?.guests?.get(identity.clusterId);
+function registrationOf({ reconcilerStates }: Deps, { identity }: ClusterObjects): GuestRegistration | undefined {
+  return reconcilerStates.get(`${identity.namespace}/${identity.pdCluster ?? ""}`)?.guests?.get(identity.clusterId);
 }
 
 function secretText({ secrets }: Pick<Caches, "secrets">, namespace: string, name: string, key: string): string {
@@ -69,14 +69,17 @@ export function pdTrustOf(caches: Pick<Caches, "secrets">, { identity }: Cluster
 }
 
 /** The trust bundles outside this cluster that a CA rotation must reach first: PD's for a guest, and the guests' for a host. */
-export function trustElsewhere(deps: Deps, objects: ClusterObjects): { readonly who: string; readonly pem: string }[] {
+export function externalTrustBundles(
+  deps: Deps,
+  objects: ClusterObjects,
+): { readonly owner: string; readonly pem: string }[] {
   const { namespace, pdCluster } = objects.identity;
   if (pdCluster !== undefined)
-    return [{ who: `the PD of ${pdCluster}`, pem: registrationOf(deps, objects)?.authorities ?? "" }];
+    return [{ owner: `the PD of ${pdCluster}`, pem: registrationOf(deps, objects)?.authorities ?? "" }];
   return objects.guests
     .map(nameOf)
     .map((name) => ({
-      who: `guest ${name}`,
+      owner: `guest ${name}`,
       pem: secretText(deps.caches, namespace, pdTrustSecretName({ name }), "ca.crt"),
     }))
     .filter(({ pem }) => pem !== "");

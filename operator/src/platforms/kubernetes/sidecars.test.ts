@@ -4,7 +4,7 @@ import { plan, type ProcessState } from "../../plan/index.js";
 import { NOW, blockedOf, observed, pdRecord, record, wanted } from "../../plan/testing/plan-fixture.js";
 import { processState } from "./process-state.js";
 import { containerWith } from "./testing/platform-fixture.js";
-import { takeTime } from "./times.js";
+import { readClocks } from "./times.js";
 
 const RUNS = { ready: true, started: true, state: { running: { startedAt: new Date(0).toISOString() } } };
 const waiting = (reason: string) => ({ state: { waiting: { reason } } });
@@ -29,7 +29,7 @@ function stateOf(store: object, others: { proxy?: object; native?: object; init?
       containerStatuses: [containerWith({ name: "proxy", ...proxy }), containerWith(store)],
     },
   };
-  const times = takeTime({ monotonicMs: () => NOW, wallMs: () => NOW });
+  const times = readClocks({ monotonicMs: () => NOW, wallMs: () => NOW });
   return processState({
     pod,
     times,

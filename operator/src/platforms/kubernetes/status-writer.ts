@@ -16,27 +16,28 @@ const TEXTS: ReadonlySet<string> = new Set(["message", "proof", "reason", "nextT
  * @param name kind and name, under which the last write is remembered
  */
 export function needsWrite(
-  memory: ReconcilerState,
+  reconcilerState: ReconcilerState,
   name: string,
   status: object,
   live: object | undefined,
   nowMs: number,
 ): boolean {
   const text = JSON.stringify(status);
-  const last = memory.statuses.get(name);
+  const last = reconcilerState.statuses.get(name);
   const isSame = isSubset(status, live) && (last === undefined ? isSubset(live, status) : last.text === text);
   if (isSame) return false;
-  const canWait = live !== undefined && last !== undefined && shape(status) === shape(JSON.parse(last.text));
+  const canWait =
+    live !== undefined && last !== undefined && withoutCounters(status) === withoutCounters(JSON.parse(last.text));
   return !(canWait && isSubset(JSON.parse(last.text), live) && nowMs - last.atMs < COUNTS_EVERY_MS);
 }
 
 /** Remembers that a status was written. */
-export function rememberWrite(memory: ReconcilerState, name: string, status: object, nowMs: number): void {
-  memory.statuses.set(name, { text: JSON.stringify(status), atMs: nowMs });
+export function rememberWrite(reconcilerState: ReconcilerState, name: string, status: object, nowMs: number): void {
+  reconcilerState.statuses.set(name, { text: JSON.stringify(status), atMs: nowMs });
 }
 
 /** The text of a status without its counts. */
-function shape(status: unknown): string {
+function withoutCounters(status: unknown): string {
   return JSON.stringify(status, (key, value: unknown) => {
     if (COUNTS.has(key) && typeof value === "number") return 0;
     if (TEXTS.has(key) && typeof value === "string") return withoutNumbers(value);

@@ -10,7 +10,7 @@ import { observe } from "./observe.js";
 import { makeFixture, metadataOf } from "./testing/platform-fixture.js";
 import { retainVolumes } from "./retain-volumes.js";
 import { clusterStatus } from "./status.js";
-import { takeTime } from "./times.js";
+import { readClocks } from "./times.js";
 
 const WALL = Date.parse("2026-05-01T12:00:00Z");
 
@@ -56,7 +56,7 @@ function statusAt(
     plan,
     certificates: undefined,
     blocked: [...plan.blocked, ...held],
-    times: takeTime({ monotonicMs: () => 5_000_000 + seconds * 1000, wallMs: () => WALL + seconds * 1000 }),
+    times: readClocks({ monotonicMs: () => 5_000_000 + seconds * 1000, wallMs: () => WALL + seconds * 1000 }),
   });
 }
 
@@ -133,7 +133,7 @@ describe("the status as persisted planner state", () => {
     });
     const fixture = makeFixture();
     fixture.edit(CLUSTERS, "demo", { status });
-    const times = takeTime({ monotonicMs: () => 0, wallMs: () => Date.parse(status.spread!.startedAt) + 60_000 });
+    const times = readClocks({ monotonicMs: () => 0, wallMs: () => Date.parse(status.spread!.startedAt) + 60_000 });
     const seen = observe(fixture, fixture.objects(), new ReconcilerState("cluster-1"), undefined, times);
     assert.deepEqual(seen.autoscale, { wanted: 4, highSinceMs: -60_000 });
     assert.deepEqual(seen.spread, { ...spread, startedMs: -60_000 });

@@ -93,13 +93,13 @@ function withBlocked(
 ): Plan["status"]["conditions"] {
   const added = blocked.filter((entry) => !plan.blocked.includes(entry));
   if (added.length === 0) return conditions;
-  const words = added.map(({ object, reason }) => `${object}: ${reason}`);
+  const messages = added.map(({ object, reason }) => `${object}: ${reason}`);
   const isRefused = added.some(({ isRefusedWrite }) => isRefusedWrite === true);
   return conditions.map((condition) => {
     if (condition.type === "Ready" && condition.status === "True" && isRefused)
-      return { ...condition, status: "False", reason: "WriteRefused", message: words.join("; ") };
+      return { ...condition, status: "False", reason: "WriteRefused", message: messages.join("; ") };
     if (condition.type !== "Blocked") return condition;
-    const message = [...(condition.message === "" ? [] : [condition.message]), ...words].join("; ");
+    const message = [...(condition.message === "" ? [] : [condition.message]), ...messages].join("; ");
     return { ...condition, status: "True", reason: "Held", message };
   });
 }
@@ -132,12 +132,12 @@ function stableTimestamp(before: string | undefined, monotonicMs: number, times:
 function autoscaleStatus({ autoscale, status }: Plan, times: Times): RheaClusterStatus["autoscale"] {
   if (autoscale === undefined && status.autoscale === undefined) return undefined;
   const timeOf = (ms: number | undefined) => (ms === undefined ? undefined : times.timestamp(ms));
-  const moments = {
+  const timestamps = {
     highSince: timeOf(autoscale?.highSinceMs),
     lowSince: timeOf(autoscale?.lowSinceMs),
     lastScaleAt: timeOf(autoscale?.lastScaleMs),
   };
-  return { ...status.autoscale, ...defined(moments) };
+  return { ...status.autoscale, ...defined(timestamps) };
 }
 
 function certificatesStatus({ caExpiresMs, nextExpiryMs, rotation }: CertificatesState) {

@@ -7,24 +7,24 @@ export function isSubset(wanted: unknown, live: unknown): boolean {
   if (Array.isArray(wanted)) {
     const items: readonly unknown[] = wanted;
     if (!Array.isArray(live)) return items.length === 0 && live === undefined;
-    const there: readonly unknown[] = live;
+    const actual: readonly unknown[] = live;
     const keyed = items.length > 0 && items.every((item) => keyOf(item) !== undefined);
     if (keyed)
       return items.every((item) =>
         isSubset(
           item,
-          there.find((other) => keyOf(other) === keyOf(item)),
+          actual.find((other) => keyOf(other) === keyOf(item)),
         ),
       );
-    return items.length === there.length && items.every((item, index) => isSubset(item, there[index]));
+    return items.length === actual.length && items.every((item, index) => isSubset(item, actual[index]));
   }
   if (typeof wanted === "object" && wanted !== null) {
     const entries = Object.entries(wanted);
     if (live === undefined) return entries.every(([, value]) => isSubset(value, undefined));
     if (typeof live !== "object" || live === null) return false;
     return entries.every(([key, value]) => {
-      const there = (live as Readonly<Record<string, unknown>>)[key];
-      return isSubset(value, there) && (!EXACT.has(key) || isSubset(there, value));
+      const actual = (live as Readonly<Record<string, unknown>>)[key];
+      return isSubset(value, actual) && (!EXACT.has(key) || isSubset(actual, value));
     });
   }
   return wanted === live;

@@ -7,7 +7,7 @@ import { CLUSTER_ID_ANNOTATION, buildNetworkPolicy, buildStorePod, labelsOf } fr
 import { gatherObjects } from "./cluster-objects.js";
 import { CLUSTERS } from "./deps.js";
 import { ReconcilerState } from "./reconciler-state.js";
-import { SHARED_PD_FINALIZER, observeSharedPd, trustElsewhere } from "./shared-pd.js";
+import { SHARED_PD_FINALIZER, observeSharedPd, externalTrustBundles } from "./shared-pd.js";
 import { syncSharedPdFinalizer, syncGuests } from "./sync-guests.js";
 import { makeFixture } from "./testing/platform-fixture.js";
 
@@ -25,7 +25,7 @@ const CLAIM = {
 /** The host `demo` with a PD that notes what it is told. */
 function makeHost() {
   const fixture = makeFixture();
-  const memory = new ReconcilerState("cluster-1");
+  const reconcilerState = new ReconcilerState("cluster-1");
   /** What the API server has, and the caches have not. */
   const unseen: KubeObject[] = [];
   const list = (resource: Resource<KubeObject>) => Promise.resolve({ items: resource === CLUSTERS ? [] : unseen });
@@ -35,7 +35,7 @@ function makeHost() {
     settings: { defaultImage: "rhea:1" },
     logger: silentLogger,
     isLeader: () => true,
-    memory: new Map([["ns/demo", memory]]),
+    reconcilerStates: new Map([["ns/demo", reconcilerState]]),
   };
   const registrationOf = new Map<number, GuestRequest>();
   const calls: string[] = [];
@@ -70,7 +70,7 @@ function makeHost() {
       gatherObjects("ns/orders", fixture.get(CLUSTERS, "orders") ?? assert.fail(), deps.caches, deps.settings),
     /** One reconcile; returns what PD was told. */
     async sync() {
-      await syncGuests(deps, fixture.objects(), memory, () => pd);
+      await syncGuests(deps, fixture.objects(), reconcilerState, () => pd);
       return calls.splice(0);
     },
   };
@@ -85,9 +85,9 @@ describe("a host's guests", () => {
     host.putCa({ "ca.crt": "A", "ca.key": "secret" });
     assert.deepEqual([await host.sync(), await host.sync()], [["add 42 A false"], []]);
     host.putCa({ "ca.crt": "A", "next-ca.crt": "B" });
-    assert.equal(trustElsewhere(host.deps, host.guest())[0]?.pem, "A");
+    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, "A");
     assert.deepEqual(await host.sync(), ["add 42 AB false"]);
-    assert.equal(trustElsewhere(host.deps, host.guest())[0]?.pem, "AB");
+    assert.equal(externalTrustBundles(host.deps, host.guest())[0]?.pem, "AB");
   });
 
   it("are admitted as having data where PD has forgotten one with volumes", async () => {
@@ -116,17 +116,17 @@ describe("a host's guests", () => {
 
   it("are told why they are not served", async () => {
     const host = makeHost();
-    const obstacle = () => observeSharedPd(host.deps, host.guest()).host?.obstacle ?? "none";
+    const blocker = () => observeSharedPd(host.deps, host.guest()).host?.blocker ?? "none";
     host.putGuest({ pd: { cluster: "typo" } });
-    assert.match(obstacle(), /does not exist/);
+    assert.match(blocker(), /does not exist/);
     host.putGuest({ tls: { enabled: false } });
-    assert.match(obstacle(), /has tls.enabled true/);
+    assert.match(blocker(), /has tls.enabled true/);
     assert.deepEqual(await host.sync(), []);
     host.putGuest();
-    assert.equal(obstacle(), "none");
+    assert.equal(blocker(), "none");
     host.pd.guests = () => Promise.reject(new RheaError("VERSION_UNSUPPORTED", "unknown call"));
     await host.sync();
-    assert.match(obstacle(), /set a newer spec.image/);
+    assert.match(blocker(), /set a newer spec.image/);
   });
 
   it("block its deletion, and only they", async () => {
@@ -151,7 +151,7 @@ describe("a host's guests", () => {
     const host = makeHost();
     host.putGuest();
     const { identity: cluster, desired } = host.guest();
-    const pod = buildStorePod({ cluster, desired, name: "orders-store-0", image: "rhea:1", intent: {} });
+    const pod = buildStorePod({ cluster, desired, name: "orders-store-0", image: "rhea:1", podSettings: {} });
     assert.deepEqual(
       pod.spec?.containers[0]?.args?.filter((arg) => /^--(tls\.)?pd/.test(arg)),
       ["--pd=demo-pd.ns.svc:7400", "--tls.pd-ca-file=/etc/rhea/pd-trust/ca.crt"],

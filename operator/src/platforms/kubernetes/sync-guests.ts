@@ -3,7 +3,7 @@ import type { Admin, GuestCluster } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { RESOURCES, type KubeObject } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
-import { caSecretName, namedClusterId } from "../../specs/index.js";
+import { caSecretName, annotatedClusterId } from "../../specs/index.js";
 import { gatherObjects, isOwnedByPredecessor, type ClusterObjects } from "./cluster-objects.js";
 import { CLUSTERS, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { nameOf } from "./guests-of.js";
@@ -14,7 +14,7 @@ import { attempt, type Writer } from "./writer.js";
 const CALL = { timeoutMs: 1_500 } as const;
 
 type Deps = Pick<PlatformDeps, "caches" | "kube" | "settings" | "logger" | "isLeader">;
-type GuestCalls = Pick<Admin, "guests" | "addGuest" | "removeGuest">;
+type GuestAdmin = Pick<Admin, "guests" | "addGuest" | "removeGuest">;
 
 /** Sets the finalizer exactly while there are guests, in every mode. If `isChanged`, the caller requeues. */
 export async function syncSharedPdFinalizer(
@@ -29,16 +29,17 @@ export async function syncSharedPdFinalizer(
   return { isChanged: refused.length === 0, refused };
 }
 
-/** Registers and removes guests in PD. Never fails: rejections are saved in `memory` for the guest's status. Returns whether to retry soon. */
+/** Registers and removes guests in PD. Never fails: rejections are saved in `reconcilerState` for the guest's status. Returns whether to retry soon. */
 export async function syncGuests(
   deps: Deps,
   objects: ClusterObjects,
-  memory: ReconcilerState,
-  pd: () => GuestCalls,
+  reconcilerState: ReconcilerState,
+  pd: () => GuestAdmin,
 ): Promise<boolean> {
   const { identity } = objects;
   // Most clusters never have a guest, and query PD only once.
-  if (identity.pdCluster !== undefined || (objects.guests.length === 0 && memory.guests?.size === 0)) return false;
+  if (identity.pdCluster !== undefined || (objects.guests.length === 0 && reconcilerState.guests?.size === 0))
+    return false;
   const wanted = objects.guests.map((guest) =>
     gatherObjects(`${identity.namespace}/${nameOf(guest)}`, guest, deps.caches, deps.settings),
   );
@@ -48,7 +49,7 @@ export async function syncGuests(
   } catch (thrown) {
     if (RheaError.from(thrown).code !== "VERSION_UNSUPPORTED") return wanted.length > 0;
     const refusal = "runs a version that cannot share its PD: set a newer spec.image or spec.version there";
-    memory.guests = new Map(wanted.map((guest) => [guest.identity.clusterId, { refusal }]));
+    reconcilerState.guests = new Map(wanted.map((guest) => [guest.identity.clusterId, { refusal }]));
     return false;
   }
   const found = new Map<number, GuestRegistration>(
@@ -61,7 +62,7 @@ export async function syncGuests(
     if (now === undefined) isBusy = true;
     else found.set(clusterId, now);
   }
-  memory.guests = found;
+  reconcilerState.guests = found;
   const others = known.filter(({ clusterId }) => !wanted.some((guest) => guest.identity.clusterId === clusterId));
   for (const guest of others) if (guest.origin === "operator") await removeIfGone(deps, objects, guest, pd);
   return isBusy;
@@ -72,7 +73,7 @@ async function admit(
   deps: Deps,
   guest: ClusterObjects,
   known: GuestRegistration | undefined,
-  pd: () => GuestCalls,
+  pd: () => GuestAdmin,
 ): Promise<GuestRegistration | undefined> {
   const { clusterId, name, namespace, uid } = guest.identity;
   const { isEnabled } = guest.desired.tls;
@@ -99,19 +100,19 @@ async function removeIfGone(
   deps: Deps,
   host: ClusterObjects,
   { clusterId, name }: GuestCluster,
-  pd: () => GuestCalls,
+  pd: () => GuestAdmin,
 ): Promise<void> {
   const { caches, kube, logger } = deps;
   const { namespace } = host.identity;
-  const isLeft = (clusters: Iterable<RheaClusterObject>, claims: Iterable<KubeObject>) =>
+  const isReferenced = (clusters: Iterable<RheaClusterObject>, claims: Iterable<KubeObject>) =>
     [...clusters].some(({ status }) => status?.clusterId === clusterId) ||
-    [...claims].some((claim) => claim.metadata?.namespace === namespace && namedClusterId(claim) === clusterId);
-  if (isLeft(caches.rheaclusters.store.values(), caches.persistentvolumeclaims.store.values())) return;
+    [...claims].some((claim) => claim.metadata?.namespace === namespace && annotatedClusterId(claim) === clusterId);
+  if (isReferenced(caches.rheaclusters.store.values(), caches.persistentvolumeclaims.store.values())) return;
   try {
     // This cannot be undone, and the caches may be late or miss a claim that has lost its labels.
     const clusters = await kube.list(CLUSTERS, { namespace, ...CALL });
     const claims = await kube.list(RESOURCES.persistentVolumeClaims, { namespace, ...CALL });
-    if (isLeft(clusters.items, claims.items) || !deps.isLeader()) return;
+    if (isReferenced(clusters.items, claims.items) || !deps.isLeader()) return;
     await pd().removeGuest(clusterId, { origin: "operator", ...CALL });
     logger.log("info", "guest removed", { cluster: host.key, guest: name, clusterId });
   } catch (thrown) {

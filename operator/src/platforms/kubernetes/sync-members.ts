@@ -13,7 +13,7 @@ import {
   extraClaimMetadata,
   labelsOf,
   metadataPatch,
-  namedClusterId,
+  annotatedClusterId,
   ownedBy,
   type Component,
 } from "../../specs/index.js";
@@ -123,7 +123,7 @@ function claimMetadata(
   const lacksOwner =
     desired.deletionPolicy === "Delete" && !isDeleted && !ownerReferences.some(({ uid }) => uid === identity.uid);
   // A claim with an unrelated cluster id keeps it, so that the user can see why the process refuses its data.
-  const isOurs = [undefined, identity.clusterId, ...(identity.copyOf ?? [])].includes(namedClusterId(claim));
+  const isOurs = [undefined, identity.clusterId, ...(identity.copyOf ?? [])].includes(annotatedClusterId(claim));
   const wanted = {
     ...(isOurs ? claimAnnotations(identity) : {}),
     ...(lacksRequestedClass(claim) ? { [REQUESTED_CLASS_ANNOTATION]: className } : {}),

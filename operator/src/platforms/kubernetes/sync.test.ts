@@ -14,10 +14,10 @@ import {
 import type { Observed, StoreRecord } from "../../plan/index.js";
 import { pdStore, record, view as pdView } from "../../plan/testing/plan-fixture.js";
 import { Expectations } from "../../runtime/index.js";
-import { INTENT_ANNOTATION, ownedBy } from "../../specs/index.js";
+import { POD_SETTINGS_ANNOTATION, ownedBy } from "../../specs/index.js";
 import { CLUSTERS, STORES, type PlatformDeps, type RheaClusterObject } from "./deps.js";
 import { execute } from "./execute.js";
-import { wantedLeaves } from "./leaves.js";
+import { desiredLeaves } from "./leaf-certificates.js";
 import { outdatedStorageOf } from "./member-volumes.js";
 import { ReconcilerState } from "./reconciler-state.js";
 import { relabelUncachedClaims } from "./missing-claims.js";
@@ -45,7 +45,7 @@ function run(fixture: Fixture, action: Parameters<typeof execute>[1], seen: Obse
   const deps = { caches: fixture.caches, kube: fixture.kube, settings: { defaultImage: "rhea:1" } };
   const { writer } = fixture;
   return execute(
-    { deps, objects: fixture.objects(), observed: seen, writer, pd, memory: new ReconcilerState("") },
+    { deps, objects: fixture.objects(), observed: seen, writer, pd, reconcilerState: new ReconcilerState("") },
     action,
   );
 }
@@ -91,7 +91,7 @@ async function reconcileOnce(
     caches,
     clock,
     isLeader: () => true,
-    memory: new Map(),
+    reconcilerStates: new Map(),
     logger: silentLogger,
     kube: { ...kube, applyStatus },
     events: { record: () => undefined },
@@ -225,7 +225,7 @@ describe("objects that follow from the spec", () => {
         status: { conditions: [{ type: "Ready", status: "True" }] },
       });
       fixture.edit(RESOURCES.pods, "demo-store-0", {
-        metadata: { annotations: { [INTENT_ANNOTATION]: isCordoned ? undefined : '{"resources":"others"}' } },
+        metadata: { annotations: { [POD_SETTINGS_ANNOTATION]: isCordoned ? undefined : '{"resources":"others"}' } },
         spec: { nodeName: "node-1" },
       });
       const evicted: number[] = [];
@@ -467,7 +467,7 @@ describe("objects of members", () => {
     for (const stores of [[tombstone], [tombstone, pdStore(0)]]) {
       const seen = observed({ stores: [record(0)], view: pdView({ stores }) });
       await syncMembers(fixture.caches, fixture.objects(), seen, fixture.writer);
-      const hasLeaf = wantedLeaves(fixture.objects(), seen, [], () => false).some(({ name }) => /store-0/.test(name));
+      const hasLeaf = desiredLeaves(fixture.objects(), seen, [], () => false).some(({ name }) => /store-0/.test(name));
       assert.deepEqual([fixture.get(STORES, "demo-store-0") !== undefined, hasLeaf], Array(2).fill(stores.length > 1));
     }
   });

@@ -3,13 +3,13 @@ import { RheaError } from "@rhea/common";
 import { RESOURCES, type Pod } from "../../kube/index.js";
 import type { Blocked } from "../../plan/index.js";
 import {
-  INTENT_ANNOTATION,
+  POD_SETTINGS_ANNOTATION,
   buildPdPod,
   buildStorePod,
   hasSameTemplate,
-  parseIntent,
+  parsePodSettings,
   type Component,
-  type Intent,
+  type PodSettings,
 } from "../../specs/index.js";
 import { isReady } from "../conditions.js";
 import type { ClusterObjects } from "./cluster-objects.js";
@@ -25,28 +25,33 @@ const REJECTIONS: readonly string[] = ["INVALID_CONFIG", "KUBE_INVALID", "KUBE_F
 type Dependencies = Pick<PlatformDeps, "kube">;
 
 /** A changed template that has not passed its dry run. */
-export interface HeldTemplate {
+export interface BlockedTemplate {
   readonly component: Component;
   readonly blocked: Blocked;
-  /** If the template was rejected: the intent of a ready pod, whose template new pods get meanwhile. */
-  readonly fallback: Intent | undefined;
+  /** If the template was rejected: the settings of a ready pod, whose template new pods get meanwhile. */
+  readonly fallback: PodSettings | undefined;
 }
 
 /** Makes a request only while some pod has another template than the spec. */
-export async function checkTemplates(deps: Dependencies, objects: ClusterObjects): Promise<readonly HeldTemplate[]> {
+export async function checkTemplates(deps: Dependencies, objects: ClusterObjects): Promise<readonly BlockedTemplate[]> {
   return (await Promise.all([check(deps, objects, "pd"), check(deps, objects, "store")])).flat();
 }
 
-/** Holds the rollout of both components, because stores must not get a new image before PD. */
-export function holdTemplates(objects: ClusterObjects, held: readonly HeldTemplate[]): ClusterObjects {
-  if (held.length === 0) return objects;
-  return { ...objects, heldRollout: Object.fromEntries(held.map(({ component, fallback }) => [component, fallback])) };
+/** Pauses the rollout of both components, because stores must not get a new image before PD. */
+export function pauseRollout(objects: ClusterObjects, templates: readonly BlockedTemplate[]): ClusterObjects {
+  if (templates.length === 0) return objects;
+  return {
+    ...objects,
+    pausedRollout: Object.fromEntries(templates.map(({ component, fallback }) => [component, fallback])),
+  };
 }
 
-async function check(deps: Dependencies, objects: ClusterObjects, component: Component): Promise<HeldTemplate[]> {
+async function check(deps: Dependencies, objects: ClusterObjects, component: Component): Promise<BlockedTemplate[]> {
   const stale = [...objects.pods[component]].flatMap(([name, pod]) => {
-    const intent = parseIntent(pod.metadata?.annotations?.[INTENT_ANNOTATION]);
-    return intent === undefined || hasSameTemplate(intent, objects.intents[component]) ? [] : [{ name, pod, intent }];
+    const podSettings = parsePodSettings(pod.metadata?.annotations?.[POD_SETTINGS_ANNOTATION]);
+    return podSettings === undefined || hasSameTemplate(podSettings, objects.podSettings[component])
+      ? []
+      : [{ name, pod, podSettings }];
   });
   const ready = stale.find(({ pod }) => isReady(pod.status));
   const old = ready ?? stale[0];
@@ -61,14 +66,14 @@ async function check(deps: Dependencies, objects: ClusterObjects, component: Com
     if (code === "ALREADY_EXISTS" || fitsQuotaWithout(old.pod, message)) return [];
     const reason = `no pod is restarted until the changed podTemplate or userIds passes a dry run: ${message}`;
     const blocked: Blocked = { object: component === "pd" ? "pd" : "stores", reason, isRefusedWrite: true };
-    return [{ component, blocked, fallback: REJECTIONS.includes(code) ? ready?.intent : undefined }];
+    return [{ component, blocked, fallback: REJECTIONS.includes(code) ? ready?.podSettings : undefined }];
   }
 }
 
 function successorOf(objects: ClusterObjects, component: Component, name: string): Pod {
-  const { identity, desired, intents } = objects;
+  const { identity, desired, podSettings } = objects;
   const image = imageForPods(objects);
-  const input = { cluster: identity, desired, name, image, intent: intents[component] };
+  const input = { cluster: identity, desired, name, image, podSettings: podSettings[component] };
   return component === "store"
     ? buildStorePod({ ...input, hasLogVolume: hasLogVolume(objects, name) })
     : buildPdPod({ ...input, isFirst: false, isInitialised: true, hasServed: true, others: [] });

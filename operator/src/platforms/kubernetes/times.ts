@@ -11,7 +11,7 @@ export interface Times {
   timestamp(monotonicMs: number): string;
 }
 
-export function takeTime(clock: Clock): Times {
+export function readClocks(clock: Clock): Times {
   const nowMs = clock.monotonicMs();
   const wallMs = clock.wallMs();
   return {

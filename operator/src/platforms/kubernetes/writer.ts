@@ -5,8 +5,8 @@ import type { Blocked } from "../../plan/index.js";
 import { isForeign, isForeignClaim } from "./cluster-objects.js";
 import type { PlatformDeps } from "./deps.js";
 
-/** The result of a deletion. `leaving`: terminating, on a grace period or finalizers. `changed`: a precondition failed, and nothing was deleted. */
-type Removal = "gone" | "leaving" | "changed";
+/** The result of a deletion. `terminating`: it waits for a grace period or finalizers. `changed`: a precondition failed, and nothing was deleted. */
+type Removal = "gone" | "terminating" | "changed";
 
 /** A caller that does not wait for the caches needs no expectations. */
 type WriterDeps = Pick<PlatformDeps, "kube" | "isLeader"> & Partial<Pick<PlatformDeps, "expectations">>;
@@ -47,7 +47,7 @@ export class Writer {
   async apply<T extends KubeObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void> {
     // The caches have only what carries our labels, so the API server is asked.
     const live = await this.#deps.kube.find(resource, keyOf(object), this.#options());
-    if (live !== undefined && isForeign(live, this.#clusterName)) throw notOurs(resource, live);
+    if (live !== undefined && isForeign(live, this.#clusterName)) throw notOwnedError(resource, live);
     this.#requireLeader();
     this.#wrote(resource, await this.#deps.kube.apply(resource, object, this.#options()));
   }
@@ -66,30 +66,35 @@ export class Writer {
   }
 
   /** Changes some fields of an object as it was seen: KUBE_CONFLICT if it has changed since. */
-  async patch<T extends KubeObject>(resource: Resource<T>, seen: NoInfer<T>, change: object): Promise<void> {
+  async patch<T extends KubeObject>(resource: Resource<T>, observed: NoInfer<T>, change: object): Promise<void> {
     this.#requireLeader();
-    const { resourceVersion } = seen.metadata ?? {};
+    const { resourceVersion } = observed.metadata ?? {};
     const { metadata, ...rest } = change as { readonly metadata?: object };
     const patch = { ...rest, metadata: { ...metadata, resourceVersion } };
-    this.#wrote(resource, await this.#deps.kube.mergePatch(resource, keyOf(seen), patch, this.#options()));
+    this.#wrote(resource, await this.#deps.kube.mergePatch(resource, keyOf(observed), patch, this.#options()));
   }
 
   /** Deletes exactly the observed version. Does nothing if it is already terminating, unless `graceSeconds` shortens its grace period. */
-  async remove<T extends KubeObject>(resource: Resource<T>, seen: NoInfer<T>, graceSeconds?: number): Promise<Removal> {
-    const { uid, resourceVersion, deletionTimestamp, deletionGracePeriodSeconds = 0 } = seen.metadata ?? {};
-    const isLeaving = deletionTimestamp !== undefined;
-    if (isLeaving && (graceSeconds === undefined || deletionGracePeriodSeconds <= graceSeconds)) return "leaving";
-    if (isForeign(seen, this.#clusterName)) throw notOurs(resource, seen);
+  async remove<T extends KubeObject>(
+    resource: Resource<T>,
+    observed: NoInfer<T>,
+    graceSeconds?: number,
+  ): Promise<Removal> {
+    const { uid, resourceVersion, deletionTimestamp, deletionGracePeriodSeconds = 0 } = observed.metadata ?? {};
+    const isTerminating = deletionTimestamp !== undefined;
+    if (isTerminating && (graceSeconds === undefined || deletionGracePeriodSeconds <= graceSeconds))
+      return "terminating";
+    if (isForeign(observed, this.#clusterName)) throw notOwnedError(resource, observed);
     this.#requireLeader();
     try {
-      const outcome = await this.#deps.kube.delete(resource, keyOf(seen), {
+      const outcome = await this.#deps.kube.delete(resource, keyOf(observed), {
         ...this.#options(),
         propagationPolicy: "Background",
         preconditions: { uid, resourceVersion },
         gracePeriodSeconds: graceSeconds,
       });
-      if (outcome === "gone") this.#deps.expectations?.observeWrite(this.#key, resource, seen, "deleted");
-      return outcome === "gone" ? "gone" : "leaving";
+      if (outcome === "gone") this.#deps.expectations?.observeWrite(this.#key, resource, observed, "deleted");
+      return outcome === "gone" ? "gone" : "terminating";
     } catch (error) {
       // The object has changed, for example a pod has started. The next reconcile decides again.
       if (RheaError.from(error).code !== "KUBE_CONFLICT") throw error;
@@ -131,7 +136,7 @@ export class Writer {
           ? hasLabels
           : owners.some(({ uid }) => uid === owner);
     if (live.metadata?.deletionTimestamp !== undefined || (hasLabels && isOurs)) return;
-    if (!isOurs) throw notOurs(resource, object);
+    if (!isOurs) throw notOwnedError(resource, object);
     this.#wrote(
       resource,
       await this.#deps.kube.mergePatch(resource, keyOf(object), { metadata: { labels } }, this.#options()),
@@ -139,7 +144,7 @@ export class Writer {
   }
 }
 
-function notOurs<T extends KubeObject>({ kind }: Resource<T>, { metadata }: T): RheaError {
+function notOwnedError<T extends KubeObject>({ kind }: Resource<T>, { metadata }: T): RheaError {
   const object = `${kind} ${metadata?.namespace ?? ""}/${metadata?.name ?? ""}`;
   return new RheaError(
     "OPERATION_REFUSED",

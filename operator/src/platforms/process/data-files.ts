@@ -18,7 +18,7 @@ export function directoryState(path: string): "present" | "missing" {
 }
 
 /** Whether a PD member has noted in its directory that it holds PD's metadata. */
-export function holdsRecords(path: string): boolean {
+export function hasPdMetadata(path: string): boolean {
   try {
     return (JSON.parse(readFileSync(join(path, "identity.json"), "utf8")) as { isReady?: unknown }).isReady === true;
   } catch {

@@ -125,14 +125,14 @@ export class LocalData {
   }
 
   async #sync(key: string, { name, prefix, keyspace, document }: Item): Promise<DataPlan | Refusal> {
-    const intent =
+    const desired =
       document === undefined
         ? ({ kind: "release", deletesKeys: false } as const)
         : declarationOf(document.spec, document.sources);
     const { store, watch } = this.#connections.open(key, this.#addressOf(keyspace));
-    watch.track(intent);
-    if (intent.kind === "apply") await watch.start(store, prefix);
-    return syncData({ store, rng: nodeRng, applier: { name, prefix, manager: MANAGER }, loadIntent: () => intent });
+    watch.track(desired);
+    if (desired.kind === "apply") await watch.start(store, prefix);
+    return syncData({ store, rng: nodeRng, applier: { name, prefix, manager: MANAGER }, loadDesired: () => desired });
   }
 
   #addressOf(keyspace: string | undefined): StoreAddress {

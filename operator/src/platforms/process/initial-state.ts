@@ -2,7 +2,7 @@
 import { RheaError, randomClusterId } from "@rhea/common";
 import { nodeRng } from "@rhea/common/env-node";
 import type { ClusterManifests, RheaCluster } from "../../api/index.js";
-import { namedClusterId } from "../../specs/index.js";
+import { annotatedClusterId } from "../../specs/index.js";
 import type { SourceReader } from "./cluster-source.js";
 import { startCommand } from "./command-names.js";
 import { refuseLostState } from "./data-dir.js";
@@ -53,8 +53,12 @@ function applyPortBase(layout: Layout, state: OperatorState, portBase: number | 
 const stopCommand = ({ commands, root }: Layout) => startCommand(commands, "--stop", "--data-dir", root);
 
 /** Resumes an existing cluster, after checking for a moved or copied directory and for another running cluster with its id. */
-async function resume(layout: Layout, before: OperatorState, place: Relocation | undefined): Promise<OperatorState> {
-  const state = resolveRelocation(layout, before, place, nodeRng);
+async function resume(
+  layout: Layout,
+  before: OperatorState,
+  relocation: Relocation | undefined,
+): Promise<OperatorState> {
+  const state = resolveRelocation(layout, before, relocation, nodeRng);
   if (countProcesses(layout, before) === 0) await refuseDuplicateCluster(layout, state);
   else if (state.clusterId !== before.clusterId)
     throw new RheaError("OPERATION_REFUSED", `${layout.root} is in use: run ${stopCommand(layout)} before --copied`);
@@ -62,23 +66,23 @@ async function resume(layout: Layout, before: OperatorState, place: Relocation |
 }
 
 /** Reads the source at the start. Throws INVALID_CONFIG if it is invalid or does not fit the data directory. */
-export function firstReading(reader: SourceReader, layout: Layout): ClusterManifests {
+export function readInitialManifests(reader: SourceReader, layout: Layout): ClusterManifests {
   const before = readState(layout);
   const reading = reader(before?.accepted);
   if (reading.kind === "refused") throw new RheaError("INVALID_CONFIG", reading.message);
   if (reading.kind === "unchanged")
     throw new RheaError("INTERNAL", "the first reading of a cluster cannot be unchanged");
-  const refusal = refusalOfName(reading.cluster, before);
+  const refusal = renameProblem(reading.cluster, before);
   if (refusal !== undefined) throw new RheaError("INVALID_CONFIG", refusal);
   return reading;
 }
 
 /** Says why a renamed cluster is refused; undefined if the name is unchanged. */
-export function refusalOfName(cluster: RheaCluster, before: OperatorState | undefined): string | undefined {
+export function renameProblem(cluster: RheaCluster, before: OperatorState | undefined): string | undefined {
   if (before === undefined || nameOf(cluster) === before.name) return undefined;
   return `metadata.name is ${nameOf(cluster)}, but the data directory belongs to cluster ${before.name}: restore the name, or choose another --data-dir`;
 }
 
-const idFor = (cluster: RheaCluster) => namedClusterId(cluster) ?? randomClusterId(nodeRng);
+const idFor = (cluster: RheaCluster) => annotatedClusterId(cluster) ?? randomClusterId(nodeRng);
 const nameOf = (cluster: RheaCluster) => cluster.metadata?.name ?? "";
 export const isSame = (a: RheaCluster, b: RheaCluster) => JSON.stringify(a) === JSON.stringify(b);

@@ -16,7 +16,7 @@ import { LocalJobs } from "./backups/local-jobs.js";
 import { createSourceReader, type SourceReader } from "./cluster-source.js";
 import { requireCluster, requireUsablePath } from "./data-dir.js";
 import { LocalData } from "./data.js";
-import { firstReading, initialState, isSame, refusalOfName } from "./initial-state.js";
+import { readInitialManifests, initialState, isSame, renameProblem } from "./initial-state.js";
 import { LocalKeyspaces } from "./keyspaces.js";
 import { layoutOf, type Layout } from "./layout.js";
 import type { LocalClusterOptions } from "./local-options.js";
@@ -29,7 +29,7 @@ import type { OperatorState } from "./state-file.js";
 
 /** Intervals between reconciles while the cluster is converging, and once it is Ready. */
 const BUSY_INTERVAL_MS = 250;
-const SETTLED_INTERVAL_MS = 1_000;
+const RESYNC_INTERVAL_MS = 1_000;
 
 /** A cluster of local processes that this process reconciles. */
 export interface LocalCluster {
@@ -41,11 +41,11 @@ export interface LocalCluster {
   readonly failure: Promise<never>;
   status(): LocalStatus;
   /**
-   * Resolves with the first status that satisfies `holds`, from a reconcile that started after this call.
+   * Resolves with the first status that satisfies `predicate`, from a reconcile that started after this call.
    *
    * @throws {RheaError} DEADLINE_EXCEEDED naming `what` and what stands in the way
    */
-  until(what: string, timeoutMs: number, holds: (status: LocalStatus) => boolean): Promise<LocalStatus>;
+  until(what: string, timeoutMs: number, predicate: (status: LocalStatus) => boolean): Promise<LocalStatus>;
   /** Resolves when the cluster is Ready. */
   ready(timeoutMs: number): Promise<LocalStatus>;
   /** Sends a signal to a process. A resulting exit counts as a crash. */
@@ -69,7 +69,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
   const reader = createSourceReader(options.source);
   requireUsablePath(layout);
   if (options.place !== undefined) requireCluster(layout);
-  const first = firstReading(reader, layout); // before the lock: a wrong file leaves no trace
+  const first = readInitialManifests(reader, layout); // before the lock: a wrong file leaves no trace
   const lock = lockDataDir(layout);
   try {
     const state = await initialState(layout, first.cluster, options);
@@ -159,7 +159,7 @@ class Operator implements LocalCluster {
     return this.#status;
   }
 
-  until(what: string, timeoutMs: number, holds: (status: LocalStatus) => boolean): Promise<LocalStatus> {
+  until(what: string, timeoutMs: number, predicate: (status: LocalStatus) => boolean): Promise<LocalStatus> {
     return new Promise((resolve, reject) => {
       const finish = () => {
         clearTimeout(timer);
@@ -167,7 +167,7 @@ class Operator implements LocalCluster {
       };
       const begun = this.#iterations;
       const listener = (next: LocalStatus, iteration: number) => {
-        if (iteration <= begun || !holds(next)) return;
+        if (iteration <= begun || !predicate(next)) return;
         finish();
         resolve(next);
       };
@@ -232,7 +232,7 @@ class Operator implements LocalCluster {
         if (message !== failure) this.#emit(`reconcile failed, retrying: ${message}`);
         failure = message;
       }
-      await this.#wakeup.wait(isBusy ? BUSY_INTERVAL_MS : SETTLED_INTERVAL_MS);
+      await this.#wakeup.wait(isBusy ? BUSY_INTERVAL_MS : RESYNC_INTERVAL_MS);
     }
   }
 
@@ -263,7 +263,7 @@ class Operator implements LocalCluster {
     const { accepted, generation } = platform.state;
     const reading = this.#reader(accepted);
     if (reading.kind === "unchanged") return;
-    const refusal = reading.kind === "refused" ? reading.message : refusalOfName(reading.cluster, platform.state);
+    const refusal = reading.kind === "refused" ? reading.message : renameProblem(reading.cluster, platform.state);
     if (refusal !== platform.state.refusedFile) await platform.update({ refusedFile: refusal });
     if (refusal !== undefined || reading.kind === "refused") {
       this.#emit(`the cluster file was rejected: ${refusal ?? ""}`);

@@ -4,16 +4,10 @@ import type { Admin } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { nodeClock } from "@rhea/common/env-node";
 import type { DesiredCluster } from "../../api/index.js";
-import {
-  JUST_POLLED_MS,
-  type Action,
-  type AutoscaleState,
-  type Observed,
-  type ProcessState,
-} from "../../plan/index.js";
+import { FRESH_POLL_MS, type Action, type AutoscaleState, type Observed, type ProcessState } from "../../plan/index.js";
 import { isPdAction, executeOnPd } from "../pd-actions.js";
 import { buildIdOf } from "./build-id.js";
-import { directoryState, holdsRecords, requireDirectory, writeClusterFile } from "./data-files.js";
+import { directoryState, hasPdMetadata, requireDirectory, writeClusterFile } from "./data-files.js";
 import { launch, servesEtcd, withPorts } from "./launcher.js";
 import { PdConnection } from "./pd-connection.js";
 import type { PlatformOptions } from "./platform-options.js";
@@ -107,7 +101,7 @@ export class Platform {
         drainedByOperator: entry.drainedByOperator,
         wantsDrain: false,
         removeFirst: false,
-        isMadeEmpty: true, // directories that were found are entered as initialised
+        wasCreatedEmpty: true, // directories that were found are entered as initialised
         process: this.#processOf(entry, startedWith(this.#state, desired)),
         directory: directoryState(layout.storeDir(entry.name)),
       })),
@@ -202,8 +196,8 @@ export class Platform {
     const { view } = this.#pd;
     const { pds, stores } = this.#state;
     const served =
-      view === undefined || view.ageMs >= JUST_POLLED_MS
-        ? pds.filter(({ name }) => holdsRecords(this.#options.layout.pdDir(name)))
+      view === undefined || view.ageMs >= FRESH_POLL_MS
+        ? pds.filter(({ name }) => hasPdMetadata(this.#options.layout.pdDir(name)))
         : [...view.stores, ...view.members.filter(({ isVoter }) => isVoter)];
     const names = new Set(served.map(({ name }) => name));
     const isNewlyInitialised = ({ name, initialised }: ProcessEntry): boolean => !initialised && names.has(name);

@@ -96,13 +96,13 @@ export function describeDifference(
 ): string | undefined {
   const changes = Object.entries(started ?? {})
     .filter(([key, value]) => wanted[key] !== undefined && wanted[key] !== value)
-    .filter(([key, value]) => key !== PD_KEY || !shareOne(value, wanted[key] ?? ""))
+    .filter(([key, value]) => key !== PD_KEY || !haveCommonAddress(value, wanted[key] ?? ""))
     .map(([key, value]) => `${key} ${value} -> ${wanted[key] ?? ""}`);
   return changes.length === 0 ? undefined : changes.join(", ");
 }
 
 /** One valid PD address is enough: a store learns the others from PD. */
-function shareOne(a: string, b: string): boolean {
+function haveCommonAddress(a: string, b: string): boolean {
   const known = new Set(a.split(","));
   return b.split(",").some((address) => known.has(address));
 }

@@ -12,7 +12,7 @@ import { SHARED_CLUSTER_ID, readState, type OperatorState } from "./state-file.j
 export type Relocation = "moved" | "copied";
 
 /**
- * Returns the state with the directory's current path (`place`), and for a copy with a new cluster id.
+ * Returns the state with the directory's current path (`path`), and for a copy with a new cluster id.
  *
  * @param relocation required if the path has changed
  * @throws {RheaError} OPERATION_REFUSED if it is missing then, or is `moved` while the original still exists
@@ -23,27 +23,27 @@ export function resolveRelocation(
   relocation: Relocation | undefined,
   rng: Pick<Rng, "bytes">,
 ): OperatorState {
-  const place = realpathSync(layout.root);
+  const path = realpathSync(layout.root);
   const before = state.place ?? pathFromConfigs(layout, state);
-  const isElsewhere = before !== undefined && !isSameDirectory(before, place);
-  const here: OperatorState = { ...state, place };
+  const isElsewhere = before !== undefined && !isSameDirectory(before, path);
+  const here: OperatorState = { ...state, place: path };
   if (relocation === "copied")
     return isElsewhere || state.clusterId === SHARED_CLUSTER_ID ? asNewCluster(here, rng) : here;
   if (!isElsewhere) return here;
   const isOriginalThere = clusterAt(before) === state.clusterId;
   if (relocation === "moved" && !isOriginalThere) return here;
-  throw refusal(layout, place, before, isOriginalThere);
+  throw refusal(layout, path, before, isOriginalThere);
 }
 
-function refusal({ commands }: Layout, place: string, before: string, isOriginalThere: boolean): RheaError {
-  const copied = `${startCommand(commands, "--data-dir", place, "--copied")} turns it into a separate cluster with the same data and a new id`;
-  const moved = startCommand(commands, "--data-dir", place, "--moved");
+function refusal({ commands }: Layout, path: string, before: string, isOriginalThere: boolean): RheaError {
+  const copied = `${startCommand(commands, "--data-dir", path, "--copied")} turns it into a separate cluster with the same data and a new id`;
+  const moved = startCommand(commands, "--data-dir", path, "--moved");
   const advice = isOriginalThere
     ? `That one is still there, so this is a copy: ${copied}. To resume this one instead, delete that one, then ${moved}`
     : `If it was moved here: ${moved} resumes it. If it is a copy: ${copied}`;
   return new RheaError(
     "OPERATION_REFUSED",
-    `the data directory ${place} was ${before} when it was last used. ${advice}`,
+    `the data directory ${path} was ${before} when it was last used. ${advice}`,
   );
 }
 

@@ -141,9 +141,9 @@ export class Supervisor {
     if (before.kind === "stopping") {
       Object.assign(entry, STOPPED);
     } else {
-      const lasted = before.kind === "running" && now - before.sinceMs >= STABLE_RUN_MS;
-      entry.failures = lasted ? 1 : entry.failures + 1;
-      entry.failingSinceMs = lasted ? now : (entry.failingSinceMs ?? now);
+      const wasStable = before.kind === "running" && now - before.sinceMs >= STABLE_RUN_MS;
+      entry.failures = wasStable ? 1 : entry.failures + 1;
+      entry.failingSinceMs = wasStable ? now : (entry.failingSinceMs ?? now);
       const { failures, failingSinceMs } = entry;
       entry.state = { kind: "exited", code, signal, atMs: now, failures, failingSinceMs };
     }

@@ -2,7 +2,7 @@
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { untilListed } from "../until-listed.js";
+import { waitUntilListable } from "../wait-until-listable.js";
 import { BACKUPS, reconcileBackup } from "./on-demand.js";
 
 /** Adds RheaBackups to a controller of clusters. Nothing else waits for their CRD. */
@@ -23,7 +23,7 @@ export function withBackups(options: ClusterControllerOptions, clusters: Cluster
   const closing = new AbortController();
   const startOwn = async () => {
     try {
-      await untilListed(options, BACKUPS, closing.signal);
+      await waitUntilListable(options, BACKUPS, closing.signal);
       informer.start();
       worker.start();
     } catch (error) {

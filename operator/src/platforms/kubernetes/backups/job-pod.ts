@@ -59,7 +59,7 @@ export function jobStateOf(pod: Pod | undefined): JobState {
  *
  * @param ownerReferences default: the cluster
  */
-export async function keepJobPod(
+export async function ensureJobPod(
   context: JobContext,
   name: string,
   job: Job,

@@ -6,7 +6,7 @@ import { RESOURCES, keyOf, type KubeObject, type Resource } from "../../../kube/
 import { gatherObjects } from "../cluster-objects.js";
 import type { PlatformDeps } from "../deps.js";
 import { Writer } from "../writer.js";
-import { jobPodName, jobStateOf, keepJobPod } from "./job-pod.js";
+import { jobPodName, jobStateOf, ensureJobPod } from "./job-pod.js";
 
 interface RheaBackupObject extends KubeObject {
   readonly spec: RheaBackupSpec;
@@ -71,5 +71,5 @@ async function start(deps: Deps, writer: Writer, object: RheaBackupObject, podNa
     return blocked("is not Available");
   const objects = gatherObjects(key, cluster, deps.caches, deps.settings);
   const owners = [{ apiVersion: API_VERSION, kind: BACKUP_KIND, name, uid }];
-  return keepJobPod({ deps, objects, writer }, podName, onDemandJob(spec.backup), owners);
+  return ensureJobPod({ deps, objects, writer }, podName, onDemandJob(spec.backup), owners);
 }

@@ -34,7 +34,7 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
     nowMs: 0,
     report: {},
   };
-  const [memory, registry] = [new ReconcilerState("cluster-1"), new Registry()];
+  const [reconcilerState, registry] = [new ReconcilerState("cluster-1"), new Registry()];
   const deps = {
     ...api,
     logger: silentLogger,
@@ -54,7 +54,15 @@ function setUp(spec: Partial<RheaClusterSpec>, restoreGate?: PdView["restoreGate
         : undefined,
     };
     const times = { nowMs: environment.nowMs, wallMs: Date.parse(TIME) + environment.nowMs };
-    const input = { deps, memory, objects, plan, observed, times, writer: api.writer } as unknown as ReconcileContext;
+    const input = {
+      deps,
+      reconcilerState,
+      objects,
+      plan,
+      observed,
+      times,
+      writer: api.writer,
+    } as unknown as ReconcileContext;
     const outcome = await syncBackup(input);
     const { conditions } = withBackupConditions(input.plan, outcome.conditions).status;
     api.edit(CLUSTERS, "demo", { status: { conditions, backup: outcome.status } });
@@ -111,13 +119,13 @@ describe("spec.backup", () => {
     const { api, environment, reconcile } = setUp({ backup });
     await reconcile();
     api.edit(RESOURCES.pods, "demo-backup", jobPodStatus());
-    const shown = new Set();
+    const published = new Set();
     for (; environment.nowMs <= 130_000; environment.nowMs += 10_000) {
       environment.report = { latestRestorableTime: new Date(Date.parse(TIME) + environment.nowMs).toISOString() };
       assert.match(await reconcile(), /BackupHealthy=True/);
-      shown.add(api.objects().object.status?.backup?.latestRestorableTime);
+      published.add(api.objects().object.status?.backup?.latestRestorableTime);
     }
-    assert.equal(shown.size, 3);
+    assert.equal(published.size, 3);
     environment.report = { error: "access denied" };
     assert.match(await reconcile(), /BackupFailed: access denied/);
     Object.assign(environment, { report: { latestRestorableTime: "soon" }, nowMs: 600_000 });

@@ -19,7 +19,7 @@ import type { ReconcilerState } from "../reconciler-state.js";
 import type { ReconcileContext } from "../reconcile-context.js";
 import { isRheaReady } from "../readiness.js";
 import { attempt } from "../writer.js";
-import { findJobPod, jobStateOf, keepJobPod } from "./job-pod.js";
+import { findJobPod, jobStateOf, ensureJobPod } from "./job-pod.js";
 
 const POLL_MS = 5_000;
 /** The window moves every few seconds, and every status write wakes all who watch the cluster. */
@@ -43,11 +43,11 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
   if (policy !== undefined && !desired.networkPolicy.isEnabled && context.plan.mode === "Reconcile")
     await attempt(name, () => writer.remove(RESOURCES.networkPolicies, policy));
   if (spec.backup === undefined) {
-    deps.metrics?.showBackup(identity, undefined);
+    deps.metrics?.recordBackup(identity, undefined);
     return { conditions: [restored] };
   }
   const polled = agent.kind === "running" ? await pollAgent(context, findJobPod(context, name)) : undefined;
-  const facts = {
+  const input = {
     location: spec.backup.destination,
     gate,
     isSuspended: desired.suspend,
@@ -55,11 +55,11 @@ export async function syncBackup(context: ReconcileContext): Promise<BackupOutco
     before: live?.backup,
     wallMs: times.wallMs,
   };
-  deps.metrics?.showBackup(
+  deps.metrics?.recordBackup(
     identity,
-    desired.suspend || gate === "closed" ? undefined : backupHealth({ ...facts, report: polled?.report }),
+    desired.suspend || gate === "closed" ? undefined : backupHealth({ ...input, report: polled?.report }),
   );
-  const { status, condition } = backupHealth({ ...facts, report: polled?.shown });
+  const { status, condition } = backupHealth({ ...input, report: polled?.published });
   return { conditions: [restored, condition], status };
 }
 
@@ -74,7 +74,7 @@ async function syncRestore(context: ReconcileContext, gate: Gate): Promise<JobSt
   if (job === undefined || desired.suspend || (gate === "open" && state.kind !== "running"))
     await removePod(context, pod);
   else if (gate === "closed" && (pod !== undefined || isReady(context.plan.status)))
-    return keepJobPod(context, name, job);
+    return ensureJobPod(context, name, job);
   return state;
 }
 
@@ -88,7 +88,7 @@ async function syncAgent(context: ReconcileContext, name: string, gate: Gate): P
   else if (backup === undefined || desired.suspend || (gate !== "open" && gate !== "unknown"))
     await removePod(context, pod);
   else if (gate === "open" && (pod !== undefined || [...pods.store.values()].some(isRheaReady)))
-    return keepJobPod(context, name, agentJob(backup));
+    return ensureJobPod(context, name, agentJob(backup));
   return jobStateOf(pod);
 }
 
@@ -105,11 +105,11 @@ async function removePod(
 }
 
 async function pollAgent(
-  { deps, memory, times: { nowMs } }: ReconcileContext,
+  { deps, reconcilerState, times: { nowMs } }: ReconcileContext,
   pod: Pod | undefined,
 ): Promise<ReconcilerState["agent"]> {
   const [podUid, ip] = [pod?.metadata?.uid, pod?.status?.podIP];
-  const last = memory.agent?.podUid === podUid ? memory.agent : undefined;
+  const last = reconcilerState.agent?.podUid === podUid ? reconcilerState.agent : undefined;
   if (ip === undefined || (last !== undefined && nowMs - last.atMs < POLL_MS)) return last;
   const report = await deps
     .readAgentStatus?.(`${ip.includes(":") ? `[${ip}]` : ip}:${AGENT_PORT}`)
@@ -120,8 +120,13 @@ async function pollAgent(
   // A first time, and an error that begins or ends, are shown at once.
   const hasChanged =
     report !== undefined &&
-    (last?.shown === undefined || Object.keys(report).join() !== Object.keys(last.shown).join());
-  const isDue = last === undefined || hasChanged || nowMs - last.shownAtMs >= STATUS_EVERY_MS;
-  memory.agent = { ...(isDue ? { shown: report, shownAtMs: nowMs } : last), podUid, report, atMs: nowMs };
-  return memory.agent;
+    (last?.published === undefined || Object.keys(report).join() !== Object.keys(last.published).join());
+  const isDue = last === undefined || hasChanged || nowMs - last.publishedAtMs >= STATUS_EVERY_MS;
+  reconcilerState.agent = {
+    ...(isDue ? { published: report, publishedAtMs: nowMs } : last),
+    podUid,
+    report,
+    atMs: nowMs,
+  };
+  return reconcilerState.agent;
 }

@@ -3,7 +3,7 @@ import { DataConnections } from "../../../data/index.js";
 import { Informer, type Change, type KubeObject } from "../../../kube/index.js";
 import { WorkQueue, createController } from "../../../runtime/index.js";
 import type { ClusterController, ClusterControllerOptions } from "../controller.js";
-import { untilListed } from "../until-listed.js";
+import { waitUntilListable } from "../wait-until-listable.js";
 import { reconcileData } from "./reconcile.js";
 import { DATA } from "./status.js";
 import type { TargetDeps } from "./target.js";
@@ -38,7 +38,7 @@ export function withData(
   const closing = new AbortController();
   const startOwn = async () => {
     try {
-      await untilListed(options, DATA, closing.signal);
+      await waitUntilListable(options, DATA, closing.signal);
       informer.start();
       workers.start();
     } catch (error) {

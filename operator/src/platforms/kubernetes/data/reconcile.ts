@@ -8,7 +8,7 @@ import {
   syncData,
   type DataConnections,
   type DataPlan,
-  type Intent,
+  type DesiredData,
   type Refusal,
 } from "../../../data/index.js";
 import { defined } from "../../../defined.js";
@@ -91,17 +91,17 @@ async function sync(context: Context): Promise<DataPlan | Problem> {
     store,
     rng,
     applier: { name, prefix, manager: `the operator in namespace ${namespace}` },
-    async loadIntent() {
-      const intent = await readIntent(context, target);
-      watch.track(intent);
+    async loadDesired() {
+      const desired = await readDesired(context, target);
+      watch.track(desired);
       requireLeader(context);
-      return intent;
+      return desired;
     },
   });
 }
 
 /** Reads from the API server, because a cache could hold an older generation than the store. */
-async function readIntent(context: Context, { isGranted }: Target): Promise<Intent | Refusal> {
+async function readDesired(context: Context, { isGranted }: Target): Promise<DesiredData | Refusal> {
   const { kube, signal } = context;
   const key = keyOf(context.object);
   const object = await kube.find(DATA, key, { signal });

@@ -5,8 +5,8 @@ import { keyOf } from "../../../kube/index.js";
 import { PORTS, keyspaceSecretNames, memberAddress, secretTexts } from "../../../specs/index.js";
 import { gatherObjects, type ClusterObjects } from "../cluster-objects.js";
 import type { Caches, DataConnectors, PlatformDeps } from "../deps.js";
-import { KEYSPACES, clusterFacts, type RheaKeyspaceObject } from "../keyspaces/observed.js";
-import { canAnswer, targetOf } from "../pd-connection.js";
+import { KEYSPACES, observeCluster, type RheaKeyspaceObject } from "../keyspaces/observed.js";
+import { canPollPd, targetOf } from "../pd-connection.js";
 import { isRheaReady } from "../readiness.js";
 import { problem, type Problem, type RheaDataObject } from "./status.js";
 
@@ -43,10 +43,10 @@ export async function findTarget(
   const denial = grantProblem(object, objects);
   if (denial !== undefined && (metadata?.deletionTimestamp === undefined || spec.keyspaceName !== undefined))
     return problem("NotGranted", denial);
-  const { isPaused, isRestoring, trust } = clusterFacts(caches, objects, deps.clock.wallMs());
+  const { isPaused, isRestoring, trust } = observeCluster(caches, objects, deps.clock.wallMs());
   if (isPaused) return problem("ClusterPaused", `RheaCluster ${key} is not in mode Reconcile`);
   const ready = [...objects.pods.store].filter(([, pod]) => isRheaReady(pod)).map(([name]) => name);
-  if (isRestoring || ready.length === 0 || !canAnswer({ caches }, objects))
+  if (isRestoring || ready.length === 0 || !canPollPd({ caches }, objects))
     return problem("ClusterNotReady", `RheaCluster ${key} is not serving: see its status`);
 
   const pd = targetOf({ caches }, objects, { view: undefined, pdFailures: 0 });

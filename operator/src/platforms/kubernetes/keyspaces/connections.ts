@@ -2,14 +2,14 @@ import type { KeyspaceAdmin } from "@rhea/client";
 import { isRheaReady } from "../readiness.js";
 import type { ClusterObjects } from "../cluster-objects.js";
 import { ReconcilerState } from "../reconciler-state.js";
-import { canAnswer, pdCalls } from "../pd-connection.js";
+import { canPollPd, pdAdmin } from "../pd-connection.js";
 
-type Deps = Parameters<typeof pdCalls>[0];
+type Deps = Parameters<typeof pdAdmin>[0];
 
 /** Caches one admin connection per cluster for all its keyspaces. The cluster reconciler has its own, which it drops at every failure. */
 export class Connections {
   readonly #deps: Deps;
-  readonly #clusters = new Map<string, { readonly places: string; readonly memory: ReconcilerState }>();
+  readonly #clusters = new Map<string, { readonly podAddresses: string; readonly reconcilerState: ReconcilerState }>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -19,24 +19,24 @@ export class Connections {
   to(objects: ClusterObjects): KeyspaceAdmin | undefined {
     const { key, identity, pods } = objects;
     const stores = [...pods.store.values()];
-    if (!canAnswer(this.#deps, objects) || !stores.some(isRheaReady)) return undefined;
+    if (!canPollPd(this.#deps, objects) || !stores.some(isRheaReady)) return undefined;
     // A channel keeps the address that a store's pod had when it was opened.
-    const places = [
+    const podAddresses = [
       identity.uid,
       ...stores.map(({ metadata, status }) => `${metadata?.name ?? ""}=${status?.podIP ?? ""}`).sort(),
     ].join();
     let known = this.#clusters.get(key);
-    if (known?.places !== places) {
+    if (known?.podAddresses !== podAddresses) {
       this.drop(key);
-      known = { places, memory: new ReconcilerState(identity.uid) };
+      known = { podAddresses, reconcilerState: new ReconcilerState(identity.uid) };
       this.#clusters.set(key, known);
     }
-    return pdCalls(this.#deps, objects, known.memory).keyspaces;
+    return pdAdmin(this.#deps, objects, known.reconcilerState).keyspaces;
   }
 
   /** @param key `namespace/name` of a cluster */
   drop(key: string): void {
-    this.#clusters.get(key)?.memory.dropPd();
+    this.#clusters.get(key)?.reconcilerState.dropPd();
     this.#clusters.delete(key);
   }
 

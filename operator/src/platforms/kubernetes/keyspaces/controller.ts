@@ -5,7 +5,7 @@ import { WorkQueue, createController } from "../../../runtime/index.js";
 import { CLUSTER_LABEL, KEYSPACE_LABEL, caSecretName } from "../../../specs/index.js";
 import { createClusterController, type ClusterController, type ClusterControllerOptions } from "../controller.js";
 import { CLUSTERS } from "../deps.js";
-import { untilListed } from "../until-listed.js";
+import { waitUntilListable } from "../wait-until-listable.js";
 import { Connections } from "./connections.js";
 import { KEYSPACES } from "./observed.js";
 import { reconcileKeyspace, type ClusterSource } from "./reconcile.js";
@@ -37,13 +37,13 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
   const clusters = createClusterController({
     ...options,
     onChange(resource, change) {
-      const { namespace: place = "", labels } = change.object.metadata ?? {};
+      const { namespace: objectNamespace = "", labels } = change.object.metadata ?? {};
       const keyspace = resource === RESOURCES.secrets ? labels?.[KEYSPACE_LABEL] : undefined;
-      if (keyspace !== undefined) queue.add(`${place}/${keyspace}`);
+      if (keyspace !== undefined) queue.add(`${objectNamespace}/${keyspace}`);
       if (resource === CLUSTERS && change.kind === "deleted") connections.drop(change.key);
       const cluster = changedCluster(resource, change);
       if (cluster === undefined) return;
-      for (const each of watched.values()) each.queueKeyspacesOf(place, cluster);
+      for (const each of watched.values()) each.queueKeyspacesOf(objectNamespace, cluster);
     },
   });
   const { caches } = clusters;
@@ -56,7 +56,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
         if (clusterNamespaceOf(object) === clusterNamespace && object.spec.clusterName === clusterName) queue.add(key);
     },
   });
-  const clustersIn = (place: string) => watched.get(place) ?? watched.get(undefined);
+  const clustersIn = (objectNamespace: string) => watched.get(objectNamespace) ?? watched.get(undefined);
   const deps = { ...options, caches, clustersIn, keyspaces: informer.store };
   const reconcile = (key: string, signal: AbortSignal) => reconcileKeyspace(deps, key, signal);
   const workers = createController({ name, queue, workers: WORKERS, reconcile, clock, logger, metrics });
@@ -69,7 +69,7 @@ export function withKeyspaces(options: ClusterControllerOptions, watched: Watche
     async start() {
       await clusters.start();
       try {
-        await untilListed(options, KEYSPACES, closing.signal);
+        await waitUntilListable(options, KEYSPACES, closing.signal);
         informer.start();
         await informer.synced();
         workers.start();

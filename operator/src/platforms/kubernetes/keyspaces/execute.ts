@@ -40,61 +40,65 @@ export interface StepContext extends Pick<PlatformDeps, "kube" | "rng" | "logger
 }
 
 /** Returns the observed state after the step. */
-export async function executeStep(context: StepContext, seen: ObservedKeyspace, step: Step): Promise<ObservedKeyspace> {
-  const name = keyspaceNameOf(seen.object);
+export async function executeStep(
+  context: StepContext,
+  observed: ObservedKeyspace,
+  step: Step,
+): Promise<ObservedKeyspace> {
+  const name = keyspaceNameOf(observed.object);
   const { rng, limits } = context;
-  const withInfo = (info: KeyspaceInfo): ObservedKeyspace => ({ ...seen, lookup: { kind: "found", info } });
+  const withInfo = (info: KeyspaceInfo): ObservedKeyspace => ({ ...observed, lookup: { kind: "found", info } });
   switch (step.kind) {
     case "addFinalizer": {
-      const finalizers = [...new Set([...(seen.object.metadata?.finalizers ?? []), KEYSPACE_FINALIZER])];
+      const finalizers = [...new Set([...(observed.object.metadata?.finalizers ?? []), KEYSPACE_FINALIZER])];
       const annotations = step.id === undefined ? undefined : { [KEYSPACE_ID_ANNOTATION]: String(step.id) };
-      return patchMetadata(context, seen, { finalizers, ...defined({ annotations }) });
+      return patchMetadata(context, observed, { finalizers, ...defined({ annotations }) });
     }
     case "create":
       return withInfo(
         await requireLeader(context)
           .admin()
-          .create(name, { settings: step.settings, owner: ownerText(seen.object) }, limits),
+          .create(name, { settings: step.settings, owner: ownerText(observed.object) }, limits),
       );
     case "record": {
       const { id, owner, keys } = step.info;
-      const after = await writeStatus(context, seen, readiness("Preparing", "its certificates are being made"), id);
-      if (owner === ownerText(seen.object)) recordEvent(context, seen, "Created", `created keyspace ${id}`);
-      else recordEvent(context, seen, "Adopted", `adopted keyspace ${id} with ${keys} keys`);
+      const after = await writeStatus(context, observed, readiness("Preparing", "its certificates are being made"), id);
+      if (owner === ownerText(observed.object)) recordEvent(context, observed, "Created", `created keyspace ${id}`);
+      else recordEvent(context, observed, "Adopted", `adopted keyspace ${id} with ${keys} keys`);
       return after;
     }
     case "configure": {
       const info = await requireLeader(context).admin().configure(step.keyspace, step.change, limits);
       if (step.change.clientCas?.certificates?.length === 0)
-        recordEvent(context, seen, "LockedOut", "no earlier certificate opens the keyspace any more");
+        recordEvent(context, observed, "LockedOut", "no earlier certificate opens the keyspace any more");
       return withInfo(info);
     }
     case "makeCa": {
-      const { certPem, keyPem } = await makeKeyspaceCa(name, seen.wallMs, rng);
+      const { certPem, keyPem } = await makeKeyspaceCa(name, observed.wallMs, rng);
       const texts = {
         "ca.crt": issuerBundle(certPem, step.cluster),
         "ca.key": keyPem,
         ...defined({ "old-ca.crt": step.old }),
       };
-      const after = await writeSecret(context, seen, "issuer", texts);
-      recordEvent(context, seen, "NewCa", `Secret ${keyspaceSecretNames(seen.object).issuer} has a new CA`);
+      const after = await writeSecret(context, observed, "issuer", texts);
+      recordEvent(context, observed, "NewCa", `Secret ${keyspaceSecretNames(observed.object).issuer} has a new CA`);
       return after;
     }
     case "issue": {
       const { url, trust, leafValidMs } = step.cluster;
-      const { certPem, keyPem } = await issueForKeyspace(step.ca, leafValidMs, seen.wallMs, rng);
-      return writeSecret(context, seen, "client", clientFilesOfKeyspace(url, trust, certPem, keyPem));
+      const { certPem, keyPem } = await issueForKeyspace(step.ca, leafValidMs, observed.wallMs, rng);
+      return writeSecret(context, observed, "client", clientFilesOfKeyspace(url, trust, certPem, keyPem));
     }
     case "refresh":
-      return writeSecret(context, seen, step.role, step.texts);
+      return writeSecret(context, observed, step.role, step.texts);
     case "delete":
       await requireLeader(context).admin().delete(step.keyspace, limits);
-      recordEvent(context, seen, "Deleted", `deleted keyspace ${step.keyspace.id} and its data`);
-      return { ...seen, lookup: { kind: "absent" } };
+      recordEvent(context, observed, "Deleted", `deleted keyspace ${step.keyspace.id} and its data`);
+      return { ...observed, lookup: { kind: "absent" } };
     case "removeFinalizer": {
-      const finalizers = seen.object.metadata?.finalizers?.filter((each) => each !== KEYSPACE_FINALIZER);
-      const after = await patchMetadata(context, seen, { finalizers });
-      if (step.warning !== undefined) recordEvent(context, seen, "LeftBehind", step.warning, "Warning");
+      const finalizers = observed.object.metadata?.finalizers?.filter((each) => each !== KEYSPACE_FINALIZER);
+      const after = await patchMetadata(context, observed, { finalizers });
+      if (step.warning !== undefined) recordEvent(context, observed, "LeftBehind", step.warning, "Warning");
       return after;
     }
   }
@@ -103,19 +107,20 @@ export async function executeStep(context: StepContext, seen: ObservedKeyspace, 
 /** Writes the status if needed, and records an event if the reason changed. Throws KUBE_CONFLICT if the object has changed since it was read. */
 export async function writeStatus(
   context: StepContext,
-  seen: ObservedKeyspace,
+  observed: ObservedKeyspace,
   condition: Readiness,
   id?: number,
 ): Promise<ObservedKeyspace> {
-  const status = keyspaceStatus(seen, condition, id);
-  if (status === undefined) return seen;
-  const metadata = { ...keyOf(seen.object), resourceVersion: seen.object.metadata?.resourceVersion ?? "" };
+  const status = keyspaceStatus(observed, condition, id);
+  if (status === undefined) return observed;
+  const metadata = { ...keyOf(observed.object), resourceVersion: observed.object.metadata?.resourceVersion ?? "" };
   const object = await requireLeader(context).kube.applyStatus(KEYSPACES, { metadata, status }, context.limits);
   const { reason, message } = condition;
   const kind = REASONS[reason];
-  const isNew = seen.object.status?.conditions?.find(({ type }) => type === "Ready")?.reason !== reason;
-  if (isNew && kind !== "waiting") recordEvent(context, seen, reason, message, kind === "ready" ? "Normal" : "Warning");
-  return { ...seen, object };
+  const isNew = observed.object.status?.conditions?.find(({ type }) => type === "Ready")?.reason !== reason;
+  if (isNew && kind !== "waiting")
+    recordEvent(context, observed, reason, message, kind === "ready" ? "Normal" : "Warning");
+  return { ...observed, object };
 }
 
 /** Throws unless this operator holds the leader lease. Call it right before each write. */
@@ -124,22 +129,31 @@ function requireLeader(context: StepContext): StepContext {
   throw new RheaError("CANCELLED", "this operator is no longer the leader: the write was not made");
 }
 
-async function patchMetadata(context: StepContext, seen: ObservedKeyspace, change: object): Promise<ObservedKeyspace> {
-  const metadata = { ...change, resourceVersion: seen.object.metadata?.resourceVersion };
+async function patchMetadata(
+  context: StepContext,
+  observed: ObservedKeyspace,
+  change: object,
+): Promise<ObservedKeyspace> {
+  const metadata = { ...change, resourceVersion: observed.object.metadata?.resourceVersion };
   return {
-    ...seen,
-    object: await requireLeader(context).kube.mergePatch(KEYSPACES, keyOf(seen.object), { metadata }, context.limits),
+    ...observed,
+    object: await requireLeader(context).kube.mergePatch(
+      KEYSPACES,
+      keyOf(observed.object),
+      { metadata },
+      context.limits,
+    ),
   };
 }
 
 /** Creates the Secret or patches the observed resourceVersion, so a foreign Secret is never overwritten. Entries that others added stay. */
 async function writeSecret(
   context: StepContext,
-  seen: ObservedKeyspace,
+  observed: ObservedKeyspace,
   role: SecretRole,
   texts: Readonly<Record<string, string>>,
 ): Promise<ObservedKeyspace> {
-  const { object, secrets } = seen;
+  const { object, secrets } = observed;
   const live = secrets[role]?.metadata;
   const key = { ...keyOf(object), name: keyspaceSecretNames(object)[role] };
   const owner = keyspaceOwner(object);
@@ -155,7 +169,7 @@ async function writeSecret(
   const secret = await (live === undefined
     ? kube.create(RESOURCES.secrets, { apiVersion: "v1", kind: "Secret", type: "Opaque", metadata, data }, limits)
     : kube.mergePatch(RESOURCES.secrets, key, { metadata, data }, limits));
-  return { ...seen, secrets: { ...secrets, [role]: secret } };
+  return { ...observed, secrets: { ...secrets, [role]: secret } };
 }
 
 function recordEvent(

@@ -20,7 +20,7 @@ export interface RheaKeyspaceObject extends KubeObject {
 export const KEYSPACES = RESOURCES.rheaKeyspaces as Resource<RheaKeyspaceObject>;
 
 /** The state of a keyspace's RheaCluster that planning needs. */
-export interface ClusterFacts {
+export interface ObservedCluster {
   readonly isEtcdEnabled: boolean;
   readonly allowedNamespaces: readonly string[];
   /** Its mode forbids changes. */
@@ -49,7 +49,7 @@ export interface ObservedKeyspace {
   /** Whether the operator watches the cluster's namespace. */
   readonly isClusterWatched: boolean;
   /** Undefined: it does not exist, is being deleted, or is not watched. */
-  readonly cluster: ClusterFacts | undefined;
+  readonly cluster: ObservedCluster | undefined;
   readonly lookup: Lookup;
   /** The Secrets with the expected names, whoever owns them. */
   readonly secrets: Readonly<Record<SecretRole, Secret | undefined>>;
@@ -65,8 +65,8 @@ export type Step =
   | { readonly kind: "record"; readonly info: KeyspaceInfo }
   | { readonly kind: "configure"; readonly keyspace: KeyspaceRef; readonly change: KeyspaceChange }
   /** Makes a CA. `old`: the one before it, which stays trusted. */
-  | { readonly kind: "makeCa"; readonly old: string | undefined; readonly cluster: ClusterFacts }
-  | { readonly kind: "issue"; readonly ca: KeyPair; readonly cluster: ClusterFacts }
+  | { readonly kind: "makeCa"; readonly old: string | undefined; readonly cluster: ObservedCluster }
+  | { readonly kind: "issue"; readonly ca: KeyPair; readonly cluster: ObservedCluster }
   /** Sets entries of a Secret, and its labels and owner. */
   | { readonly kind: "refresh"; readonly role: SecretRole; readonly texts: Readonly<Record<string, string>> }
   | { readonly kind: "delete"; readonly keyspace: KeyspaceRef }
@@ -142,7 +142,11 @@ export function secretState({ object, secrets }: ObservedKeyspace, role: SecretR
   return { kind: "ours", texts: secretTexts(secret), isMarked: hasLabels && owner !== undefined };
 }
 
-export function clusterFacts(caches: Pick<Caches, "secrets">, objects: ClusterObjects, wallMs: number): ClusterFacts {
+export function observeCluster(
+  caches: Pick<Caches, "secrets">,
+  objects: ClusterObjects,
+  wallMs: number,
+): ObservedCluster {
   const { desired, identity, pods } = objects;
   const isPauseOver = desired.mode === "Paused" && (desired.pause?.untilMs ?? Infinity) <= wallMs;
   return {

@@ -17,12 +17,14 @@ const hasLevel8 = ({ settings }: KeyspaceInfo): boolean => typeof settings?.weig
 const sorted = (cas: readonly Uint8Array[] = []) => cas.map((der) => Buffer.from(der).toString("base64")).sort();
 
 /** The settings that differ. CAs and client names change in one step, so that a new CA never applies with the old names. */
-export function clientChanges(seen: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
-  const spec: RheaKeyspaceSpec = hasLevel8(info) ? seen.object.spec : { clusterName: seen.object.spec.clusterName };
+export function clientChanges(observed: ObservedKeyspace, info: KeyspaceInfo): KeyspaceChange {
+  const spec: RheaKeyspaceSpec = hasLevel8(info)
+    ? observed.object.spec
+    : { clusterName: observed.object.spec.clusterName };
   const { passwordLogin = false, clientNames = [] } = spec;
   const live = clientSettingsOf(info.settings);
   const given = readClientCas(spec.clientCA);
-  const certificates = wantedCas(seen)?.concat(typeof given === "string" ? [] : given);
+  const certificates = wantedCas(observed)?.concat(typeof given === "string" ? [] : given);
   const keepsCas =
     certificates === undefined ||
     isDeepStrictEqual(sorted(certificates), sorted(info.settings?.clientCas?.certificates));

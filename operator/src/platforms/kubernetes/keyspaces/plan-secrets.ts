@@ -6,7 +6,7 @@ import { isSubset } from "../subset.js";
 import {
   secretState,
   readiness,
-  type ClusterFacts,
+  type ObservedCluster,
   type ObservedKeyspace,
   type SecretRole,
   type Step,
@@ -14,13 +14,15 @@ import {
 } from "./observed.js";
 
 /** A string says how its Secret is damaged. Undefined: no Secret of ours. */
-function caOf(seen: ObservedKeyspace): KeyspaceCa | string | undefined {
-  const state = secretState(seen, "issuer");
-  return state.kind === "ours" ? readKeyspaceCa(keyspaceNameOf(seen.object), state.texts, seen.wallMs) : undefined;
+function caOf(observed: ObservedKeyspace): KeyspaceCa | string | undefined {
+  const state = secretState(observed, "issuer");
+  return state.kind === "ours"
+    ? readKeyspaceCa(keyspaceNameOf(observed.object), state.texts, observed.wallMs)
+    : undefined;
 }
 
-function leafOf(seen: ObservedKeyspace) {
-  const state = secretState(seen, "client");
+function leafOf(observed: ObservedKeyspace) {
+  const state = secretState(observed, "client");
   const { "tls.crt": certPem = "", "tls.key": keyPem = "" } = state.kind === "ours" ? state.texts : {};
   return { certPem, keyPem };
 }
@@ -29,21 +31,21 @@ function leafOf(seen: ObservedKeyspace) {
  * The CAs that the keyspace is to trust. None once the CA's Secret is deleted, so the lock-out does not wait for a new one. Undefined where that
  * Secret cannot be read or is not ours: that is no reason to lock anybody out.
  */
-export function wantedCas(seen: ObservedKeyspace): readonly Uint8Array[] | undefined {
-  const { kind } = secretState(seen, "issuer");
+export function wantedCas(observed: ObservedKeyspace): readonly Uint8Array[] | undefined {
+  const { kind } = secretState(observed, "issuer");
   if (kind === "absent" || kind === "terminating") return [];
-  const ca = caOf(seen);
+  const ca = caOf(observed);
   return typeof ca === "object" ? ca.trusted : undefined;
 }
 
 /** Says why one of these Secrets cannot be written; undefined if all can. */
 export function secretConflictOf(
-  seen: ObservedKeyspace,
+  observed: ObservedKeyspace,
   roles: readonly SecretRole[] = ["issuer", "client"],
 ): Readiness | undefined {
   for (const role of roles) {
-    const { kind } = secretState(seen, role);
-    const secret = `Secret ${keyspaceSecretNames(seen.object)[role]}`;
+    const { kind } = secretState(observed, role);
+    const secret = `Secret ${keyspaceSecretNames(observed.object)[role]}`;
     if (kind === "terminating") return readiness("Preparing", `the earlier ${secret} is being deleted`);
     if (kind === "foreign")
       return readiness(
@@ -55,34 +57,34 @@ export function secretConflictOf(
 }
 
 /** Plans a new CA or client certificate. Call it only once the keyspace trusts {@link wantedCas}, so that no client gets a certificate too early. */
-export function planSecrets(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Readiness | undefined {
-  const ca = caOf(seen);
-  if (ca === undefined) return secretConflictOf(seen, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
+export function planSecrets(observed: ObservedKeyspace, cluster: ObservedCluster): Step | Readiness | undefined {
+  const ca = caOf(observed);
+  if (ca === undefined) return secretConflictOf(observed, ["issuer"]) ?? { kind: "makeCa", old: undefined, cluster };
   if (typeof ca === "string") {
-    const { issuer } = keyspaceSecretNames(seen.object);
+    const { issuer } = keyspaceSecretNames(observed.object);
     return readiness("IssuerDamaged", `Secret ${issuer}: ${ca}: restore it, or delete it to get a new CA`);
   }
   if (ca.isDue) return { kind: "makeCa", old: ca.certPem, cluster };
-  const isGood = checkKeyspaceLeaf(leafOf(seen), ca, seen.wallMs) === "good";
-  return secretConflictOf(seen, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
+  const isGood = checkKeyspaceLeaf(leafOf(observed), ca, observed.wallMs) === "good";
+  return secretConflictOf(observed, ["client"]) ?? (isGood ? undefined : { kind: "issue", ca, cluster });
 }
 
 /** Keeps the Secrets that are there up to date. Nothing here changes which CA is in use, so the keyspace need not answer. */
-export function planRenewals(seen: ObservedKeyspace, cluster: ClusterFacts): Step | undefined {
+export function planRenewals(observed: ObservedKeyspace, cluster: ObservedCluster): Step | undefined {
   const refresh = (role: SecretRole, texts: Readonly<Record<string, string>>): Step | undefined => {
-    const state = secretState(seen, role);
+    const state = secretState(observed, role);
     if (state.kind !== "ours" || (state.isMarked && isSubset(texts, state.texts))) return undefined;
     return { kind: "refresh", role, texts };
   };
-  const [ca, leaf] = [caOf(seen), leafOf(seen)];
+  const [ca, leaf] = [caOf(observed), leafOf(observed)];
   const ofClient = refresh("client", clientFilesOfKeyspace(cluster.url, cluster.trust, leaf.certPem, leaf.keyPem));
   if (typeof ca !== "object") return ofClient;
-  if (checkKeyspaceLeaf(leaf, ca, seen.wallMs) === "due") return { kind: "issue", ca, cluster };
+  if (checkKeyspaceLeaf(leaf, ca, observed.wallMs) === "due") return { kind: "issue", ca, cluster };
   // A CA rotation of the cluster takes the client Secret as proof that both Secrets have the next CA, so it is written last.
   return refresh("issuer", { "ca.crt": issuerBundle(ca.certPem, cluster) }) ?? ofClient;
 }
 
 /** Kamaji signs with the first certificate of this entry, and checks the server against all of them. */
-export function issuerBundle(caPem: string, { trust }: ClusterFacts): string {
+export function issuerBundle(caPem: string, { trust }: ObservedCluster): string {
   return caPem + trust;
 }

@@ -8,7 +8,7 @@ import { keyspaceSettings } from "../../keyspace-settings.js";
 import {
   ownerText,
   readiness,
-  type ClusterFacts,
+  type ObservedCluster,
   type ObservedKeyspace,
   type RheaKeyspaceObject,
   type Step,
@@ -18,37 +18,38 @@ import { checkClientFields, clientChanges } from "./plan-clients.js";
 import { secretConflictOf, planSecrets, planRenewals } from "./plan-secrets.js";
 
 /** Returns the next step, or the Ready condition if there is none. */
-export function planKeyspace(seen: ObservedKeyspace): Step | Readiness {
-  const next = seen.object.metadata?.deletionTimestamp === undefined ? planLiveObject(seen) : planDeletion(seen);
-  if (next.kind === "readiness" || next.kind === "removeFinalizer" || seen.cluster?.isPaused !== true) return next;
+export function planKeyspace(observed: ObservedKeyspace): Step | Readiness {
+  const next =
+    observed.object.metadata?.deletionTimestamp === undefined ? planLiveObject(observed) : planDeletion(observed);
+  if (next.kind === "readiness" || next.kind === "removeFinalizer" || observed.cluster?.isPaused !== true) return next;
   return readiness(
     "ClusterPaused",
-    `a change waits until the mode of RheaCluster ${seen.object.spec.clusterName} is Reconcile`,
+    `a change waits until the mode of RheaCluster ${observed.object.spec.clusterName} is Reconcile`,
   );
 }
 
-function planLiveObject(seen: ObservedKeyspace): Step | Readiness {
-  const { object, cluster } = seen;
+function planLiveObject(observed: ObservedKeyspace): Step | Readiness {
+  const { object, cluster } = observed;
   const reserved = reservedNameProblem(object);
   if (reserved !== undefined) return readiness("NameReserved", reserved);
   const namespace = clusterNamespaceOf(object);
-  if (!seen.isClusterWatched)
+  if (!observed.isClusterWatched)
     return readiness(
       "ClusterNotWatched",
       `the operator does not watch namespace ${namespace}: add it to watchNamespaces`,
     );
-  const named = `RheaCluster ${seen.object.spec.clusterName}`;
+  const named = `RheaCluster ${observed.object.spec.clusterName}`;
   if (cluster === undefined)
     return readiness("ClusterNotFound", `${named} does not exist in namespace ${namespace}, or is being deleted`);
   const refusal = namespaceProblem(object, cluster.allowedNamespaces);
-  if (refusal !== undefined) return planRevocation(seen, refusal) ?? readiness("NamespaceNotAllowed", refusal);
+  if (refusal !== undefined) return planRevocation(observed, refusal) ?? readiness("NamespaceNotAllowed", refusal);
   if (!cluster.isEtcdEnabled)
     return readiness("EtcdDisabled", `${named} serves no keyspaces: set its spec.etcd.enabled to true`);
   if (cluster.isRestoring) return readiness("ClusterRestoring", `${named} is being restored`);
   if (cluster.trust === "") return readiness("Preparing", `${named} has no CA yet`);
-  const next = planKeyspaceItself(seen, cluster);
+  const next = planKeyspaceItself(observed, cluster);
   // Certificates expire and the cluster's CA rotates even while the keyspace is not ready.
-  return next.kind === "readiness" ? (planRenewals(seen, cluster) ?? next) : next;
+  return next.kind === "readiness" ? (planRenewals(observed, cluster) ?? next) : next;
 }
 
 /** Revokes the access that a namespace had while it was allowed. The keyspace's owner shows that it had any: a tenant can edit the object. */
@@ -66,35 +67,35 @@ function revoke(keyspace: KeyspaceInfo): Step {
   return { kind: "configure", keyspace, change: { owner: "", clientCas: { certificates: [] }, ...passwords } };
 }
 
-function planKeyspaceItself(seen: ObservedKeyspace, cluster: ClusterFacts): Step | Readiness {
-  const { object, lookup } = seen;
+function planKeyspaceItself(observed: ObservedKeyspace, cluster: ObservedCluster): Step | Readiness {
+  const { object, lookup } = observed;
   if (lookup.kind === "unknown") return readiness("NoAnswer", lookup.why);
-  const noted = object.metadata?.annotations?.[KEYSPACE_ID_ANNOTATION];
-  const known = noted ?? object.status?.id?.toString();
+  const annotatedId = object.metadata?.annotations?.[KEYSPACE_ID_ANNOTATION];
+  const recordedId = annotatedId ?? object.status?.id?.toString();
   const addFinalizer: Step | undefined = hasFinalizer(object) ? undefined : { kind: "addFinalizer", id: undefined };
   if (lookup.kind === "absent" || lookup.info.state === KeyspaceState.KEYSPACE_DELETING) {
-    if (known !== undefined) return missing(object, known);
+    if (recordedId !== undefined) return missing(object, recordedId);
     if (lookup.kind === "found") return readiness("Preparing", "an earlier keyspace of this name is being deleted");
     return (
-      secretConflictOf(seen) ??
+      secretConflictOf(observed) ??
       addFinalizer ??
       restoring(object) ?? { kind: "create", settings: keyspaceSettings(object.spec) }
     );
   }
   const { info } = lookup;
-  if (known !== undefined && known !== String(info.id))
+  if (recordedId !== undefined && recordedId !== String(info.id))
     return isRestoredCopy(object, cluster, info)
       ? { kind: "addFinalizer", id: info.id }
-      : replaced(object, known, info);
-  if (info.state === KeyspaceState.KEYSPACE_LOADING && info.owner === ownerText(object) && known === undefined)
+      : replaced(object, recordedId, info);
+  if (info.state === KeyspaceState.KEYSPACE_LOADING && info.owner === ownerText(object) && recordedId === undefined)
     return restoring(object) ?? { kind: "delete", keyspace: info }; // restoreFrom was removed halfway
   if (info.state === KeyspaceState.KEYSPACE_LOADING)
     return readiness("Loading", "the keyspace is adopted when its import or restore has ended");
-  if (object.status?.id !== info.id) return secretConflictOf(seen) ?? addFinalizer ?? { kind: "record", info };
-  if (addFinalizer !== undefined || noted === undefined) return { kind: "addFinalizer", id: info.id };
+  if (object.status?.id !== info.id) return secretConflictOf(observed) ?? addFinalizer ?? { kind: "record", info };
+  if (addFinalizer !== undefined || annotatedId === undefined) return { kind: "addFinalizer", id: info.id };
   return (
-    planSettings(seen, info) ??
-    planSecrets(seen, cluster) ??
+    planSettings(observed, info) ??
+    planSecrets(observed, cluster) ??
     planWeight(object, info) ??
     checkClientFields(object.spec, info) ??
     readinessOf(info, cluster)
@@ -107,7 +108,7 @@ function restoring({ spec }: RheaKeyspaceObject): Readiness | undefined {
 }
 
 /** A restore gives a keyspace a new ID and keeps its owner. After the loss of a namespace, the owner's UID is new too. */
-function isRestoredCopy(object: RheaKeyspaceObject, cluster: ClusterFacts, { owner, state }: KeyspaceInfo): boolean {
+function isRestoredCopy(object: RheaKeyspaceObject, cluster: ObservedCluster, { owner, state }: KeyspaceInfo): boolean {
   if (state !== KeyspaceState.KEYSPACE_SERVING) return false;
   const withoutUid = ownerText({ ...object, metadata: { ...object.metadata, uid: "" } });
   return owner === ownerText(object) || (cluster.hasRestoreFrom && owner.startsWith(withoutUid));
@@ -117,27 +118,30 @@ function hasFinalizer({ metadata }: RheaKeyspaceObject): boolean {
   return metadata?.finalizers?.includes(KEYSPACE_FINALIZER) === true;
 }
 
-function missing({ spec }: RheaKeyspaceObject, known: string): Readiness {
+function missing({ spec }: RheaKeyspaceObject, recordedId: string): Readiness {
   const advice = `restore it; or, to get an empty one, delete this object and create it again without the annotation ${KEYSPACE_ID_ANNOTATION}`;
-  return readiness("KeyspaceMissing", `keyspace ${known} is no longer in RheaCluster ${spec.clusterName}: ${advice}`);
-}
-
-function replaced({ metadata }: RheaKeyspaceObject, known: string, { id }: KeyspaceInfo): Readiness {
-  const command = `kubectl annotate -n ${metadata?.namespace ?? ""} rheakeyspace ${metadata?.name ?? ""} --overwrite ${KEYSPACE_ID_ANNOTATION}=${id}`;
   return readiness(
-    "KeyspaceReplaced",
-    `the keyspace of this name has the ID ${id}, not ${known}; to adopt it: ${command}`,
+    "KeyspaceMissing",
+    `keyspace ${recordedId} is no longer in RheaCluster ${spec.clusterName}: ${advice}`,
   );
 }
 
-function planSettings(seen: ObservedKeyspace, info: KeyspaceInfo): Step | undefined {
-  const { quotaBytes, historyMs } = keyspaceSettings(seen.object.spec);
-  const owner = ownerText(seen.object);
+function replaced({ metadata }: RheaKeyspaceObject, recordedId: string, { id }: KeyspaceInfo): Readiness {
+  const command = `kubectl annotate -n ${metadata?.namespace ?? ""} rheakeyspace ${metadata?.name ?? ""} --overwrite ${KEYSPACE_ID_ANNOTATION}=${id}`;
+  return readiness(
+    "KeyspaceReplaced",
+    `the keyspace of this name has the ID ${id}, not ${recordedId}; to adopt it: ${command}`,
+  );
+}
+
+function planSettings(observed: ObservedKeyspace, info: KeyspaceInfo): Step | undefined {
+  const { quotaBytes, historyMs } = keyspaceSettings(observed.object.spec);
+  const owner = ownerText(observed.object);
   const change: KeyspaceChange = defined({
     owner: owner === info.owner ? undefined : owner,
     quotaBytes: quotaBytes === info.settings?.quotaBytes ? undefined : quotaBytes,
     historyMs: historyMs === info.settings?.historyMs ? undefined : historyMs,
-    ...clientChanges(seen, info),
+    ...clientChanges(observed, info),
   });
   return Object.keys(change).length === 0 ? undefined : { kind: "configure", keyspace: info, change };
 }
@@ -157,7 +161,7 @@ function casOf({ settings }: KeyspaceInfo): readonly Uint8Array[] {
   return settings?.clientCas?.certificates ?? [];
 }
 
-function readinessOf(info: KeyspaceInfo, cluster: ClusterFacts): Readiness {
+function readinessOf(info: KeyspaceInfo, cluster: ObservedCluster): Readiness {
   if (!cluster.hasEndpoint)
     return readiness("NoEndpoints", "no store that is ready serves keyspaces yet: see the RheaCluster's status");
   if (!info.isOutOfSpace) return readiness("Ready", `served at ${cluster.url}`);
@@ -167,12 +171,12 @@ function readinessOf(info: KeyspaceInfo, cluster: ClusterFacts): Readiness {
   );
 }
 
-function planDeletion(seen: ObservedKeyspace): Step | Readiness {
-  const { object, cluster, lookup } = seen;
+function planDeletion(observed: ObservedKeyspace): Step | Readiness {
+  const { object, cluster, lookup } = observed;
   if (!hasFinalizer(object)) return readiness("Preparing", "it is being deleted");
   if (reservedNameProblem(object) !== undefined) return { kind: "removeFinalizer" };
   if (cluster === undefined) {
-    const warning = `RheaCluster ${object.spec.clusterName} is ${seen.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
+    const warning = `RheaCluster ${object.spec.clusterName} is ${observed.isClusterWatched ? "gone" : "not watched"}: if its volumes are kept, they keep the keyspace and its trust in this CA`;
     return { kind: "removeFinalizer", warning };
   }
   if (lookup.kind === "unknown") return readiness("NoAnswer", lookup.why);
@@ -180,7 +184,7 @@ function planDeletion(seen: ObservedKeyspace): Step | Readiness {
   const refusal = namespaceProblem(object, cluster.allowedNamespaces);
   if (refusal !== undefined) {
     const warning = `keyspace ${lookup.info.name} keeps its data, because the cluster no longer allows this namespace`;
-    return planRevocation(seen, refusal) ?? { kind: "removeFinalizer", warning };
+    return planRevocation(observed, refusal) ?? { kind: "removeFinalizer", warning };
   }
   const { info } = lookup;
   // The annotation is no proof: it comes along with a copied manifest.

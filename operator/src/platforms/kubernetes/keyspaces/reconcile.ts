@@ -12,7 +12,7 @@ import { executeStep, writeStatus, type StepContext } from "./execute.js";
 import {
   KEYSPACES,
   REASONS,
-  clusterFacts,
+  observeCluster,
   readiness,
   type Lookup,
   type ObservedKeyspace,
@@ -25,9 +25,9 @@ import { hasRestorePod, stopRestore, syncRestore } from "./restore.js";
 /** Requeue intervals. Keyspaces cannot be watched, so they are polled. */
 const WAITING_MS = 3_000;
 const UNKNOWN_MS = 10_000;
-const SETTLED_MS = 60_000;
+const RESYNC_MS = 60_000;
 const CALL_TIMEOUT_MS = 10_000;
-/** More than any plan needs. Reaching it context that a step has no effect. */
+/** More than any plan needs. Reaching it means that a step has no effect. */
 const MAX_STEPS = 20;
 
 /** The caches of a namespace's clusters, and the connections to them. */
@@ -62,8 +62,8 @@ export async function reconcileKeyspace(
     return { requeueAfterMs: WAITING_MS };
   const cluster = gather(deps, source?.caches.rheaclusters.store.get(`${clusterNamespace}/${object.spec.clusterName}`));
   const admin = () => {
-    const calls = cluster && source?.connections.to(cluster);
-    if (calls !== undefined) return calls;
+    const client = cluster && source?.connections.to(cluster);
+    if (client !== undefined) return client;
     throw new RheaError("UNAVAILABLE", `RheaCluster ${object.spec.clusterName} is not running: see its status`);
   };
   const jobs = source &&
@@ -80,11 +80,11 @@ export async function reconcileKeyspace(
   const names = keyspaceSecretNames(object);
   const cached = (secret: string) => deps.caches.secrets.store.get(`${namespace}/${secret}`);
   const secrets = { client: cached(names.client), issuer: cached(names.issuer) };
-  const seen = observe(deps, cluster, { object, lookup, secrets });
-  const next = planKeyspace(seen);
+  const observed = observe(deps, cluster, { object, lookup, secrets });
+  const next = planKeyspace(observed);
   try {
-    if (next.kind === "readiness") return await reportStatus(context, seen, next);
-    const fresh = await observeUncached(deps, context, seen, cluster);
+    if (next.kind === "readiness") return await reportStatus(context, observed, next);
+    const fresh = await observeUncached(deps, context, observed, cluster);
     return fresh === undefined ? { requeueAfterMs: WAITING_MS } : await runSteps(context, fresh);
   } catch (error) {
     if (isNamespaceTerminating(error)) return { requeueAfterMs: UNKNOWN_MS }; // the object is about to be deleted
@@ -116,7 +116,7 @@ function observe(
   return {
     ...rest,
     isClusterWatched: source !== undefined,
-    cluster: source && cluster && clusterFacts(source.caches, cluster, wallMs),
+    cluster: source && cluster && observeCluster(source.caches, cluster, wallMs),
     wallMs,
   };
 }
@@ -132,29 +132,29 @@ async function lookUp({ admin, limits }: StepContext, name: string): Promise<Loo
 }
 
 /**
- * Reads from the API server all that a step rests on. The caches may show an earlier `deletionPolicy`, or a CA that was deleted to lock somebody
- * out, and they lack Secrets without our labels. Undefined: the answer was about another object or cluster.
+ * Rereads a step's inputs from the API server. The caches may show an earlier `deletionPolicy`, or a CA that was deleted to revoke access, and they
+ * lack Secrets without our labels. Undefined if the object or its cluster was recreated.
  */
 async function observeUncached(
   deps: KeyspaceDeps,
   { kube, limits }: StepContext,
-  seen: ObservedKeyspace,
-  asked: ClusterObjects | undefined,
+  observed: ObservedKeyspace,
+  queriedCluster: ClusterObjects | undefined,
 ): Promise<ObservedKeyspace | undefined> {
-  const key = keyOf(seen.object);
+  const key = keyOf(observed.object);
   const find = <T extends KubeObject>(resource: Resource<T>, name: string) =>
     kube.find(resource, { ...key, name }, limits);
-  const names = keyspaceSecretNames(seen.object);
+  const names = keyspaceSecretNames(observed.object);
   const [object, live, client, issuer] = await Promise.all([
     find(KEYSPACES, key.name),
-    findCluster({ kube, limits }, seen),
+    findCluster({ kube, limits }, observed),
     find(RESOURCES.secrets, names.client),
     find(RESOURCES.secrets, names.issuer),
   ]);
-  if (object === undefined || object.metadata?.uid !== seen.object.metadata?.uid) return undefined;
+  if (object === undefined || object.metadata?.uid !== observed.object.metadata?.uid) return undefined;
   const cluster = gather(deps, live);
-  if (cluster !== undefined && cluster.identity.uid !== asked?.identity.uid) return undefined;
-  return observe(deps, cluster, { object, lookup: seen.lookup, secrets: { client, issuer } });
+  if (cluster !== undefined && cluster.identity.uid !== queriedCluster?.identity.uid) return undefined;
+  return observe(deps, cluster, { object, lookup: observed.lookup, secrets: { client, issuer } });
 }
 
 async function findCluster(
@@ -173,19 +173,19 @@ async function findCluster(
 }
 
 async function runSteps(context: StepContext, first: ObservedKeyspace): Promise<{ readonly requeueAfterMs?: number }> {
-  let seen = first;
-  for (let steps = 0; !isReleased(seen.object); steps++) {
-    const next = planKeyspace(seen);
-    if (next.kind === "readiness") return reportStatus(context, seen, next);
+  let observed = first;
+  for (let steps = 0; !isReleased(observed.object); steps++) {
+    const next = planKeyspace(observed);
+    if (next.kind === "readiness") return reportStatus(context, observed, next);
     try {
       if (steps === MAX_STEPS) throw new RheaError("INTERNAL", `still wanted after ${MAX_STEPS} steps`);
-      seen = await executeStep(context, seen, next);
+      observed = await executeStep(context, observed, next);
     } catch (thrown) {
       const error = RheaError.from(thrown);
       // Another writer was faster, and the next reconcile sees its change.
       const isRace = error.code === "KUBE_CONFLICT" || error.code === "ALREADY_EXISTS";
       if (!isRace && !abortsReconcile(error))
-        await writeStatus(context, seen, readiness("ChangeFailed", `${next.kind}: ${describeError(error)}`));
+        await writeStatus(context, observed, readiness("ChangeFailed", `${next.kind}: ${describeError(error)}`));
       throw error;
     }
   }
@@ -194,20 +194,20 @@ async function runSteps(context: StepContext, first: ObservedKeyspace): Promise<
 
 async function reportStatus(
   context: StepContext,
-  seen: ObservedKeyspace,
+  observed: ObservedKeyspace,
   planned: Readiness,
 ): Promise<{ readonly requeueAfterMs: number }> {
   const condition =
-    context.jobs === undefined ? planned : await syncRestore(context.jobs, seen, planned, context.logger);
-  await writeStatus(context, seen, condition);
+    context.jobs === undefined ? planned : await syncRestore(context.jobs, observed, planned, context.logger);
+  await writeStatus(context, observed, condition);
   // The kubelet retries a failed restore, and no watch reports a restore pod's result.
   if (condition.reason === "RestoreFailed" || condition.reason === "RestoreNotAllowed")
     return { requeueAfterMs: UNKNOWN_MS };
-  if (condition.reason === "Ready" && context.jobs !== undefined && hasRestorePod(context.jobs, seen.object))
+  if (condition.reason === "Ready" && context.jobs !== undefined && hasRestorePod(context.jobs, observed.object))
     return { requeueAfterMs: WAITING_MS };
   const kind = REASONS[condition.reason];
   // The RheaCluster watch reports a new cluster or mode.
   if (condition.reason === "ClusterNotFound" || condition.reason === "ClusterPaused")
-    return { requeueAfterMs: SETTLED_MS };
-  return { requeueAfterMs: kind === "waiting" ? WAITING_MS : kind === "unknown" ? UNKNOWN_MS : SETTLED_MS };
+    return { requeueAfterMs: RESYNC_MS };
+  return { requeueAfterMs: kind === "waiting" ? WAITING_MS : kind === "unknown" ? UNKNOWN_MS : RESYNC_MS };
 }

@@ -3,7 +3,7 @@ import type { Logger } from "@rhea/common";
 import { clusterNamespaceOf, isCrossNamespace, keyspaceNameOf, type RheaClusterSpec } from "../../../api/index.js";
 import { describeRestore, keyspaceRestoreJob, problemOf } from "../../../backup/index.js";
 import { RESOURCES } from "../../../kube/index.js";
-import { findJobPod, jobPodName, jobStateOf, keepJobPod, type JobContext } from "../backups/job-pod.js";
+import { findJobPod, jobPodName, jobStateOf, ensureJobPod, type JobContext } from "../backups/job-pod.js";
 import { ownerText, readiness, type ObservedKeyspace, type RheaKeyspaceObject, type Readiness } from "./observed.js";
 
 /** Keeps the pod while the Ready reason is Restoring, and adds the pod's failure, if any, to that condition. */
@@ -36,7 +36,7 @@ export async function syncRestore(
     await stopRestore(context, object);
     return readiness("RestoreNotAllowed", refusal);
   }
-  const state = await keepJobPod(context, podName(object), job);
+  const state = await ensureJobPod(context, podName(object), job);
   const why = problemOf(state);
   if (why === undefined) return condition;
   if (!isCrossNamespace(object)) return readiness("RestoreFailed", why);
@@ -88,7 +88,7 @@ async function collectResult(
   return { restored: describeRestore({ ...state.result, warnings: [...new Set(warnings)] }) };
 }
 
-/** Looks in the cache. */
+/** Reads the informer cache. */
 export function hasRestorePod(context: JobContext, object: RheaKeyspaceObject): boolean {
   return findJobPod(context, podName(object)) !== undefined;
 }

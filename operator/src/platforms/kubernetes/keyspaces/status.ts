@@ -23,24 +23,24 @@ const UNITS = [
  * @param id of the keyspace that is this object's. It is never taken out of the status
  */
 export function keyspaceStatus(
-  seen: ObservedKeyspace,
+  observed: ObservedKeyspace,
   condition: Readiness,
-  id = seen.object.status?.id,
+  id = observed.object.status?.id,
 ): RheaKeyspaceStatus | undefined {
-  const { object, cluster, lookup, wallMs } = seen;
+  const { object, cluster, lookup, wallMs } = observed;
   const live = object.status ?? {};
   const info = lookup.kind === "found" && lookup.info.id === id ? lookup.info : undefined;
   const { client, issuer } = keyspaceSecretNames(object);
   const state = defined({
     observedGeneration: object.metadata?.generation,
-    conditions: conditionsOf(seen, condition),
+    conditions: conditionsOf(observed, condition),
     id,
     // An older CRD would reject this field, but has no clusterNamespace either.
     keyspaceName: isCrossNamespace(object) ? keyspaceNameOf(object) : undefined,
     ...(id === undefined
       ? {}
       : { endpoints: cluster?.url ?? live.endpoints, secretName: client, issuerSecretName: issuer }),
-    quota: info === undefined ? live.quota : exactly(info.settings?.quotaBytes ?? 0),
+    quota: info === undefined ? live.quota : exactQuantity(info.settings?.quotaBytes ?? 0),
     outOfSpace: info?.isOutOfSpace ?? live.outOfSpace,
   });
   const { revision, keys, size, measuredAt } = live;
@@ -54,11 +54,11 @@ export function keyspaceStatus(
 
 function conditionsOf({ object, wallMs }: ObservedKeyspace, { reason, message: fresh, restored }: Readiness) {
   const before = object.status?.conditions ?? [];
-  const told = before.find(({ type }) => type === "Ready")?.message ?? "";
+  const previousMessage = before.find(({ type }) => type === "Ready")?.message ?? "";
   const kind = REASONS[reason];
   // Error texts vary in store IDs and times, which are not worth a write.
   const isError = kind === "unknown" || kind === "failing";
-  const message = isError && withoutNumbers(told) === withoutNumbers(fresh) ? told : fresh;
+  const message = isError && withoutNumbers(previousMessage) === withoutNumbers(fresh) ? previousMessage : fresh;
   const common = { reason, observedGeneration: object.metadata?.generation ?? 0 };
   const isStalled = kind === "stalled";
   const result = restored ?? before.find(({ type }) => type === "Restored")?.message;
@@ -85,7 +85,7 @@ function statsOf({ revision, keys, bytes }: KeyspaceInfo) {
   return { revision, keys, size: `${Math.ceil(bytes / unit)}${suffix}` };
 }
 
-function exactly(bytes: number): string {
+function exactQuantity(bytes: number): string {
   const [suffix, unit] = UNITS.find(([, each]) => bytes % each === 0) ?? ["", 1];
   return `${bytes / unit}${suffix}`;
 }

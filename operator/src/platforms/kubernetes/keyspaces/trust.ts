@@ -11,9 +11,9 @@ import type { Caches } from "../deps.js";
 export function trustOfKeyspaces(
   { secrets }: Pick<Caches, "secrets">,
   { identity, desired }: ClusterObjects,
-): NonNullable<CertificateInput["elsewhere"]> {
+): NonNullable<CertificateInput["externalTrust"]> {
   if (desired.etcd === undefined) return [];
-  const found = new Map<string, { readonly who: string; readonly pem: string }>();
+  const found = new Map<string, { readonly owner: string; readonly pem: string }>();
   for (const { metadata = {}, data = {} } of secrets.store.values()) {
     if (metadata.namespace !== identity.namespace || metadata.labels?.[KEYSPACE_CLUSTER_LABEL] !== identity.name)
       continue;
@@ -23,7 +23,7 @@ export function trustOfKeyspaces(
     if (owner === undefined || metadata.deletionTimestamp !== undefined || data["tls.crt"] === undefined) continue;
     const encoded = data["ca.crt"] ?? "";
     if (!found.has(encoded))
-      found.set(encoded, { who: `RheaKeyspace ${owner.name}`, pem: secretTexts({ data })["ca.crt"] ?? "" });
+      found.set(encoded, { owner: `RheaKeyspace ${owner.name}`, pem: secretTexts({ data })["ca.crt"] ?? "" });
   }
   return [...found.values()];
 }

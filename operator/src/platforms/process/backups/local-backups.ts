@@ -74,7 +74,7 @@ export class LocalBackups {
     const canBackUp = canStart && gate === "open";
     const agent =
       spec.backup !== undefined && canBackUp
-        ? await this.#jobs.keep(AGENT, agentJob(spec.backup))
+        ? await this.#jobs.ensure(AGENT, agentJob(spec.backup))
         : this.#jobs.state(AGENT);
     const address = agent.kind === "running" ? this.#jobs.statusAddress(AGENT) : undefined;
     // The condition reports an agent that does not answer.
@@ -116,7 +116,7 @@ export class LocalBackups {
     const job = clusterRestoreJob(this.#platform.state.accepted.spec);
     if (job === undefined) await this.#jobs.stop(RESTORE);
     return job !== undefined && gate === "closed" && canStart
-      ? this.#jobs.keep(RESTORE, job)
+      ? this.#jobs.ensure(RESTORE, job)
       : this.#jobs.state(RESTORE);
   }
 
@@ -126,7 +126,7 @@ export class LocalBackups {
     const ended = backups.find((each) => each.name === name);
     if (ended !== undefined) return ended.error;
     if (accepted.spec.backup === undefined) return "the cluster has no spec.backup";
-    const status = onDemandStatus(await this.#jobs.keep(`backup.${name}`, onDemandJob(accepted.spec.backup)));
+    const status = onDemandStatus(await this.#jobs.ensure(`backup.${name}`, onDemandJob(accepted.spec.backup)));
     if (status.phase === "Completed" || status.phase === "Failed") {
       await this.#platform.update({ backups: [...backups, { name, ...status }] });
       await this.#jobs.stop(`backup.${name}`);

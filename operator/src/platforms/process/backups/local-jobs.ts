@@ -60,7 +60,7 @@ export class LocalJobs {
   }
 
   /** Starts the job, and restarts it after a change or, with backoff, a failure. A backup on demand is never restarted. */
-  async keep(name: string, job: Job): Promise<JobState> {
+  async ensure(name: string, job: Job): Promise<JobState> {
     const run = this.#runs.get(name);
     if (run !== undefined && job.kind === "once") return run.state;
     const why = this.#problemOf(job);

@@ -26,13 +26,18 @@ export interface Reporting {
 
 type Fields = Readonly<Record<string, string | number>>;
 
-function note({ cli, output }: Reporting, kind: "warning" | "progress", message: string, fields?: Fields): void {
+function writeDiagnostic(
+  { cli, output }: Reporting,
+  kind: "warning" | "progress",
+  message: string,
+  fields?: Fields,
+): void {
   cli.stderr.write(`${output === "table" ? message : renderRecord(output, { [kind]: { message, ...fields } })}\n`);
 }
 
 /** Prints a warning. `fields` repeat parts of the message for structured output. */
 export function warn(context: Reporting, message: string, fields?: Fields): void {
-  note(context, "warning", message, fields);
+  writeDiagnostic(context, "warning", message, fields);
 }
 
 /** The progress of long work. */
@@ -61,7 +66,7 @@ export function startProgress(context: Reporting): Progress {
       isDrawn = cli.isTerminal;
       // Wrapping is off meanwhile: a line that has wrapped cannot be drawn over.
       if (isDrawn) cli.stderr.write(`\r\x1b[K\x1b[?7l${message}\x1b[?7h`);
-      else note(context, "progress", message);
+      else writeDiagnostic(context, "progress", message);
     },
     warn(message, fields) {
       clear();

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 /** The flags that the user gave to this command, each as one word. */
-export function givenFlags(command: Command | null): string[] {
+export function explicitFlags(command: Command | null): string[] {
   if (command === null) return [];
   return command.options.flatMap((option) => {
     const key = option.attributeName();

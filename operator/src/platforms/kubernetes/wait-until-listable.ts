@@ -9,7 +9,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Waits until a kind's objects can be listed, and says once why they cannot. An operator may be newer than its CRDs and roles. */
-export async function untilListed(
+export async function waitUntilListable(
   { kube, scheduler, logger, namespace }: ClusterControllerOptions,
   resource: Resource<KubeObject>,
   signal: AbortSignal,

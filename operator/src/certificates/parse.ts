@@ -7,8 +7,8 @@ const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 /** The extended key usage. */
 export type Usage = "server" | "client" | "both";
 
-/** The contents of a certificate that decisions and status are made from. */
-export interface CertificateFacts {
+/** The parsed fields of a certificate. */
+export interface CertificateInfo {
   readonly subject: string;
   readonly issuer: string;
   readonly notBeforeMs: number;
@@ -28,19 +28,19 @@ export interface CertificateFacts {
 }
 
 /** The cache size. Every reconcile checks the certificates, and a signature takes 0.2 ms. */
-const MEMORY = 4_096;
+const CACHE_SIZE = 4_096;
 
 /** Memoizes a function. */
-function memoize<T>(judge: (one: string, other: string) => T): (one: string, other?: string) => T {
-  const known = new Map<string, T>();
+function memoize<T>(compute: (one: string, other: string) => T): (one: string, other?: string) => T {
+  const cache = new Map<string, T>();
   return (one, other = "") => {
     const key = createHash("sha256").update(`${one.length} ${one}${other}`).digest("base64");
-    const before = known.get(key);
+    const before = cache.get(key);
     if (before !== undefined) return before;
-    const answer = judge(one, other);
-    if (known.size >= MEMORY) known.clear();
-    known.set(key, answer);
-    return answer;
+    const result = compute(one, other);
+    if (cache.size >= CACHE_SIZE) cache.clear();
+    cache.set(key, result);
+    return result;
   };
 }
 
@@ -71,7 +71,7 @@ export function canonicalAddress(address: string): string {
 }
 
 /** Describes the first certificate of a PEM text. Throws for a text without one. */
-export const describe = memoize((certPem): CertificateFacts => {
+export const describe = memoize((certPem): CertificateInfo => {
   const certificate = new X509Certificate(certPem);
   const names = (certificate.subjectAltName ?? "").split(", ");
   const namesOf = (prefix: string): string[] =>

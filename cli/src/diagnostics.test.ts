@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { progressBar } from "./notes.js";
+import { progressBar } from "./diagnostics.js";
 
 describe("progressBar", () => {
   it("estimates the time left, and stops at 100% when the total was too low", () => {

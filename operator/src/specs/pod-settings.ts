@@ -1,4 +1,7 @@
-/** Detects outdated pods. Each pod records its intent, the spec fields whose change needs a restart, much like a pod-template-hash. */
+/**
+ * Detects outdated pods. Each pod records the spec fields whose change needs a restart, in the annotation `rheakv.io/intent`, much like a
+ * pod-template-hash.
+ */
 import {
   asTexts,
   restartSettings,
@@ -11,14 +14,18 @@ import { defined } from "../defined.js";
 import { RESTARTED_AT_ANNOTATION, type Component } from "./identity.js";
 
 /** The user's settings as text; empty where unset. Defaults are not included, so an operator upgrade that changes them restarts nothing. */
-export type Intent = Readonly<Record<string, string>>;
+export type PodSettings = Readonly<Record<string, string>>;
 
 /**
  * Extracts the fields whose change restarts the component's pods.
  *
  * @param image the image that the user asked for; absent: any image will do
  */
-export function intentOf({ spec, metadata }: RheaCluster, component: Component, image: string | undefined): Intent {
+export function podSettingsOf(
+  { spec, metadata }: RheaCluster,
+  component: Component,
+  image: string | undefined,
+): PodSettings {
   const desiredPod: NonNullable<RheaClusterSpec["pd"]> | RheaClusterSpec["stores"] =
     (component === "pd" ? spec.pd : spec.stores) ?? {};
   const { config = {}, procedures = {}, plugins = {} } = spec;
@@ -39,33 +46,40 @@ export function intentOf({ spec, metadata }: RheaCluster, component: Component, 
   };
 }
 
-/** Returns the podTemplate of an intent, and whether the operator sets the user and group. */
-export function templateOf(intent: Intent): { readonly template: PodTemplate; readonly hasFixedIds: boolean } {
-  const { podTemplate = "", userIds } = intent;
+/** Returns the podTemplate in the settings, and whether the operator sets the user and group. */
+export function templateOf(podSettings: PodSettings): {
+  readonly template: PodTemplate;
+  readonly hasFixedIds: boolean;
+} {
+  const { podTemplate = "", userIds } = podSettings;
   return {
     template: podTemplate === "" ? {} : (JSON.parse(podTemplate) as PodTemplate),
     hasFixedIds: userIds !== "Platform",
   };
 }
 
-/** Returns `intent` with the podTemplate and userIds of `source`. */
-export function withTemplateOf(intent: Intent, { podTemplate = "", userIds = "" }: Intent): Intent {
-  return { ...intent, podTemplate, userIds };
+/** Returns `podSettings` with the podTemplate and userIds of `source`. */
+export function withTemplateOf(podSettings: PodSettings, { podTemplate = "", userIds = "" }: PodSettings): PodSettings {
+  return { ...podSettings, podTemplate, userIds };
 }
 
 /** Compares podTemplate and userIds. */
-export function hasSameTemplate(one: Intent, other: Intent): boolean {
+export function hasSameTemplate(one: PodSettings, other: PodSettings): boolean {
   return ["podTemplate", "userIds"].every((key) => (one[key] ?? "") === (other[key] ?? ""));
 }
 
 /**
- * Describes how a pod's intent differs from the desired one, if it does. A key that an older operator did not record counts as unset.
+ * Describes how a pod's settings differ from the desired ones, if they do. A key that an older operator did not record counts as unset.
  *
- * @param made undefined if the annotation is gone: then only the image is compared
+ * @param recorded undefined if the annotation is gone: then only the image is compared
  * @param image the container's image; only a fallback, because a webhook may have substituted a mirror or a digest
  */
-export function describeDifference(made: Intent | undefined, image: string, wanted: Intent): string | undefined {
-  const before: Intent = made === undefined ? { ...wanted, image } : { image, ...made };
+export function describeDifference(
+  recorded: PodSettings | undefined,
+  image: string,
+  wanted: PodSettings,
+): string | undefined {
+  const before: PodSettings = recorded === undefined ? { ...wanted, image } : { image, ...recorded };
   // These keys are recorded only when set, so their absence is a change too.
   const unset = { "etcd.enabled": "", ...asTexts(routeSettings()), podTemplate: "", userIds: "" };
   const changes = Object.entries({ ...unset, ...wanted })
@@ -75,12 +89,12 @@ export function describeDifference(made: Intent | undefined, image: string, want
 }
 
 /** Reads a pod's annotation; undefined if it is absent or no map of texts. */
-export function parseIntent(annotation: string | undefined): Intent | undefined {
+export function parsePodSettings(annotation: string | undefined): PodSettings | undefined {
   if (annotation === undefined) return undefined;
   try {
     const value: unknown = JSON.parse(annotation);
     if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
-    return Object.values(value).every((text) => typeof text === "string") ? (value as Intent) : undefined;
+    return Object.values(value).every((text) => typeof text === "string") ? (value as PodSettings) : undefined;
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@ import { memoryObjectStore } from "../objects/memory-store.js";
 import { objectCodec } from "../objects/object-codec.js";
 import { objectRef } from "../repository/read-blocks.js";
 import type { BlockRef, PointRange } from "../repository/restore-point.js";
-import { foldPoint, type FoldedRow } from "./fold.js";
+import { materializePoint, type MaterializedRow } from "./materialize.js";
 import { prefixRange } from "./request.js";
 import { memoryScratch, type Scratch } from "./scratch.js";
 
@@ -59,7 +59,7 @@ async function archive({ copy, shared, left, right }: History) {
   return { repository, point: { ...summary, ranges, objects: all.map(({ object }) => object) } };
 }
 
-function replay(changes: readonly RowChange[], prefix: string, timeMs: number): FoldedRow[] {
+function replay(changes: readonly RowChange[], prefix: string, timeMs: number): MaterializedRow[] {
   let rows: Put[] = [];
   for (const each of changes) {
     rows = rows.filter((row) =>
@@ -77,15 +77,15 @@ function replay(changes: readonly RowChange[], prefix: string, timeMs: number): 
     .sort(byKey);
 }
 
-describe("foldPoint", () => {
+describe("materializePoint", () => {
   it("equals a replay of each range's blocks, for any prefix and memory limit", async () => {
     const [prefixes, limits] = [fc.constantFrom("", "", "a", "a\xff", "\xff"), fc.constantFrom(1, 1_000, 1e6)];
     const property = fc.asyncProperty(history, prefixes, limits, async (given, prefix, memtableBytes) => {
       const { repository, point } = await archive(given);
-      const folded = await foldPoint(repository, point, { range: prefixRange(prefix), memtableBytes });
+      const folded = await materializePoint(repository, point, { range: prefixRange(prefix), memtableBytes });
       const before = [...given.copy, ...given.shared.flat()];
       for (const namespace of ["d", "s"]) {
-        const found: FoldedRow[] = [];
+        const found: MaterializedRow[] = [];
         for await (const batch of folded.rows(namespace)) found.push(...batch);
         assert.deepEqual(found, [
           ...replay([...before, ...given.left.flat()], namespace + prefix, 10).filter((row) => row.key < "b"),
@@ -109,7 +109,7 @@ describe("foldPoint", () => {
         return { ...file, close: async () => void open.delete(file) };
       },
     };
-    await assert.rejects(foldPoint(repository, point, { scratch, memtableBytes: 1 }), {
+    await assert.rejects(materializePoint(repository, point, { scratch, memtableBytes: 1 }), {
       message: /data\/4 is missing/,
     });
     assert.deepEqual([peak, open.size], [32, 0]);
@@ -144,7 +144,7 @@ describe("folding a point with transactions in flight", () => {
     it(`applies exactly the committed intents under the prefix "${prefix}"`, async () => {
       const { repository, point } = await inFlight();
       const found: string[] = [];
-      for await (const batch of (await foldPoint(repository, point, { range: prefixRange(prefix) })).rows("d"))
+      for await (const batch of (await materializePoint(repository, point, { range: prefixRange(prefix) })).rows("d"))
         found.push(...batch.map((each) => `${each.key} ${each.value.toString()} ${each.ttlMs ?? "-"}`));
       assert.deepEqual(found, ["a-aborted old -", "a-computed new 7", "a-late old -", "a-put new 7", "a-read old -"]);
     });
@@ -156,6 +156,8 @@ describe("folding a point with transactions in flight", () => {
       ranges: point.ranges.slice(0, 1),
       gaps: [{ start: "b", end: "", reason: "no leader" }],
     };
-    await assert.rejects(foldPoint(repository, partial, { range: prefixRange("a") }), { message: /complete point/ });
+    await assert.rejects(materializePoint(repository, partial, { range: prefixRange("a") }), {
+      message: /complete point/,
+    });
   });
 });

@@ -14,11 +14,11 @@ import { memoryScratch, type Scratch } from "./scratch.js";
 
 /** The first character of an engine key. */
 export const NAMESPACE = { values: "d", keyspaces: "e", sequences: "s" } as const;
-/** These rows are never restored: folding turns them into values. */
+/** These rows are not restored as such: committed intents are resolved into values. */
 const [INTENTS, TXN_RECORDS] = ["t", "x"];
 export const ALL_KEYS: KeyRange = { start: "", end: "" };
 
-export interface FoldedRow {
+export interface MaterializedRow {
   /** The user's key in Latin-1, without the namespace. */
   readonly key: string;
   readonly value: Buffer;
@@ -26,7 +26,7 @@ export interface FoldedRow {
   readonly ttlMs: number | undefined;
 }
 
-export interface FoldOptions {
+export interface MaterializeOptions {
   /** Default: all keys. */
   readonly range?: KeyRange;
   /** Default: all namespaces. */
@@ -38,13 +38,13 @@ export interface FoldOptions {
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void;
 }
 
-export interface FoldedPoint {
-  /** The point's ranges that overlap the folded range. */
+export interface MaterializedPoint {
+  /** The point's ranges that overlap the requested range. */
   readonly ranges: readonly PointRange[];
   /** An upper bound on the bytes of keys and values in the values' namespace. */
   readonly valueBytes: number;
   /** The unexpired rows of a namespace in key order. Can be called repeatedly. */
-  rows(namespace: string, range?: KeyRange): Batches<FoldedRow>;
+  rows(namespace: string, range?: KeyRange): Batches<MaterializedRow>;
   /** Frees the scratch space. */
   close(): Promise<void>;
 }
@@ -62,56 +62,59 @@ function engineRange(namespace: string, { start, end }: KeyRange): KeyRange {
 const isSameBlock = (a: BlockRef, b: BlockRef): boolean => a.offset === b.offset && a.object.name === b.object.name;
 
 /** Reads and checks every object that the range needs, so a damaged backup fails here. Its values hold each transaction whole or not at all. */
-export async function foldPoint(
+export async function materializePoint(
   repository: Repository,
   point: RestorePoint,
-  options: FoldOptions = {},
-): Promise<FoldedPoint> {
+  options: MaterializeOptions = {},
+): Promise<MaterializedPoint> {
   const { range: wanted = ALL_KEYS, namespaces = Object.values(NAMESPACE) } = options;
-  if (!namespaces.includes(NAMESPACE.values)) return foldRows(repository, point, wanted, namespaces, options);
-  const folded = await foldRows(repository, point, wanted, [...namespaces, INTENTS, TXN_RECORDS], options);
+  if (!namespaces.includes(NAMESPACE.values)) return materializeRows(repository, point, wanted, namespaces, options);
+  const materialized = await materializeRows(repository, point, wanted, [...namespaces, INTENTS, TXN_RECORDS], options);
   // A primary key is above its intents, so it can lie beyond the end of the range.
-  async function* recordsIn(range: KeyRange): Batches<FoldedRow> {
-    const isFolded = wanted.end === "" || range.end <= wanted.end;
-    const source = isFolded ? folded : await foldRows(repository, point, range, [TXN_RECORDS], {});
+  async function* recordsIn(range: KeyRange): Batches<MaterializedRow> {
+    const isMaterialized = wanted.end === "" || range.end <= wanted.end;
+    const source = isMaterialized ? materialized : await materializeRows(repository, point, range, [TXN_RECORDS], {});
     try {
       yield* source.rows(TXN_RECORDS, range);
     } finally {
-      if (!isFolded) await source.close();
+      if (!isMaterialized) await source.close();
     }
   }
   try {
-    const writes = await committedWrites(point, folded.rows(INTENTS), recordsIn);
-    return writes.length === 0 ? folded : withWrites(folded, writes);
+    const writes = await committedWrites(point, materialized.rows(INTENTS), recordsIn);
+    return writes.length === 0 ? materialized : withWrites(materialized, writes);
   } catch (error) {
-    await folded.close();
+    await materialized.close();
     throw error;
   }
 }
 
-function withWrites(folded: FoldedPoint, writes: readonly CommittedWrite[]): FoldedPoint {
+function withWrites(materialized: MaterializedPoint, writes: readonly CommittedWrite[]): MaterializedPoint {
   async function* writesIn({ start, end } = ALL_KEYS): Batches<CommittedWrite> {
     yield writes.filter(({ key }) => isInRange(key, start, end));
   }
-  const newer = (row: FoldedRow | undefined, write: CommittedWrite | undefined): FoldedRow | undefined =>
+  const newer = (row: MaterializedRow | undefined, write: CommittedWrite | undefined): MaterializedRow | undefined =>
     write === undefined ? row : write.value && { ...write, value: write.value };
   return {
-    ...folded,
-    valueBytes: writes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), folded.valueBytes),
+    ...materialized,
+    valueBytes: writes.reduce(
+      (sum, { key, value }) => sum + key.length + (value?.length ?? 0),
+      materialized.valueBytes,
+    ),
     rows(namespace, range) {
-      const rows = folded.rows(namespace, range);
+      const rows = materialized.rows(namespace, range);
       return namespace === NAMESPACE.values ? mergeJoin(rows, writesIn(range), newer) : rows;
     },
   };
 }
 
-async function foldRows(
+async function materializeRows(
   repository: Repository,
   point: RestorePoint,
   wanted: KeyRange,
   namespaces: readonly string[],
-  options: FoldOptions,
-): Promise<FoldedPoint> {
+  options: MaterializeOptions,
+): Promise<MaterializedPoint> {
   const clipsOf = (range: KeyRange): KeyRange[] =>
     namespaces.flatMap((each) => intersectionOf(engineRange(each, range), engineRange(each, wanted)) ?? []);
   const ranges = point.ranges.filter((range) => clipsOf(range).length > 0);
@@ -195,11 +198,11 @@ function copyLayer(repository: Repository, unsorted: readonly CopySpan[]): Layer
   };
 }
 
-async function* liveRows(batches: Batches<KeyChange>, ranges: readonly PointRange[]): Batches<FoldedRow> {
+async function* liveRows(batches: Batches<KeyChange>, ranges: readonly PointRange[]): Batches<MaterializedRow> {
   const regionTimeAt = (key: string): number =>
     ranges[firstWhere(ranges, ({ start }) => start > key) - 1]?.regionTimeMs ?? 0;
   for await (const batch of batches) {
-    const rows: FoldedRow[] = [];
+    const rows: MaterializedRow[] = [];
     for (const row of batch) {
       if (row.kind !== "put") continue;
       const key = row.key.slice(1);

@@ -3,12 +3,12 @@
  * Needs no PD if STORE is an address.
  */
 import { RheaError } from "@rhea/common";
-import { warn } from "../notes.js";
-import { ask, print, wholeNumber, type CommandContext } from "./context.js";
+import { warn } from "../diagnostics.js";
+import { promptUser, print, wholeNumber, type CommandContext } from "./context.js";
 import { storeAddressOf } from "./resolve-store.js";
 
 /** Shows how many regions wait, and asks for the store's id as confirmation. */
-export async function endWait(
+export async function skipStaleDiskCheck(
   context: CommandContext,
   store: string,
   options: { readonly confirm?: string },
@@ -18,14 +18,14 @@ export async function endWait(
   const address = await storeAddressOf(context, store);
   const { storeId, regions, missingStores } = await admin.storeWait(address);
   if (regions > 0) {
-    const whom = missingStores.length === 0 ? "PD" : `stores ${missingStores.join(", ")}`;
+    const awaited = missingStores.length === 0 ? "PD" : `stores ${missingStores.join(", ")}`;
     warn(
       context,
-      `${regions} regions of store ${storeId} wait for ${whom} to confirm that its disk is current.\n` +
+      `${regions} regions of store ${storeId} wait for ${awaited} to confirm that its disk is current.\n` +
         "WARNING: if this disk was restored from a backup, a snapshot or a copy, ending the wait can lose acknowledged writes.\n" +
         "If you can, start PD and those stores instead.",
     );
-    const typed = options.confirm ?? (await ask(cli, `Type the store's id (${storeId}) to end the wait: `));
+    const typed = options.confirm ?? (await promptUser(cli, `Type the store's id (${storeId}) to end the wait: `));
     if (typed === undefined) {
       throw new RheaError("INVALID_ARGUMENT", "end-wait: nothing was typed: use --confirm in scripts");
     }

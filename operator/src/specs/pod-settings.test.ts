@@ -1,26 +1,27 @@
 import assert from "node:assert/strict";
 import type { RheaCluster } from "../api/index.js";
-import { describeDifference, intentOf, parseIntent } from "./intent.js";
+import { describeDifference, podSettingsOf, parsePodSettings } from "./pod-settings.js";
 
-function intent(spec: Partial<RheaCluster["spec"]>, image?: string) {
-  return intentOf({ spec: { stores: { replicas: 3 }, ...spec } }, "store", image);
+function podSettings(spec: Partial<RheaCluster["spec"]>, image?: string) {
+  return podSettingsOf({ spec: { stores: { replicas: 3 }, ...spec } }, "store", image);
 }
 
 describe("what the user asked for", () => {
   it("does not depend on the order in which it is written", () => {
-    const one = intent({ stores: { replicas: 3, resources: { requests: { cpu: "1", memory: "1Gi" } } } });
-    const other = intent({ stores: { replicas: 3, resources: { requests: { memory: "1Gi", cpu: "1" } } } });
+    const one = podSettings({ stores: { replicas: 3, resources: { requests: { cpu: "1", memory: "1Gi" } } } });
+    const other = podSettings({ stores: { replicas: 3, resources: { requests: { memory: "1Gi", cpu: "1" } } } });
     assert.equal(describeDifference(one, "rhea:1", other), undefined);
   });
 
   it("does not hold what takes no restart", () => {
-    const before = intent({});
-    const after = intent({ stores: { replicas: 9, topologyKeys: ["rack"] }, config: { logLevel: "debug" } });
+    const before = podSettings({});
+    const after = podSettings({ stores: { replicas: 9, topologyKeys: ["rack"] }, config: { logLevel: "debug" } });
     assert.equal(describeDifference(before, "rhea:1", after), undefined);
   });
 
   it("holds where procedures come from", () => {
-    const differenceTo = (procedures: object) => describeDifference(intent({}), "rhea:1", intent({ procedures }));
+    const differenceTo = (procedures: object) =>
+      describeDifference(podSettings({}), "rhea:1", podSettings({ procedures }));
     assert.equal(differenceTo({ configMap: "bank-1" }), "procedures.configMap default -> bank-1");
     assert.equal(differenceTo({ paths: ["/a", "/b"] }), "procedures default -> /a,/b");
     assert.equal(differenceTo({ paths: [] }), undefined);
@@ -88,7 +89,7 @@ describe("what the user asked for", () => {
   }
 
   it("takes a damaged annotation for none", () => {
-    for (const text of ["", "{", "[]", "null", '{"a":1}']) assert.equal(parseIntent(text), undefined, text);
-    assert.deepEqual(parseIntent('{"a":"1"}'), { a: "1" });
+    for (const text of ["", "{", "[]", "null", '{"a":1}']) assert.equal(parsePodSettings(text), undefined, text);
+    assert.deepEqual(parsePodSettings('{"a":"1"}'), { a: "1" });
   });
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** It is also removed when the process exits first: by a closed pipe, or a second Ctrl-C. */
-export function makePrivateFolder(prefix: string): { readonly directory: string; readonly remove: () => void } {
+export function createPrivateTempDir(prefix: string): { readonly directory: string; readonly remove: () => void } {
   const directory = mkdtempSync(join(tmpdir(), prefix));
   const remove = (): void => {
     process.off("exit", remove);

@@ -7,14 +7,14 @@ const REFRESH_TIMEOUT_MS = 1_000;
 
 export type StoreDirectory = Pick<Admin, "stores" | "clusterInfo">;
 
-export interface StoreLink {
+export interface StoreConnection {
   readonly id: { readonly clusterId: number; readonly storeId: number };
   readonly control: RpcChannel;
   /** A separate connection for row blocks, so that they never delay the request that resumes a store's writes. */
   readonly data: RpcChannel;
 }
 
-export class StoreLinks {
+export class StoreConnections {
   /** 0 until PD has answered. */
   clusterId = 0;
   /** Whether PD reported a restore at the last refresh. */
@@ -22,7 +22,7 @@ export class StoreLinks {
   restoredFrom = "";
   readonly #admin: StoreDirectory;
   readonly #net: Net;
-  #links = new Map<string, StoreLink>();
+  #connections = new Map<string, StoreConnection>();
 
   constructor(admin: StoreDirectory, net: Net) {
     this.#admin = admin;
@@ -32,7 +32,7 @@ export class StoreLinks {
   /** Throws PD's error, unless PD is merely unreachable and the stores are known. */
   async refresh(signal: AbortSignal | undefined): Promise<void> {
     this.isRestoring = false;
-    const isKnown = this.#links.size > 0;
+    const isKnown = this.#connections.size > 0;
     const options = isKnown ? { signal, timeoutMs: REFRESH_TIMEOUT_MS } : { signal };
     try {
       const [info, stores] = await Promise.all([this.#admin.clusterInfo(options), this.#admin.stores(options)]);
@@ -47,14 +47,14 @@ export class StoreLinks {
   }
 
   /** Returns the stores that answer in time. Throws if a store is too old for backups, or refuses the caller. */
-  async probe(timeoutMs: number): Promise<{ reachable: StoreLink[]; failures: string[] }> {
-    const reachable: StoreLink[] = [];
+  async probe(timeoutMs: number): Promise<{ reachable: StoreConnection[]; failures: string[] }> {
+    const reachable: StoreConnection[] = [];
     const failures: string[] = [];
-    const probes = [...this.#links.values()].map(async (link) => {
-      const store = `store ${link.id.storeId} at ${link.control.address}`;
+    const probes = [...this.#connections.values()].map(async (connection) => {
+      const store = `store ${connection.id.storeId} at ${connection.control.address}`;
       try {
-        await link.control.unary(BackupMethods.Probe, link.id, { timeoutMs });
-        reachable.push(link);
+        await connection.control.unary(BackupMethods.Probe, connection.id, { timeoutMs });
+        reachable.push(connection);
       } catch (cause) {
         const error = RheaError.from(cause);
         if (error.code === "PERMISSION_DENIED") throw error;
@@ -75,12 +75,12 @@ export class StoreLinks {
 
   #connect(stores: readonly { readonly storeId: number; readonly address: string }[]): void {
     const { clusterId } = this;
-    const former = this.#links;
-    this.#links = new Map();
+    const former = this.#connections;
+    this.#connections = new Map();
     for (const { storeId, address } of stores) {
       const key = `${clusterId}/${storeId}/${address}`;
       const id = { clusterId, storeId };
-      this.#links.set(
+      this.#connections.set(
         key,
         former.get(key) ?? { id, control: this.#net.connect(address), data: this.#net.connect(address) },
       );

@@ -1,6 +1,6 @@
 import { callerUri } from "@rhea/common";
 import { routeDnsNames } from "../../api/index.js";
-import type { WantedLeaf } from "../../certificates/index.js";
+import type { DesiredLeaf } from "../../certificates/index.js";
 import { hasLeft, type Action, type Observed } from "../../plan/index.js";
 import {
   clientSecretName,
@@ -18,13 +18,13 @@ import type { ClusterObjects } from "./cluster-objects.js";
 const LOCAL = { dnsNames: ["localhost"], ipAddresses: ["127.0.0.1"] };
 
 /** Lists the leaf certificates that a cluster needs: for its members, including those about to be added but not removed ones, and for its clients. */
-export function wantedLeaves(
-  { identity, desired, heldRollout }: ClusterObjects,
+export function desiredLeaves(
+  { identity, desired, pausedRollout }: ClusterObjects,
   { pds, stores, view }: Observed,
   actions: readonly Action[],
   hasSecret: (name: string) => boolean,
   domain = "cluster.local",
-): readonly WantedLeaf[] {
+): readonly DesiredLeaf[] {
   const gone = new Set([
     ...stores.map(({ name }) => name).filter((name) => hasLeft(view, name)),
     ...actions.flatMap((action) => (action.kind === "deletePd" || action.kind === "deleteStore" ? [action.name] : [])),
@@ -34,7 +34,8 @@ export function wantedLeaves(
   const namesOf = (records: readonly { readonly name: string }[], kind: Action["kind"]) =>
     [...new Set([...records.map(({ name }) => name), ...added(kind)])].filter((name) => !gone.has(name));
   // A version without users treats any certificate as an administrator's, so a user's first one waits until PD has the user and no rollout is pending.
-  const isRolledOut = heldRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
+  const isRolledOut =
+    pausedRollout === undefined && [...pds, ...stores].every(({ process }) => !("outdated" in process));
   const known = new Set(isRolledOut ? view?.config.users?.list.map(({ name }) => name) : []);
   const users = desired.users.filter(({ name }) => known.has(name) || hasSecret(userSecretName(identity, name)));
   const ofEtcd =
@@ -65,7 +66,7 @@ function clientLeaf(
   secret: string,
   role: "admin" | "client",
   name: string,
-): WantedLeaf {
+): DesiredLeaf {
   return { name: secret, commonName: name, dnsNames: [], uri: callerUri({ clusterId, role, name }), usages: "client" };
 }
 
@@ -81,7 +82,7 @@ function memberLeaf(
   component: Component,
   name: string,
   more: readonly string[] = [],
-): WantedLeaf {
+): DesiredLeaf {
   const hosts = [memberHost(cluster, component, name), serviceHost(cluster, component)];
   return {
     name: tlsSecretName(name),

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 describe("a private folder", () => {
   it("is gone after a process that exits without removing it", () => {
     const program = `
-      const { createPrivateTempDir } = await import(${JSON.stringify(new URL("private-folder.ts", import.meta.url).href)});
+      const { createPrivateTempDir } = await import(${JSON.stringify(new URL("temp-dir.ts", import.meta.url).href)});
       process.stdout.write(createPrivateTempDir("rhea-test-").directory, () => process.exit(0));`;
     const directory = execFileSync(process.execPath, ["--import=tsx", "--input-type=module", "-e", program]).toString();
     assert.match(directory, /rhea-test-/);

@@ -117,7 +117,7 @@ export function createClient(options: ConnectOptions, env: ClientEnvironment): R
     for (const { storeId, address } of stores) router.learnAddress(storeId, address);
   };
   const sources: RouteSource[] = pd.isConfigured ? [pdRoutes(pd, learn), storeRoutes] : [storeRoutes];
-  const onStores = (): void => cached.keep(router.addresses().values());
+  const onStores = (): void => cached.save(router.addresses().values());
   const router: Router = new Router({ clock: env.clock, scheduler: env.scheduler, sources, onStores });
   const sender = new Sender(resolved, env, router, cluster);
   const ctx: CallContext = { sender, router, clock: env.clock, options: resolved };

@@ -2,13 +2,13 @@
 import { mismatch } from "./arguments/checks.js";
 
 /** For times that callers compute, and that may so have a fraction. */
-export function within(value: unknown, name: string, min: number, max: number): number {
+export function numberOption(value: unknown, name: string, min: number, max: number): number {
   if (typeof value === "number" && value >= min && value <= max) return value;
   return refuse(value, name, `a number in ${min}..${max}`);
 }
 
 /** `fallback`: for an option that is not given. */
-export function whole<Fallback>(
+export function integerOption<Fallback>(
   value: number | undefined,
   name: string,
   fallback: Fallback,

@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { LIMITS } from "@rhea/proto";
 import { CONNECT } from "./arguments/connect.js";
-import { whole } from "./option-range.js";
+import { integerOption } from "./option-range.js";
 import { checkReadFrom, type ReadFrom, type ReadModeOptions } from "./read-mode.js";
 
 export const DEFAULT_MAX_OUTSTANDING = 65_536;
@@ -14,7 +14,7 @@ export interface ConnectOptions {
   /** `host:port` of some stores: asked for routes when no PD is given or none answers. Default on Kubernetes: the stores' Service. */
   readonly stores?: readonly string[];
   /**
-   * The cluster to insist on. Default: the one that answers first. Either way an address at which another cluster answers later on is passed
+   * The cluster id to require. Default: the one that answers first. Either way an address at which another cluster answers later on is passed
    * over; a client that finds nothing but other clusters is refused with CLUSTER_MISMATCH.
    */
   readonly clusterId?: number | undefined;
@@ -110,14 +110,14 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
   return Object.freeze({
     pd,
     stores,
-    clusterId: whole(options.clusterId, "clusterId", undefined, 1, Number.MAX_SAFE_INTEGER),
-    timeoutMs: whole(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
-    attemptTimeoutMs: whole(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
+    clusterId: integerOption(options.clusterId, "clusterId", undefined, 1, Number.MAX_SAFE_INTEGER),
+    timeoutMs: integerOption(options.timeoutMs, "timeoutMs", 10_000, 1, 86_400_000),
+    attemptTimeoutMs: integerOption(options.attemptTimeoutMs, "attemptTimeoutMs", 1_000, 10, 60_000),
     forRestore: options.forRestore ?? false,
     isBatching: options.batching ?? true,
-    maxMessageBytes: whole(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
-    maxInflightPerStore: whole(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),
-    maxOutstanding: whole(options.maxOutstanding, "maxOutstanding", DEFAULT_MAX_OUTSTANDING, 1, 1_048_576),
+    maxMessageBytes: integerOption(options.maxMessageBytes, "maxMessageBytes", 4 * 1024 * 1024, 1024, 8 * 1024 * 1024),
+    maxInflightPerStore: integerOption(options.maxInflightPerStore, "maxInflightPerStore", 8_192, 1, 65_536),
+    maxOutstanding: integerOption(options.maxOutstanding, "maxOutstanding", DEFAULT_MAX_OUTSTANDING, 1, 1_048_576),
     readFrom: checkReadFrom(options.readFrom ?? "leader"),
     labels: labelList(options.labels),
   });
@@ -125,7 +125,7 @@ export function resolveOptions(options: ConnectOptions): ClientOptions {
 
 /** The TTL of a write, undefined for none. Throws INVALID_ARGUMENT. */
 export function ttlOf(options: WriteOptions | undefined): number | undefined {
-  return whole(options?.ttlMs, "ttlMs", undefined, 1, LIMITS.ttlMs);
+  return integerOption(options?.ttlMs, "ttlMs", undefined, 1, LIMITS.ttlMs);
 }
 
 /** The time for a call. Throws INVALID_ARGUMENT. */

@@ -1,6 +1,6 @@
 /** Resolves client and call options into a read mode: which replica serves the read, and how stale it may be. Pure. */
 import { RheaError } from "@rhea/common";
-import { whole } from "./option-range.js";
+import { integerOption } from "./option-range.js";
 
 /**
  * Which replica serves a read. All choices are linearizable: a follower or learner first gets a ReadIndex from its leader.
@@ -14,7 +14,7 @@ export type ReadFrom = "leader" | "nearest" | "any";
 export interface ReadModeOptions {
   /** Default true: linearizable. False: any live replica answers at once, also without a quorum, with no bound on age. */
   readonly readOnlySafe?: boolean | undefined;
-  /** Default: the client's. If that replica lags, is silent or refuses, the read goes to the leader. */
+  /** Default: the client's. If that replica lags, is unresponsive or rejects it, the read goes to the leader. */
   readonly readFrom?: ReadFrom | undefined;
   /**
    * Bounded staleness: the result may lack only writes acknowledged within this many ms before the call. That saves most ReadIndex requests. A whole
@@ -62,5 +62,5 @@ export function readModeOf(options: ReadModeOptions | undefined, fallback: ReadF
     const why = "the first bounds the age of the answer, the second does not: give one of them";
     throw new RheaError("INVALID_ARGUMENT", `options maxStalenessMs and readOnlySafe: false: ${why}`);
   }
-  return { ...mode, maxStalenessMs: whole(maxStalenessMs, "maxStalenessMs", 0, 0, MAX_STALENESS_MS) };
+  return { ...mode, maxStalenessMs: integerOption(maxStalenessMs, "maxStalenessMs", 0, 0, MAX_STALENESS_MS) };
 }

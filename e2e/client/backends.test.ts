@@ -7,7 +7,7 @@ import { connect } from "@rhea/client/env-node";
 import { withClosers, type Closers } from "@rhea/common";
 import { nodeClock, nodeScheduler } from "@rhea/common/env-node";
 import { embed } from "@rhea/embedded";
-import { openClientWorld } from "@rhea/sim";
+import { openClientSimulation } from "@rhea/sim";
 import { readProcedures } from "@rhea/store/env-node";
 import { HandCluster, freeAddresses } from "../harness/hand-cluster.js";
 import { killAll, until } from "../harness/process.js";
@@ -87,7 +87,7 @@ describeClient("processes with PD", (borders) =>
 );
 
 describeClient("the simulator", async (borders) => {
-  const { time, connect: newClient } = await openClientWorld(borders, readProcedures(procedures));
+  const { time, connect: newClient } = await openClientSimulation(borders, readProcedures(procedures));
   const { clock, scheduler } = time;
   return {
     clients: [newClient(), newClient()],

@@ -133,7 +133,7 @@ class Records {
 
   judge(): string[] {
     const verdicts = [
-      ...[...this.#mixes.values()].flatMap((mix) => mix.judge()),
+      ...[...this.#mixes.values()].flatMap((mix) => mix.check()),
       checkLinearizable(this.rows, rowModel),
     ];
     return verdicts.flatMap((verdict) => (verdict.ok ? [] : [`${verdict.kind}: ${verdict.witness}`]));

@@ -1,6 +1,6 @@
 import type { Model } from "./model.js";
 import type { Operation } from "./record.js";
-import type { DeadEnd } from "./search.js";
+import type { SearchFailure } from "./search.js";
 
 const SHOWN_BEFORE = 8;
 const SHOWN_AFTER = 12;
@@ -10,7 +10,7 @@ export function describeCounterexample<Op, Result, State>(
   key: string,
   operations: readonly Operation<Op, Result>[],
   model: Model<Op, Result, State>,
-  { order, state, gaveUpAfter }: DeadEnd<Op, Result, State>,
+  { order, state, gaveUpAfter }: SearchFailure<Op, Result, State>,
 ): string {
   const done = new Set(order);
   const line = (operation: Operation<Op, Result>): string => {

@@ -1,7 +1,7 @@
 import { type Clock, InvariantError } from "@rhea/common";
 
 /**
- * What became of an operation.
+ * The outcome of an operation.
  * - `open`: no response came (a timeout, a broken connection, or the run ended): it may have taken effect, may yet, or never will;
  * - `ok`: it took effect and answered `result`;
  * - `failed`: it certainly did not and will not take effect.
@@ -22,18 +22,18 @@ export interface Operation<Op, Result> {
    */
   readonly invokedAt: number;
   readonly returnedAt: number;
-  /** Monotonic milliseconds, for people. */
+  /** Monotonic milliseconds, for display. */
   readonly invokedMs: number;
   readonly returnedMs: number;
 }
 
 /** A recorder of operations. Make the calls around the real ones: invoke before the request leaves, complete after the response came. */
 export interface History<Op, Result> {
-  /** Notes that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations in progress. */
+  /** Records that `clientId` is about to run `op`. Returns the operation's id. One client may have several operations in progress. */
   invoke(clientId: string, op: Op): number;
-  /** Notes the response of an operation. Throws InvariantError when it was settled already or is unknown. */
+  /** Records the response of an operation. Throws InvariantError when it was settled already or is unknown. */
   complete(id: number, result: Result): void;
-  /** Notes that an operation certainly had no effect. Never call it for a timeout: leave such an operation open. */
+  /** Records that an operation certainly had no effect. Never call it for a timeout: leave such an operation open. */
   fail(id: number): void;
   /** Returns all operations in order of invocation, as they stand now. */
   operations(): readonly Operation<Op, Result>[];

@@ -4,7 +4,7 @@ import type { Operation } from "./record.js";
 import { createVisited, type Visited } from "./visited.js";
 
 /** Where a search for a linearization ended without one. */
-export interface DeadEnd<Op, Result, State> {
+export interface SearchFailure<Op, Result, State> {
   /** The longest order found that fits all its answers. */
   readonly order: readonly Operation<Op, Result>[];
   /** The state after that order. */
@@ -45,13 +45,13 @@ export function searchLinearization<Op, Result, State>(
   operations: readonly Operation<Op, Result>[],
   model: Model<Op, Result, State>,
   maxSteps: number,
-): DeadEnd<Op, Result, State> | undefined {
+): SearchFailure<Op, Result, State> | undefined {
   const searchState = new SearchState(operations, model);
   /** Invariant: `order[i]` is the choice taken at `stack[i]`, and `stack` has one more element, which is being explored. */
   const order: Choice<State>[] = [];
   const stack: Frame<State>[] = [searchState.frameAt(model.initial, undefined)];
-  let furthest: DeadEnd<Op, Result, State> = { order: [], state: model.initial };
-  const noteDeadEnd = (state: State): void => {
+  let furthest: SearchFailure<Op, Result, State> = { order: [], state: model.initial };
+  const recordFailure = (state: State): void => {
     if (order.length <= furthest.order.length) return;
     furthest = { order: order.map((choice) => searchState.operationOf(choice)), state };
   };
@@ -61,7 +61,7 @@ export function searchLinearization<Op, Result, State>(
     if (frame.tried === frame.choices.length && !frame.hasOpen) searchState.addOpenChoices(frame);
     const choice = frame.choices[frame.tried++];
     if (choice === undefined) {
-      noteDeadEnd(frame.state);
+      recordFailure(frame.state);
       if (searchState.steps > maxSteps) return { ...furthest, gaveUpAfter: maxSteps };
       stack.pop();
       const last = order.pop();

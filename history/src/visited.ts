@@ -41,13 +41,13 @@ export function createVisited(completedCount: number, openCount: number): Visite
       let to = completed.length;
       while (to > from && completed[to - 1] === 0) to--;
       const bucket = seen.get(hash);
-      const isAsGood = (other: SearchState): boolean =>
+      const subsumes = (other: SearchState): boolean =>
         other.state === state &&
         other.from === from &&
         other.completed.length === to - from &&
         other.completed.every((word, at) => word === completed[from + at]) &&
         other.open.every((word, at) => (word & ~(open[at] ?? 0)) === 0);
-      if (bucket?.some(isAsGood)) return false;
+      if (bucket?.some(subsumes)) return false;
       const searchState = { state, from, completed: completed.slice(from, to), open: open.slice() };
       if (bucket === undefined) seen.set(hash, [searchState]);
       else bucket.push(searchState);

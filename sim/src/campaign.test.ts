@@ -4,7 +4,7 @@ import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf, type CampaignPart } from "./en
 import { oneOf } from "./env-node/campaign-program.js";
 import { FOCUSES, type Focus } from "./world/focus.js";
 import { runFocus } from "./world/run-focus.js";
-import type { WorldReport } from "./world/sim-world.js";
+import type { SimulationReport } from "./world/store-simulation.js";
 
 const SEEDS = 50;
 const CLUSTER_SEEDS = 6;
@@ -48,7 +48,7 @@ const SOMETIMES = [
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /** What a simulation lacks or did wrong; nothing if it is sound. */
-function judge({ seed, failure, virtualMs, operations, faults }: WorldReport): string[] {
+function check({ seed, failure, virtualMs, operations, faults }: SimulationReport): string[] {
   const findings: string[] = [];
   if (failure !== undefined) findings.push(failure);
   if (virtualMs < 10_000) findings.push(`lasted only ${virtualMs} ms of virtual time`);
@@ -57,7 +57,7 @@ function judge({ seed, failure, virtualMs, operations, faults }: WorldReport): s
   return findings.map((finding) => `seed ${seed}: ${finding}\n  WORLD=${seed} npx mocha sim/src/campaign.test.ts`);
 }
 
-async function assertReplays(seed: number, focus?: Focus): Promise<WorldReport> {
+async function assertReplays(seed: number, focus?: Focus): Promise<SimulationReport> {
   const first = await runFocus(seed, focus);
   const second = await runFocus(seed, focus);
   assert.deepEqual(second, first, `seed ${seed} does not replay: the world depends on something that is not its seed`);
@@ -73,7 +73,7 @@ if (given !== undefined) {
       const focus = oneOf(FOCUSES, process.env["FOCUS"]);
       const report = await assertReplays(Number(given), focus);
       print(JSON.stringify(report, undefined, 2));
-      assert.deepEqual(focus === undefined ? judge(report) : (report.failure ?? []), []);
+      assert.deepEqual(focus === undefined ? check(report) : (report.failure ?? []), []);
     });
   });
 } else {
@@ -88,13 +88,13 @@ if (given !== undefined) {
       abort.abort();
     });
 
-    const run = async (parts: readonly CampaignPart[], onReport: (report: WorldReport) => "stop" | undefined) => {
+    const run = async (parts: readonly CampaignPart[], onReport: (report: SimulationReport) => "stop" | undefined) => {
       await Promise.all(parts.map((part) => runPart("store", part, abort.signal, onReport)));
     };
 
     it(`${SEEDS} worlds hold every invariant, converge after healing, and are hard enough`, async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
-      const reports: WorldReport[] = [];
+      const reports: SimulationReport[] = [];
       const parts = Array.from({ length: PROCESSES }, (_, i) => ({
         from: i + 1,
         count: SEEDS / PROCESSES,
@@ -104,7 +104,8 @@ if (given !== undefined) {
       const faults = new Map<string, number>();
       for (const report of reports)
         for (const [name, count] of Object.entries(report.faults)) faults.set(name, (faults.get(name) ?? 0) + count);
-      const sum = (of: (report: WorldReport) => number): number => reports.reduce((total, each) => total + of(each), 0);
+      const sum = (of: (report: SimulationReport) => number): number =>
+        reports.reduce((total, each) => total + of(each), 0);
       print(
         `${reports.length} worlds in ${seconds.toFixed(1)} s: ${Math.round(sum((r) => r.virtualMs) / 1000)} virtual seconds, ` +
           `${sum((r) => r.events)} events, ${sum((r) => r.operations)} operations, ${sum((r) => r.completed)} of them acknowledged`,
@@ -115,7 +116,7 @@ if (given !== undefined) {
           .map(([name, count]) => `${name} ${count}`)
           .join(", "),
       );
-      const findings = reports.toSorted((a, b) => a.seed - b.seed).flatMap(judge);
+      const findings = reports.toSorted((a, b) => a.seed - b.seed).flatMap(check);
       assert(findings.length === 0, findings.join("\n"));
       assert.equal(new Set(reports.map(({ seed }) => seed)).size, SEEDS);
       const missing = SOMETIMES.filter((name) => !faults.has(name));
@@ -143,7 +144,7 @@ if (given !== undefined) {
 
     it(`${LEARNER_SEEDS} worlds with learners get them back after every fault, and reads from them are linearizable`, async function () {
       this.timeout(CAMPAIGN_TIMEOUT_MS);
-      const reports: WorldReport[] = [];
+      const reports: SimulationReport[] = [];
       await run(
         [{ from: 1, count: LEARNER_SEEDS, step: 1, profile: "learners" }],
         (report) => void reports.push(report),

@@ -1,9 +1,9 @@
 /** Operator, PD, stores and clients on a simulated Kubernetes. `WORLD=n` runs that simulation alone and tells its story, `SCENARIO=losses` with it one of that scenario. */
 import assert from "node:assert/strict";
-import { CLUSTER_SCENARIOS, runClusterWorld, type ClusterScenario } from "./cluster/run-cluster-world.js";
+import { CLUSTER_SCENARIOS, runClusterSimulation, type ClusterScenario } from "./cluster/run-cluster-simulation.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
-import type { WorldReport } from "./world/sim-world.js";
+import type { SimulationReport } from "./world/store-simulation.js";
 
 const SEEDS = 12;
 /** A campaign in which one of these never happens tests less than it says. */
@@ -20,9 +20,9 @@ describe("cluster worlds", function () {
 
   it(`world ${given ?? 1} holds every invariant and replays exactly`, async () => {
     const [seed, scenario] = [Number(given ?? 1), oneOf(CLUSTER_SCENARIOS, process.env["SCENARIO"])];
-    const report = await runClusterWorld(seed, scenario, given === undefined ? undefined : print);
+    const report = await runClusterSimulation(seed, scenario, given === undefined ? undefined : print);
     assert.deepEqual(
-      await runClusterWorld(seed, scenario),
+      await runClusterSimulation(seed, scenario),
       report,
       "the world depends on something that is not its seed",
     );
@@ -41,7 +41,7 @@ describe("cluster worlds", function () {
   });
 
   it(`${SEEDS} more hold too and are hard enough; so do an idle hour, learners, a node that returns or is full, a drain, lost volumes, and clusters whose claims are all deleted`, async () => {
-    const reports: WorldReport[] = [];
+    const reports: SimulationReport[] = [];
     const findings: string[] = [];
     const run = (scenario: ClusterScenario, from: number, count: number) =>
       runPart("cluster", { from, count, step: 1, profile: scenario }, abort.signal, (report) => {

@@ -1,6 +1,6 @@
 /** Simulations about TTLs, merges and lists that delete. `EXPIRY_SEEDS=100-199` runs others. */
 import assert from "node:assert/strict";
-import { runExpiryWorld } from "./world/expiry-world.js";
+import { runExpirySimulation } from "./world/expiry-simulation.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["EXPIRY_SEEDS"] ?? "1-4").split("-").map(Number);
 const SOMETIMES = ["expired", "deletedByList", "siteRestart", "kill", "clockJump", "split", "transfer"];
@@ -10,7 +10,7 @@ describe("expiry worlds", () => {
     this.timeout(60_000 * (LAST - FIRST + 1));
     const seen = new Set<string>();
     for (let seed = FIRST; seed <= LAST; seed++) {
-      const { failure, faults } = await runExpiryWorld(seed);
+      const { failure, faults } = await runExpirySimulation(seed);
       assert.equal(failure, undefined, `EXPIRY_SEEDS=${seed}: ${failure ?? ""}`);
       for (const name of Object.keys(faults)) seen.add(name);
     }

@@ -1,7 +1,7 @@
 /** Simulations whose clients mix every command. `MIXED_SEEDS=100-199` runs others. */
 import assert from "node:assert/strict";
 import { MIX_COMMANDS } from "@rhea/history";
-import { runMixedWorld } from "./world/mixed-world.js";
+import { runMixedSimulation } from "./world/mixed-simulation.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["MIXED_SEEDS"] ?? "1-4").split("-").map(Number);
 const SOMETIMES = [...MIX_COMMANDS, "unknown", "crash", "clockJump", "split", "transfer"];
@@ -11,7 +11,7 @@ describe("mixed worlds", () => {
     this.timeout(60_000 * (LAST - FIRST + 1));
     const seen = new Set<string>();
     for (let seed = FIRST; seed <= LAST; seed++) {
-      const { failure, faults } = await runMixedWorld(seed);
+      const { failure, faults } = await runMixedSimulation(seed);
       assert.equal(failure, undefined, `MIXED_SEEDS=${seed}: ${failure ?? ""}`);
       for (const name of Object.keys(faults)) seen.add(name);
     }

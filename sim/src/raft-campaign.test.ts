@@ -4,7 +4,7 @@ import { deadlineIn, freshSeed } from "./env-node/deadline.js";
 import { CAMPAIGN_TIMEOUT_MS, runPart, secondsOf } from "./env-node/campaign-process.js";
 import { oneOf } from "./env-node/campaign-program.js";
 import { PROFILES, type Profile } from "./raft/profiles.js";
-import { runRaftWorld, type RaftWorldOptions, type RaftWorldReport } from "./raft/raft-world.js";
+import { runRaftSimulation, type RaftSimulationOptions, type RaftSimulationReport } from "./raft/raft-simulation.js";
 
 const FIXED_SEEDS = 120;
 /** Simulations of damaged disks beside these: what happens in them is rare elsewhere. */
@@ -31,9 +31,9 @@ const commandOf = (seed: number, profile: Profile | "" = ""): string =>
     ? `WORLD=${seed} npx mocha sim/src/raft-campaign.test.ts`
     : `WORLD=${seed} PROFILE=${profile} npx mocha sim/src/raft-campaign.test.ts`;
 
-async function assertReplays(seed: number, options: RaftWorldOptions = {}): Promise<RaftWorldReport> {
-  const first = await runRaftWorld(seed, options);
-  const second = await runRaftWorld(seed, options);
+async function assertReplays(seed: number, options: RaftSimulationOptions = {}): Promise<RaftSimulationReport> {
+  const first = await runRaftSimulation(seed, options);
+  const second = await runRaftSimulation(seed, options);
   assert.deepEqual(second, first, `seed ${seed} does not replay: the world depends on something that is not its seed`);
   return first;
 }
@@ -53,7 +53,7 @@ if (given !== undefined) {
 } else {
   describe("raft campaign", () => {
     let abort: AbortController;
-    const reports: RaftWorldReport[] = [];
+    const reports: RaftSimulationReport[] = [];
 
     beforeEach(() => {
       abort = new AbortController();
@@ -77,14 +77,15 @@ if (given !== undefined) {
         ...profile,
       }));
       const seconds = await secondsOf(async () => {
-        const note = (report: RaftWorldReport): "stop" | undefined => {
+        const note = (report: RaftSimulationReport): "stop" | undefined => {
           reports.push(report);
           return isOver() ? "stop" : undefined;
         };
         await Promise.all(parts.map((part) => runPart("raft", part, abort.signal, note)));
       });
       const ran = reports.slice(before);
-      const sum = (of: (report: RaftWorldReport) => number): number => ran.reduce((total, each) => total + of(each), 0);
+      const sum = (of: (report: RaftSimulationReport) => number): number =>
+        ran.reduce((total, each) => total + of(each), 0);
       print(
         `${ran.length} raft worlds from seed ${from} on in ${seconds.toFixed(1)} s: ${Math.round(sum((r) => r.virtualMs) / 1000)} virtual seconds, ` +
           `${sum((r) => r.events)} events, ${sum((r) => r.operations)} operations, ${sum((r) => r.completed)} of them acknowledged`,

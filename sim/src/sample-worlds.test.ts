@@ -7,15 +7,15 @@ describe("a sample of simulated worlds", function () {
   const abort = new AbortController();
   after(() => abort.abort());
 
-  for (const [world, count] of [
+  for (const [sim, count] of [
     ["raft", 10],
     ["store", 3],
     ["cluster", 2],
     ["transaction", 3],
   ] as const) {
-    it(`${world} worlds with seeds 1 to ${count} hold every invariant`, async () => {
+    it(`${sim} worlds with seeds 1 to ${count} hold every invariant`, async () => {
       const outcomes: string[] = [];
-      await runPart(world, { from: 1, count, step: 1 }, abort.signal, ({ seed, failure }) => {
+      await runPart(sim, { from: 1, count, step: 1 }, abort.signal, ({ seed, failure }) => {
         outcomes.push(failure === undefined ? "ok" : `seed ${seed}: ${failure}`);
         return undefined;
       });

@@ -8,25 +8,25 @@ import { ADMIN_FAULTS } from "./world/admin-faults.js";
 import { restartAll } from "./world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "./world/small-cluster.js";
 import { createSimContext } from "./world/context.js";
-import { isConverged } from "./world/world-checks.js";
+import { isConverged } from "./world/invariants.js";
 
 const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 65_536 };
 const keyOf = (n: number): string => `k${String(n).padStart(5, "0")}`;
 const rows = (count: number, bytes: number) =>
   Array.from({ length: count }, (_, n) => ({ key: keyOf(n), value: Buffer.alloc(bytes) }));
 
-interface World extends SmallCluster {
+interface Simulation extends SmallCluster {
   readonly client: RheaClient;
   /** Advances virtual time until the call has ended. */
   readonly finish: <T>(call: Promise<T>) => Promise<T>;
 }
 
-async function inWorld(
+async function inSimulation(
   options: { storeCount: number; settings: Partial<ClusterSettings> },
-  story: (world: World) => Promise<void>,
+  task: (sim: Simulation) => Promise<void>,
 ): Promise<void> {
-  const site = await startSmallCluster(createSimContext(1), { ...options, raft: RAFT, limitMs: 15_000 });
-  const { queue, random, net, pd } = site;
+  const cluster = await startSmallCluster(createSimContext(1), { ...options, raft: RAFT, limitMs: 15_000 });
+  const { queue, random, net, pd } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };
   const client = createClient({ pd }, env);
@@ -37,23 +37,23 @@ async function inWorld(
     while (!state.isOver) await queue.runUntil(queue.nowMs + 10);
     return call;
   };
-  await story({ ...site, client, finish });
-  const { failure } = await site.end({ operations: 0, completed: 0, close: () => client.close() });
+  await task({ ...cluster, client, finish });
+  const { failure } = await cluster.end({ operations: 0, completed: 0, close: () => client.close() });
   assert.equal(failure, undefined);
 }
 
-async function splitsOf({ admin, finish }: World) {
+async function splitsOf({ admin, finish }: Simulation) {
   const all = await finish(admin.operations({ includeFinished: true }));
   return all.filter(({ kind, state }) => kind === "split" && state === "succeeded").reverse();
 }
 
 /** Waits until PD and every replica have exactly the bytes and keys that the replicas hold, which are `keys` in all. */
-async function untilMeasured(world: World, after: string, keys: number): Promise<void> {
-  await world.until(`wrong sizes after ${after}`, async () => {
-    const missing = isConverged(world.stores());
+async function untilMeasured(sim: Simulation, after: string, keys: number): Promise<void> {
+  await sim.until(`wrong sizes after ${after}`, async () => {
+    const missing = isConverged(sim.stores());
     if (missing !== "") return missing;
-    const { health } = await world.finish(world.admin.regions({ withHealth: true }));
-    for (const region of world.stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])])) {
+    const { health } = await sim.finish(sim.admin.regions({ withHealth: true }));
+    for (const region of sim.stores().flatMap(({ engine }) => [...(engine?.internals() ?? [])])) {
       if (region.state !== "live" || region.hasLeft) continue;
       const { start, end } = region.descriptor;
       const iterator = region.context.overlay.iterate({ start: `d${start}`, end: end === "" ? "e" : `d${end}` });
@@ -70,45 +70,45 @@ async function untilMeasured(world: World, after: string, keys: number): Promise
     const sum = health.reduce((all, { approximateKeys }) => all + approximateKeys, 0);
     return sum === keys ? "" : `${sum} keys`;
   });
-  assert.deepEqual(world.violations, []);
+  assert.deepEqual(sim.violations, []);
 }
 
 describe("sizes in a store world @slow", function () {
   this.timeout(120_000);
 
   it("are right at PD and on every replica within 15 s of any change, without further traffic", () =>
-    inWorld({ storeCount: 4, settings: {} }, async (world) => {
-      const { client, finish, admin } = world;
+    inSimulation({ storeCount: 4, settings: {} }, async (sim) => {
+      const { client, finish, admin } = sim;
       await finish(client.putAll(rows(700, 100)));
       await finish(client.put("large", Buffer.alloc(300_000)));
-      await untilMeasured(world, "puts", 701);
+      await untilMeasured(sim, "puts", 701);
       await finish(client.put("large", "no more"));
       await finish(client.putAll(rows(700, 10)));
-      restartAll(world);
-      await untilMeasured(world, "overwrites and a restart", 701);
+      restartAll(sim);
+      await untilMeasured(sim, "overwrites and a restart", 701);
       const regionId = (await finish(admin.regions())).routes[0]?.region?.regionId ?? 0;
       await finish(admin.addOperation({ kind: "split", regionId, splitKey: [keyOf(10), keyOf(650)] }));
-      await untilMeasured(world, "a split", 701);
+      await untilMeasured(sim, "a split", 701);
       for (const fault of ["move", "transfer"] as const) {
-        ADMIN_FAULTS[fault](world);
-        await world.queue.runUntil(world.queue.nowMs + 2_000);
+        ADMIN_FAULTS[fault](sim);
+        await sim.queue.runUntil(sim.queue.nowMs + 2_000);
       }
-      await untilMeasured(world, "a move", 701);
+      await untilMeasured(sim, "a move", 701);
       await finish(client.putAll(rows(5, 10), { ttlMs: 2_000 }));
       await finish(client.delete("large"));
-      await untilMeasured(world, "expiry", 695);
+      await untilMeasured(sim, "expiry", 695);
       await finish(client.deleteRange("k", "l"));
-      await untilMeasured(world, "deleteRange", 0);
+      await untilMeasured(sim, "deleteRange", 0);
       assert.equal((await finish(admin.regions())).routes.length, 3);
     }));
 
   it("split a region at ten times its limit once, into even parts", () =>
-    inWorld({ storeCount: 3, settings: { regionMaxKeys: 100 } }, async (world) => {
-      await world.finish(world.client.putAll(rows(1_000, 1)));
-      await world.queue.runUntil(world.queue.nowMs + 3_000);
-      await untilMeasured(world, "a split", 1_000);
-      const { health } = await world.finish(world.admin.regions({ withHealth: true }));
-      assert.deepEqual([(await splitsOf(world)).length, health.length], [1, 14]);
+    inSimulation({ storeCount: 3, settings: { regionMaxKeys: 100 } }, async (sim) => {
+      await sim.finish(sim.client.putAll(rows(1_000, 1)));
+      await sim.queue.runUntil(sim.queue.nowMs + 3_000);
+      await untilMeasured(sim, "a split", 1_000);
+      const { health } = await sim.finish(sim.admin.regions({ withHealth: true }));
+      assert.deepEqual([(await splitsOf(sim)).length, health.length], [1, 14]);
       assert.ok(health.every(({ approximateKeys }) => approximateKeys >= 68 && approximateKeys <= 75));
     }));
 });
@@ -124,50 +124,50 @@ describe("load in a store world @slow", function () {
 
   /** Uses 400 keys a second, 40 at a time. Returns the splits that this brought. */
   async function splitsUnder(
-    world: World,
+    sim: Simulation,
     seconds: number,
     key: () => number,
     use: (keys: string[]) => Promise<unknown>,
   ) {
-    const before = (await splitsOf(world)).length;
+    const before = (await splitsOf(sim)).length;
     for (let i = 0; i < seconds * 10; i++) {
       const call = use(Array.from({ length: 40 }, () => keyOf(key())));
-      await world.queue.runUntil(world.queue.nowMs + 100);
-      await world.finish(call);
+      await sim.queue.runUntil(sim.queue.nowMs + 100);
+      await sim.finish(call);
     }
-    return (await splitsOf(world)).slice(before);
+    return (await splitsOf(sim)).slice(before);
   }
 
   it("splits a range that is written where its load halves, as often as allowed, and not for one key or ascending ones", () =>
-    inWorld({ storeCount: 4, settings }, async (world) => {
-      const write = (keys: string[]) => world.client.putAll(keys.map((key) => ({ key, value: "v" })));
+    inSimulation({ storeCount: 4, settings }, async (sim) => {
+      const write = (keys: string[]) => sim.client.putAll(keys.map((key) => ({ key, value: "v" })));
       let next = 1_000;
-      assert.deepEqual(await splitsUnder(world, 8, () => next++, write), []);
+      assert.deepEqual(await splitsUnder(sim, 8, () => next++, write), []);
       assert.deepEqual(
         await splitsUnder(
-          world,
+          sim,
           8,
           () => 999,
-          (keys) => Promise.all(keys.map((key) => world.client.put(key, "v"))),
+          (keys) => Promise.all(keys.map((key) => sim.client.put(key, "v"))),
         ),
         [],
       );
-      await world.queue.runUntil(world.queue.nowMs + 2_000);
-      const [split, ...more] = await splitsUnder(world, 16, () => world.random.int(200), write);
+      await sim.queue.runUntil(sim.queue.nowMs + 2_000);
+      const [split, ...more] = await splitsUnder(sim, 16, () => sim.random.int(200), write);
       assert.match(String(split?.steps[0]?.splitKey), /^k00(09|10)\d$/);
       assert.match(split?.reason ?? "", /served [34]\d\d keys\/s on store \d+ for 5 s, 100 allowed/);
       assert.deepEqual(more, []);
     }));
 
   it("splits a range that only a follower serves", () =>
-    inWorld({ storeCount: 3, settings }, async (world) => {
-      const follower = world.stores().find(({ engine }) => engine?.regions()[0]?.isLeader === false) ?? assert.fail();
+    inSimulation({ storeCount: 3, settings }, async (sim) => {
+      const follower = sim.stores().find(({ engine }) => engine?.regions()[0]?.isLeader === false) ?? assert.fail();
       const region = follower.engine?.regions()[0] ?? assert.fail();
       const read = (keys: string[]) =>
         region
           .read({ kind: ReadKind.READ_MULTI_GET, keys: keys.map((key) => Buffer.from(key)) })
           .catch(() => undefined);
-      const [split] = await splitsUnder(world, 8, () => world.random.int(200), read);
+      const [split] = await splitsUnder(sim, 8, () => sim.random.int(200), read);
       assert.match(split?.reason ?? "", new RegExp(`keys/s on store ${follower.storeId} for`));
     }));
 });

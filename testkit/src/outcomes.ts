@@ -8,7 +8,7 @@ const RETRY_MS = 20;
 export function polling(scheduler: Scheduler, limitMs: number) {
   return async <T>(what: string, attempt: () => T | undefined | Promise<T | undefined>): Promise<T> => {
     let last: unknown;
-    for (let restedMs = 0; restedMs < limitMs; restedMs += RETRY_MS) {
+    for (let sleptMs = 0; sleptMs < limitMs; sleptMs += RETRY_MS) {
       try {
         const value = await attempt();
         if (value !== undefined) return value;

@@ -132,11 +132,11 @@ class Loop {
 
   /** Plans the next step, if there is anything to do. */
   #continue(): void {
-    const isTurnOpen = this.#phase === "arrivals" && this.#arrived.length === 0 && this.#tasks.length > 0;
+    const isIterationOpen = this.#phase === "arrivals" && this.#arrived.length === 0 && this.#tasks.length > 0;
     const isIdle = this.#phase === "arrivals" && this.#arrived.length + this.#tasks.length + this.#due.length === 0;
     if (isIdle) return;
     const { nowMs } = this.#queue;
-    const atMs = Math.max(nowMs, this.#stalledUntilMs, isTurnOpen ? this.#iterationEndsMs : 0);
+    const atMs = Math.max(nowMs, this.#stalledUntilMs, isIterationOpen ? this.#iterationEndsMs : 0);
     if (this.#next !== undefined) {
       if (this.#next.atMs === atMs) return;
       this.#next.planned.cancel();
@@ -157,11 +157,11 @@ class Loop {
   /** Resumes after a stall. If all arrivals had been handled before it, the iteration continues with its next phase. */
   #wake(): void {
     if (this.#phase !== "arrivals" || this.#random.chance(0.5)) return;
-    if (this.#tasks.length > 0) this.#endTurn();
+    if (this.#tasks.length > 0) this.#endIteration();
     else this.#phase = "timers";
   }
 
-  #endTurn(): void {
+  #endIteration(): void {
     this.#phase = "tasks";
     this.#ending = this.#tasks;
     this.#tasks = [];
@@ -180,7 +180,7 @@ class Loop {
     } else if (this.#arrived.length > 0) this.#takeArrival();
     else if (this.#tasks.length === 0) this.#phase = "timers";
     else if (this.#queue.nowMs >= this.#iterationEndsMs) {
-      this.#endTurn();
+      this.#endIteration();
       this.#step();
     }
   }
@@ -199,13 +199,13 @@ export function createProcessTime(
   random: SimRandom,
   options: { readonly rate: number; readonly wallOffsetMs: number; readonly load?: ProcessLoad },
 ): ProcessTime {
-  const bornMs = queue.nowMs;
+  const startedMs = queue.nowMs;
   const { rate, wallOffsetMs, load = IDLE } = options;
   const loop = new Loop(queue, random, load);
   let wallJumpMs = 0;
   return {
     clock: {
-      monotonicMs: () => (queue.nowMs - bornMs) * rate,
+      monotonicMs: () => (queue.nowMs - startedMs) * rate,
       wallMs: () => Math.round(1_700_000_000_000 + queue.nowMs * rate + wallOffsetMs + wallJumpMs),
     },
     scheduler: {

@@ -109,20 +109,20 @@ class Drive {
    * The disk as seen by the current process. Operations complete in any order, and hang once that process has died.
    */
   view(process?: Pick<ProcessTime, "arrive">): Disk {
-    const bornAt = this.#generation;
+    const generation = this.#generation;
     const later: Later = (delayMs, act) =>
       new Promise((resolve, reject) => {
         this.#queue.plan(delayMs, () => {
-          if (bornAt !== this.#generation) return;
-          let tell: () => void;
+          if (generation !== this.#generation) return;
+          let complete: () => void;
           try {
             const result = act();
-            tell = () => resolve(result);
+            complete = () => resolve(result);
           } catch (error) {
-            tell = () => reject(error instanceof Error ? error : new Error(String(error)));
+            complete = () => reject(error instanceof Error ? error : new Error(String(error)));
           }
-          if (process === undefined) tell();
-          else process.arrive(tell, tell);
+          if (process === undefined) complete();
+          else process.arrive(complete, complete);
         });
       });
     return {
@@ -156,9 +156,9 @@ class Drive {
     for (const inode of this.#inodes) {
       for (const write of inode.pending.splice(0)) {
         const length = write.bytes?.length ?? 0;
-        const luck = random.int(4);
-        if (luck === 0) store(inode, write, length);
-        else if (luck === 1 && length > 0)
+        const roll = random.int(4);
+        if (roll === 0) store(inode, write, length);
+        else if (roll === 1 && length > 0)
           store(inode, write, Math.min(length, random.int(Math.ceil(length / sector) + 1) * sector));
       }
       inode.data = Buffer.from(inode.durable);

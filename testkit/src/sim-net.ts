@@ -22,8 +22,8 @@ import { Connection, hostOf, NetworkState } from "./sim-stream.js";
 const CONNECT_TIMEOUT_MS = 1_000;
 const REFUSED = "ECONNREFUSED, connection refused";
 
-export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Levers>;
-type Levers = "processNet" | "block" | "unblock" | "unblockAll" | "reset";
+export type SimNet = Pick<Network, "faults" | "tap" | "intercept" | "delivered" | "stragglers" | "digest" | Controls>;
+type Controls = "processNet" | "block" | "unblock" | "unblockAll" | "reset";
 
 /** Makes a network without nodes. `delayMs`: what every message takes; default: drawn for each. */
 export function createSimNet(queue: EventQueue, random: SimRandom, delayMs?: number): SimNet {
@@ -169,22 +169,22 @@ class Channel implements RpcChannel {
         network.queue.plan(CONNECT_TIMEOUT_MS, () => fail(this.#unavailable("no route")));
         return;
       }
-      network.cross(() => {
+      network.afterLatency(() => {
         const server = network.servers.get(this.address);
         const handler = server?.calls.get(method.path);
         if (server?.isOpen !== true || handler === undefined) {
           const unknown = new RheaError("VERSION_UNSUPPORTED", `${what}: ${UNKNOWN_CALL}`);
           const refusal = server?.isOpen === true ? unknown : this.#unavailable(REFUSED);
-          network.cross(() => fail(refusal));
+          network.afterLatency(() => fail(refusal));
           return;
         }
-        const answer = (tell: () => void): void => {
-          if (server.isOpen && !this.#isBlocked()) network.cross(tell);
+        const respond = (complete: () => void): void => {
+          if (server.isOpen && !this.#isBlocked()) network.afterLatency(complete);
         };
         server.endpoint.arrive(bytes, () => {
           handler(bytes, { remote: node }).then(
-            (response) => answer(() => finish(() => resolve(method.decodeResponse(response)))),
-            (error: unknown) => answer(() => fail(RheaError.from(error))),
+            (response) => respond(() => finish(() => resolve(method.decodeResponse(response)))),
+            (error: unknown) => respond(() => fail(RheaError.from(error))),
           );
         });
       });
@@ -206,7 +206,7 @@ class Channel implements RpcChannel {
       queue.plan(connection.server.lastArrivalMs - queue.nowMs, () => {
         const server = network.servers.get(this.address);
         const accept = server?.streams.get(method.path);
-        if (server?.isOpen !== true || accept === undefined) network.cross(refuse(REFUSED));
+        if (server?.isOpen !== true || accept === undefined) network.afterLatency(refuse(REFUSED));
         else server.endpoint.arrive(connection.server, () => accept(connection));
       });
     }

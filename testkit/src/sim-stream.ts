@@ -37,7 +37,7 @@ export class NetworkState {
     unreliable: [],
   };
   /** Sees every message of streams, before it is encoded: from which node to which, and whether it answers. */
-  tap: ((from: string, to: string, path: string, message: unknown, isAnswer: boolean) => void) | undefined;
+  tap: ((from: string, to: string, path: string, message: unknown, isResponse: boolean) => void) | undefined;
   /** May change a message of a stream as it arrives, or lose it (undefined). */
   intercept: ((path: string, from: string, to: string, bytes: Uint8Array) => Uint8Array | undefined) | undefined;
   /** Messages delivered so far. */
@@ -77,7 +77,7 @@ export class NetworkState {
   }
 
   /** Runs `arrive` once a message has crossed the network. */
-  cross(arrive: () => void): void {
+  afterLatency(arrive: () => void): void {
     this.queue.plan(this.delay(), arrive);
   }
 }
@@ -164,7 +164,7 @@ export class Connection {
     if (!this.isOpen) return;
     this.forget();
     const error = new RheaError("UNAVAILABLE", `${what}: connection reset`);
-    for (const end of [this.client, this.server]) this.network.cross(() => end.finish(error));
+    for (const end of [this.client, this.server]) this.network.afterLatency(() => end.finish(error));
   }
 
   /** Schedules late delivery of a killed client's in-flight messages, which raft must tolerate. */
@@ -204,7 +204,7 @@ export class Connection {
       send: (message) => {
         if (!end.isOpen || !this.isOpen) return false;
         network.tap?.(end.node, other.node, this.path, message, end === this.server);
-        new Packet(this, other, encode(message)).leave();
+        new Packet(this, other, encode(message)).send();
         return true;
       },
       close: (error) => {
@@ -235,20 +235,20 @@ class Packet {
   }
 
   /** Sends the message, or waits until the link is unblocked. */
-  leave(): void {
+  send(): void {
     const { network, isOpen, isUnreliable, server } = this.#connection;
     const { random, faults } = network;
     if (!isOpen) return;
     if (network.blocked.has(this.#to.link)) {
-      this.#hold(() => this.leave());
+      this.#hold(() => this.send());
       return;
     }
-    const isLoose = isUnreliable && this.#to === server && !this.#isFirst;
-    if (isLoose && random.chance(faults.lossRatio)) return;
-    const overtakes = isLoose && random.chance(faults.reorderRatio);
+    const isLossy = isUnreliable && this.#to === server && !this.#isFirst;
+    if (isLossy && random.chance(faults.lossRatio)) return;
+    const overtakes = isLossy && random.chance(faults.reorderRatio);
     if (!overtakes) this.#to.inFlight.push(this.#bytes);
-    this.#travel(overtakes);
-    if (isLoose && random.chance(faults.duplicateRatio)) this.#travel(true);
+    this.#transmit(overtakes);
+    if (isLossy && random.chance(faults.duplicateRatio)) this.#transmit(true);
   }
 
   #hold(send: () => void): void {
@@ -260,7 +260,7 @@ class Packet {
     });
   }
 
-  #travel(overtakes: boolean): void {
+  #transmit(overtakes: boolean): void {
     const connection = this.#connection;
     const { network } = connection;
     const { queue } = network;
@@ -277,7 +277,7 @@ class Packet {
     const to = this.#to;
     if (!connection.isOpen) return;
     if (network.blocked.has(to.link)) {
-      this.#hold(() => this.#travel(overtakes));
+      this.#hold(() => this.#transmit(overtakes));
       return;
     }
     const sent = overtakes ? this.#bytes : to.inFlight.shift();

@@ -169,7 +169,7 @@ class Rounds {
   /** Returns the first violation. */
   #findViolation(mix: Mix): Pick<CheckResult, "reason" | "witness"> | undefined {
     const { maxStepsPerKey = MAX_STEPS_PER_KEY } = this.#options;
-    for (const { kind, key, witness: text } of mix.judge({ maxStepsPerKey })) {
+    for (const { kind, key, witness: text } of mix.check({ maxStepsPerKey })) {
       const witness = text.split("\n");
       if (kind === "violation")
         return { reason: `no order of the operations on ${key} explains their answers`, witness };

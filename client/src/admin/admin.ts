@@ -131,7 +131,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
    * left would have no live majority.
    */
   removeMember(name: string, options?: ChangeOptions): Promise<void>;
-  /** Moves PD's leadership to a member. Rejects with NOT_FOUND, OPERATION_REFUSED (no voter, or silent), TRANSFER_FAILED. */
+  /** Moves PD's leadership to a member. Rejects with NOT_FOUND, OPERATION_REFUSED (not a voter, or unreachable), TRANSFER_FAILED. */
   transferPdLeader(name: string, options?: ChangeOptions): Promise<void>;
   /**
    * Regions in key order. An absent bound is the end of the keyspace; `limit` default 10,000. For a moment after a split one half is missing. If
@@ -185,7 +185,7 @@ export interface Admin extends GuestAdmin, RecoveryAdmin, RestoreAdmin {
     options: CallOptions & { readonly preview: boolean; readonly incomplete?: boolean; readonly since?: number },
   ): Promise<RebuildRecordsResponse>;
   /**
-   * Has the replicas of a region compared with each other, at one place of its log, and those that differ replaced. Reads all of the region on every
+   * Has the replicas of a region compared with each other, at the same log index, and those that differ replaced. Reads all of the region on every
    * store, in the background: `timeoutMs` default 900,000. Rejects with NOT_FOUND, OPERATION_REFUSED (a store is too old), LEADER_NOT_AVAILABLE.
    */
   compareRegion(regionId: number, options?: Pick<CallOptions, "timeoutMs">): Promise<RegionComparison>;

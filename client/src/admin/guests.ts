@@ -1,4 +1,4 @@
-/** Administration of the clusters that share a PD. */
+/** Admin calls for a shared PD. The host cluster owns the PD, and guest clusters use it too. */
 import { RheaError } from "@rhea/common";
 import { PdMethods, type GuestInfo } from "@rhea/proto";
 import type { CallOptions } from "../options.js";
@@ -25,7 +25,7 @@ export interface GuestCluster {
 /** A cluster that is to use this PD. */
 export interface GuestRequest {
   readonly clusterId: number;
-  /** For people: up to 63 lower-case letters, digits, dots and dashes. Default none. */
+  /** A display name: up to 63 lower-case letters, digits, dots and dashes. Default none. */
   readonly name?: string | undefined;
   /** With TLS: the CAs that sign its certificates, in PEM. They are trusted for this cluster alone. */
   readonly authorities?: string | undefined;
@@ -43,7 +43,7 @@ export interface GuestAdmin {
    * or the id was removed.
    */
   addGuest(guest: GuestRequest, options?: CallOptions): Promise<void>;
-  /** Deletes a guest's records; its id is never served again. `force`: although its stores are running. Rejects with NOT_FOUND, OPERATION_REFUSED. */
+  /** Deletes a guest cluster's metadata; its id is never served again. `force`: although its stores are running. Rejects with NOT_FOUND, OPERATION_REFUSED. */
   removeGuest(
     clusterId: number,
     options?: CallOptions & { readonly force?: boolean; readonly origin?: "operator" | "user" },

@@ -82,7 +82,7 @@ export class PdClient {
         const error = RheaError.from(thrown);
         if (options.signal?.aborted === true) throw error;
         if (isWrongEndpoint(error)) foreignServers.set(address, error);
-        else if (!this.#isRepeatable(error)) throw error;
+        else if (!this.#isRetryable(error)) throw error;
         if (this.#addresses.every((one) => foreignServers.has(one))) throw this.#noPdError(path, foreignServers);
         // An attempt that our own deadline cut short says less than the one before it.
         if (last === undefined || error.code !== "DEADLINE_EXCEEDED" || remainingMs >= ATTEMPT_TIMEOUT_MS) last = error;
@@ -130,16 +130,17 @@ export class PdClient {
     return channel;
   }
 
-  #isRepeatable(error: RheaError): boolean {
+  #isRetryable(error: RheaError): boolean {
     // PD returns this about the request's own region and key, so a retry cannot help.
     if (error.code === "KEY_NOT_IN_REGION") return false;
     return error.retryable || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
   }
 
-  /** Turns to the member that the error names, or to the next one. Returns whether it named one. */
+  /** Switches to the member that the error names, or to the next one. Returns whether it named one. */
   #follow(error: RheaError, from: string): boolean {
-    const isSilent = error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
-    if (isSilent || isWrongEndpoint(error)) {
+    const isUnresponsive =
+      error.code === "UNAVAILABLE" || error.code === "DEADLINE_EXCEEDED" || error.code === "CANCELLED";
+    if (isUnresponsive || isWrongEndpoint(error)) {
       // A fresh channel connects at once; the old one might sit in its own back-off.
       if (error.code !== "DEADLINE_EXCEEDED" || !this.#isOpening(from)) {
         this.#channels.get(from)?.close();
@@ -175,17 +176,17 @@ export class PdClient {
   #noPdError(path: string, foreignServers: ReadonlyMap<string, RheaError>): RheaError {
     const errors = [...foreignServers.values()];
     const mismatch = errors.find(({ code }) => code === "CLUSTER_MISMATCH");
-    const said = [...foreignServers].map(([address, { message }]) => `${address}: ${message}`).join("; ");
+    const reasons = [...foreignServers].map(([address, { message }]) => `${address}: ${message}`).join("; ");
     const advice =
       mismatch === undefined ? ": check that this is PD's address, and that PD is not an older version" : "";
-    return new RheaError(mismatch?.code ?? "VERSION_UNSUPPORTED", `${path}: ${said}${advice}`, {
+    return new RheaError(mismatch?.code ?? "VERSION_UNSUPPORTED", `${path}: ${reasons}${advice}`, {
       cause: mismatch ?? errors[0],
     });
   }
 
   #timeoutError(path: string, timeoutMs: number, attempts: number, last: RheaError): RheaError {
-    const isSilent = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
-    const outcome = isSilent ? "no answer from PD" : "not accepted by PD";
+    const isUnresponsive = last.code === "UNAVAILABLE" || last.code === "DEADLINE_EXCEEDED";
+    const outcome = isUnresponsive ? "no answer from PD" : "not accepted by PD";
     return new RheaError(
       "DEADLINE_EXCEEDED",
       `${path}: ${outcome} (${this.#addresses.join(", ")}) within ${timeoutMs} ms, ${attempts} attempts; last error: ${last.code}: ${last.message}`,

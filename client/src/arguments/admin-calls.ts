@@ -14,14 +14,14 @@ import {
   type Check,
 } from "./checks.js";
 import { CALL, CALL_FIELDS, DRY_RUN, END_ALIASES, LIMIT_ALIASES, PREFIX, START_ALIASES } from "./data-options.js";
-import { shape, type Field, type Refusal } from "./shape.js";
+import { shape, type Field, type UnsupportedOption } from "./shape.js";
 import { asyncCall, generatorCall, syncCall } from "./signature.js";
 
 const change = (fields: Readonly<Record<string, Field>> = {}): Check =>
   shape({ ...fields, origin: string, ...CALL_FIELDS }, [DRY_RUN]);
 const CHANGE = change();
 const REQUEST = shape(CALL_FIELDS, [DRY_RUN]);
-const MISPLACED: readonly Refusal[] = [
+const MISPLACED: readonly UnsupportedOption[] = [
   DRY_RUN,
   { names: "timeoutMs timeout signal", advice: "pass timeoutMs and signal in the next argument" },
 ];

@@ -13,14 +13,14 @@ import {
   type Check,
 } from "./checks.js";
 import * as options from "./data-options.js";
-import { shape, type Refusal } from "./shape.js";
+import { shape, type UnsupportedOption } from "./shape.js";
 import { asyncCall, generatorCall, syncCall, type Signature } from "./signature.js";
 
 const [key, value] = [unchecked, unchecked];
 const ttlMs = [unchecked, options.TTL_ALIASES] as const;
 
 /** An undefined `expect` or `update` has a meaning, so a misnamed one would write or delete the wrong thing. */
-const COMPARISON: readonly Refusal[] = [
+const COMPARISON: readonly UnsupportedOption[] = [
   {
     names: "expected expectValue expectedValue old oldValue prev prevValue previous compare",
     advice: "use expect",
@@ -46,7 +46,7 @@ const PROCEDURE_CALL = shape(
   ],
 );
 
-const PER_BATCH: Refusal = {
+const PER_BATCH: UnsupportedOption = {
   names: "timeoutMs signal readFrom maxStalenessMs",
   advice: "pass it in the options of the batch",
 };

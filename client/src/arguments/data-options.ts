@@ -1,7 +1,7 @@
 /** The options of the data calls, with the names that users of etcd, Redis, level and RheaKV try in their place. */
 import { RheaError } from "@rhea/common";
 import { abortSignal, boolean, bytes, milliseconds, unchecked, unsigned, type Check } from "./checks.js";
-import { shape, type Refusal } from "./shape.js";
+import { shape, type UnsupportedOption } from "./shape.js";
 
 export const CALL_FIELDS = {
   timeoutMs: [milliseconds, "deadline requestTimeout commandTimeout"],
@@ -35,23 +35,26 @@ const SCAN_FIELDS = {
 } as const;
 const LEASE = [milliseconds, `ttl duration leaseTime ${TTL_ALIASES}`] as const;
 
-export const DRY_RUN: Refusal = { names: "dryRun preview", advice: "this call has no dry run" };
-export const CONDITION: Refusal = {
+export const DRY_RUN: UnsupportedOption = { names: "dryRun preview", advice: "this call has no dry run" };
+export const CONDITION: UnsupportedOption = {
   names: "xx ifExists expect expected prevValue ifMatch",
   advice: "pass the expected value to compareAndPut",
 };
-export const IF_ABSENT: Refusal = { names: "nx ifAbsent ifNotExists onlyIfAbsent", advice: "use putIfAbsent" };
-const PREVIOUS: Refusal = {
+export const IF_ABSENT: UnsupportedOption = {
+  names: "nx ifAbsent ifNotExists onlyIfAbsent",
+  advice: "use putIfAbsent",
+};
+const PREVIOUS: UnsupportedOption = {
   names: "prevKv get",
   advice: "getAndPut returns the previous value",
   when: (value) => value === true,
 };
-const ENCODING: Refusal = {
+const ENCODING: UnsupportedOption = {
   names: "encoding keyEncoding valueEncoding",
   advice: "strings are written as UTF-8 and results are Buffers, so convert them yourself",
   when: (value) => !/^(?:utf-?8|buffer|view|binary)$/i.test(String(value)),
 };
-const READS: readonly Refusal[] = [
+const READS: readonly UnsupportedOption[] = [
   ENCODING,
   { names: "revision rev", advice: "only the current value can be read", when: Boolean },
   {
@@ -66,12 +69,12 @@ const WRITES = [
   { names: "keepTtl ignoreLease", advice: "read the TTL with ttl and pass it as ttlMs" },
 ];
 const PUTS = [...WRITES, CONDITION, IF_ABSENT, PREVIOUS];
-const OTHER_RANGE: Refusal = {
+const OTHER_RANGE: UnsupportedOption = {
   names: "range key",
   advice: "use prefix, or start and end",
   when: (_, { prefix, start, end }) => (prefix ?? start ?? end) === undefined,
 };
-const SCANS: readonly Refusal[] = [
+const SCANS: readonly UnsupportedOption[] = [
   ...READS,
   OTHER_RANGE,
   {
@@ -94,7 +97,7 @@ const isDescending = (value: unknown, { reverse, desc }: Readonly<Record<string,
   (reverse ?? desc) === 1 || /^(?:true|-1$|desc|rev|back|prev)/i.test(String(value));
 
 /** Options with which etcd turns a call on one key into a call on a range. The options of a scan may be reused for its keys, so they pass. */
-export function rangeRefusals(call: string): Refusal[] {
+export function rangeRefusals(call: string): UnsupportedOption[] {
   return [
     {
       names: "prefix withPrefix isPrefix recursive",
@@ -136,12 +139,12 @@ export const RANGE_TO_DELETE: Check = (range, path) => {
   if (unknown !== undefined)
     throw new RheaError("INVALID_ARGUMENT", `${path}.${unknown} is not supported: use only prefix, start and end`);
 };
-export const NO_SEQUENCE_TTL: Refusal = { names: TTL_NAMES, advice: "sequences never expire" };
+export const NO_SEQUENCE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "sequences never expire" };
 export const SEQUENCE = shape(CALL_FIELDS, [NO_SEQUENCE_TTL]);
 export const RESET_SEQUENCE = shape(CALL_FIELDS, [
   { names: "to value", advice: "a sequence restarts at 0; advance it with getSequence", when: Boolean },
 ]);
-export const NO_PROCEDURE_TTL: Refusal = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
+export const NO_PROCEDURE_TTL: UnsupportedOption = { names: TTL_NAMES, advice: "a call of a procedure takes no TTL" };
 export const EXECUTE = shape(CALL_FIELDS, [DRY_RUN, NO_PROCEDURE_TTL]);
 export const TRANSACTION_PUT = shape({ ttlMs: WRITE_FIELDS.ttlMs }, [
   ...WRITES,
@@ -203,7 +206,7 @@ export const WATCH = shape({
 });
 
 const WAIT_NAMES = "timeout wait waitMs waitTime acquireTimeout";
-const WAIT: Refusal = { names: WAIT_NAMES, advice: "pass timeoutMs to tryLock, lock or campaign" };
+const WAIT: UnsupportedOption = { names: WAIT_NAMES, advice: "pass timeoutMs to tryLock, lock or campaign" };
 export const LOCK = shape(
   { leaseMs: LEASE, watchdog: [unchecked, "keepAlive renew autoRenew autoExtend intervalMs"] },
   [WAIT],

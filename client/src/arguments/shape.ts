@@ -11,7 +11,7 @@ type Properties = Readonly<Record<string, unknown>>;
 export type Field = Check | readonly [check: Check, aliases: string];
 
 /** Properties that a call must not ignore. */
-export interface Refusal {
+export interface UnsupportedOption {
   /** Separated by spaces. Case, hyphens and underscores do not matter. */
   readonly names: string;
   /** What to do instead. */
@@ -40,7 +40,7 @@ function isTypo(given: string, name: string): boolean {
 }
 
 /** The refusal of `given` (normalized) if it stands for the field. It is harmless where the field is given as well. */
-function misnaming(given: string, name: string, field: Field): Refusal[] {
+function misnaming(given: string, name: string, field: Field): UnsupportedOption[] {
   const stem = name.replace(/(?:Ms|Bytes)$/, "");
   const matches = (other: string): boolean =>
     given === other || (stem !== name && given.startsWith(other) && UNIT.test(given.slice(other.length)));
@@ -56,13 +56,13 @@ function misnaming(given: string, name: string, field: Field): Refusal[] {
 /** Makes the check of an object. `required` fields are checked also when they are absent. */
 export function shape(
   fields: Readonly<Record<string, Field>>,
-  refusals: readonly Refusal[] = [],
+  refusals: readonly UnsupportedOption[] = [],
   required: readonly string[] = [],
 ): Check {
   const entries = Object.entries(fields);
   const checks = new Map(entries.map(([name, field]) => [name, typeof field === "function" ? field : field[0]]));
-  const cache = new Map<string, readonly Refusal[]>();
-  const refusalsOf = (property: string): readonly Refusal[] => {
+  const cache = new Map<string, readonly UnsupportedOption[]>();
+  const refusalsOf = (property: string): readonly UnsupportedOption[] => {
     const given = normalize(property);
     const explicit = refusals.filter(({ names }) => listed(names).includes(given));
     const found = explicit.length > 0 ? explicit : entries.flatMap(([name, field]) => misnaming(given, name, field));

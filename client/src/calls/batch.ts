@@ -49,7 +49,7 @@ function isRead(operation: BatchOperation): boolean {
 }
 
 /** Copies the operation's buffers, which the caller may reuse. */
-function own(operation: BatchOperation): BatchOperation {
+function copyOperation(operation: BatchOperation): BatchOperation {
   const fields = Object.entries(operation).map(([name, value]) => [name, copyBytes(value)] as const);
   return Object.fromEntries(fields) as unknown as BatchOperation;
 }
@@ -68,7 +68,7 @@ export function groupBatch(operations: readonly BatchOperation[]): BatchOperatio
       keys = new Set();
     }
     // The first group is sent within the call; by the time of a later one the caller may use its buffers again.
-    group.push(groups.length === 0 ? operation : own(operation));
+    group.push(groups.length === 0 ? operation : copyOperation(operation));
     keys.add(key);
   }
   if (group.length > 0) groups.push(group);

@@ -27,7 +27,7 @@ const bytesOf = ({ start, entry }: EntryPiece): number => start.length + (entry.
 
 function commandOf(kind: CommandKind, part: readonly EntryPiece[]): CommandBody {
   const ttlMs = part[0]?.ttlMs;
-  // `sealCommand` checks the exact limits. The estimate here avoids encoding a huge list only to measure it.
+  // `encodeCommand` checks the exact limits. The estimate here avoids encoding a huge list only to measure it.
   const bytes = part.reduce((sum, piece) => sum + bytesOf(piece), 0);
   if (bytes > LIMITS.commandBytes || part.some((piece) => piece.ttlMs !== ttlMs))
     throw new RheaError("BATCH_TOO_LARGE", `${part.length} entries do not fit into one command`);

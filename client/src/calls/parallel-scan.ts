@@ -25,7 +25,7 @@ type ReadPage<T> = (
   signal: AbortSignal,
 ) => Promise<{ readonly entries: readonly T[]; readonly rest: Range | undefined }>;
 
-/** All entries of the range, in rising order. Rejects with the first failure, and gives up the other pages then. */
+/** All entries of the range, in rising order. Rejects with the first failure, and cancels the other pages then. */
 export async function scanInParallel<T>(
   ctx: CallContext,
   range: Range,

@@ -16,7 +16,7 @@ export interface WriteTarget {
   readonly end?: Buffer;
 }
 
-/** What became of a call's keys. Each is in one of the lists. */
+/** The outcome of a call's keys. Each is in one of the lists. */
 export interface WriteOutcome {
   /** Certainly written. */
   readonly applied: readonly WriteTarget[];
@@ -87,7 +87,7 @@ function summarizeKeys({ applied, notApplied, unknown }: WriteOutcome): Summary 
   return { summary: lists.join("; "), maybeApplied: applied.length + unknown.length > 0 };
 }
 
-/** Collects what became of the parts of one call. */
+/** Collects the outcomes of the parts of one call. */
 export class WriteRecord<P extends Piece> {
   readonly #name: string;
   readonly #applied: P[] = [];

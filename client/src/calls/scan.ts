@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { ReadKind, type KvResult, type ReadInit } from "@rhea/proto";
 import { detach, encodeRange, keyAfter, lastKeyBelow, copyBytes, type KeyRange } from "../keys.js";
-import { whole } from "../option-range.js";
+import { integerOption } from "../option-range.js";
 import { timeoutOf, type ReadOptions } from "../options.js";
 import { readModeOf, type ReadMode } from "../read-mode.js";
 import type { Route } from "../routing/route.js";
@@ -148,7 +148,7 @@ function firstRequest(ctx: CallContext, options: IteratorOptions | undefined, is
 }
 
 async function scanAll(ctx: CallContext, options: ScanOptions | undefined, isReverse: boolean): Promise<Entry[]> {
-  const limit = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
+  const limit = integerOption(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
   const sinceMs = ctx.clock.monotonicMs();
   let request: PageRequest = { ...firstRequest(ctx, options, isReverse), sinceMs };
   const deadlineMs = sinceMs + timeoutOf(options, ctx.options.timeoutMs);
@@ -181,8 +181,8 @@ async function* iterate(
   ctx: CallContext,
   options: IteratorOptions | undefined,
 ): AsyncGenerator<Entry, void, undefined> {
-  const bufSize = whole(options?.bufSize, "bufSize", DEFAULT_BUF_SIZE, 1, MAX_BUF_SIZE);
-  let left = whole(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
+  const bufSize = integerOption(options?.bufSize, "bufSize", DEFAULT_BUF_SIZE, 1, MAX_BUF_SIZE);
+  let left = integerOption(options?.limit, "limit", Infinity, 1, Number.MAX_SAFE_INTEGER);
   const timeoutMs = timeoutOf(options, ctx.options.timeoutMs);
   let request = firstRequest(ctx, options, options?.reverse === true);
   const fetch = (): Promise<Page> =>

@@ -100,7 +100,7 @@ function checkStep(step: number): number {
   throw new RheaError("INVALID_ARGUMENT", `getSequence: step ${step} given, expected a whole number in 1..2^53-1`);
 }
 
-/** None of the calls is an async function: that would cost a second promise and three turns of the microtask queue. */
+/** None of the calls is an async function: that would cost a second promise and three microtasks. */
 export function createSingleKeyCalls(ctx: CallContext): SingleKeyCalls {
   const priority = ctx.options.maxOutstanding > DEFAULT_MAX_OUTSTANDING ? "normal" : "sheddable";
   const encode = (operation: Operation): void => encodeCommand(ctx, operation, operation.context as CommandBody);

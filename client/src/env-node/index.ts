@@ -52,7 +52,7 @@ function nodeEnvironment({ tls, dial }: Connection, environment: Partial<ClientE
 /**
  * Connects to a cluster: resolves once it answers a first route lookup.
  *
- * @throws RheaError INVALID_ARGUMENT for wrong options, INVALID_CONFIG for TLS files that are no good, CLUSTER_MISMATCH, DEADLINE_EXCEEDED
+ * @throws RheaError INVALID_ARGUMENT for wrong options, INVALID_CONFIG for TLS files that are invalid, CLUSTER_MISMATCH, DEADLINE_EXCEEDED
  * with the cause when nobody answers within `timeoutMs`.
  */
 export async function connect(

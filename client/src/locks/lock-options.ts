@@ -2,7 +2,7 @@
 import { RheaError } from "@rhea/common";
 import { LOCK_LIMITS } from "@rhea/proto";
 import { encodeValue, type Value } from "../keys.js";
-import { within } from "../option-range.js";
+import { numberOption } from "../option-range.js";
 
 export interface LockOptions {
   /** How long the lock stays taken after it was granted or renewed: 100 to 86,400,000 ms. The holder counts on 95 % of it. */
@@ -19,7 +19,7 @@ export interface AcquireOptions {
   readonly context?: Value | undefined;
   /** How long to wait for the lock, in ms. 0: ask once, within the client's `timeoutMs`. Default: 0 for `tryLock`, no limit for `lock`. */
   readonly timeoutMs?: number | undefined;
-  /** Gives the call up with CANCELLED. It has no effect on a lock that was granted. */
+  /** Cancels the call with CANCELLED. It has no effect on a lock that was granted. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -37,12 +37,16 @@ const MAX_INTERVAL_RATIO = 0.8;
 
 /** Throws INVALID_ARGUMENT. Callers without types may give nothing. */
 export function resolveLease(options: (LockOptions & AcquireOptions) | undefined): Lease {
-  const leaseMs = Math.floor(within(options?.leaseMs, "leaseMs", LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs));
+  const leaseMs = Math.floor(numberOption(options?.leaseMs, "leaseMs", LOCK_LIMITS.minLeaseMs, LOCK_LIMITS.maxLeaseMs));
   const watchdog = options?.watchdog ?? false;
   const unused = ACQUIRE_OPTIONS.filter((name) => options?.[name] !== undefined);
   if (typeof watchdog === "boolean") return { leaseMs, unused, intervalMs: watchdog ? leaseMs / 3 : undefined };
   const mostMs = Math.floor(leaseMs * MAX_INTERVAL_RATIO);
-  return { leaseMs, unused, intervalMs: within(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs) };
+  return {
+    leaseMs,
+    unused,
+    intervalMs: numberOption(watchdog.intervalMs, "watchdog.intervalMs", MIN_INTERVAL_MS, mostMs),
+  };
 }
 
 /** Throws INVALID_ARGUMENT for an option that was given only to the wrong one of `kv.lock` and `tryLock`. One object may be passed to both. */
@@ -66,7 +70,7 @@ export function refuseMisplaced(lease: Lease, options: AcquireOptions & Partial<
 
 /** How long to wait. Throws INVALID_ARGUMENT. */
 export function waitOf({ timeoutMs }: AcquireOptions, fallbackMs: number): number {
-  return within(timeoutMs ?? fallbackMs, "timeoutMs", 0, Infinity);
+  return numberOption(timeoutMs ?? fallbackMs, "timeoutMs", 0, Infinity);
 }
 
 /** Throws VALUE_TOO_LARGE. */

@@ -58,7 +58,7 @@ export class Lock extends EventEmitter<{ lost: [error: RheaError] }> {
   readonly #lease: Lease;
   readonly #acquirer: Buffer;
   readonly #name: () => string;
-  /** The number of the newest lock command. Invariant: while the lock is held, that of the grant. */
+  /** The sequence number of the newest lock command (`claim` on the wire). Invariant: while the lock is held, that of the grant. */
   #claim = 0;
   /** The newest; it may be over. */
   #hold: HeldLease | undefined;

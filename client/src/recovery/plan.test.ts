@@ -29,7 +29,7 @@ function replica(regionId: number, storeId: number, fields: Partial<Replica> = {
 
 function plan(replicas: Replica[], input: Partial<PlanInput> = {}) {
   const survivors = new Set(replicas.map(({ storeId }) => storeId));
-  const made = planResets({ replicas, survivors, resetsAll: false, isUnderWay: false, ...input });
+  const made = planResets({ replicas, survivors, resetsAll: false, isInProgress: false, ...input });
   const name = ({ regionId, storeId }: Replica): string => `${regionId}@${storeId}`;
   return {
     kept: made.resets.map(({ kept, start, end }) => `${name(kept)} ${start}..${end === END ? "" : end}`),
@@ -95,7 +95,7 @@ describe("the plan of a forced recovery", () => {
 
   it("finishes a region that an interrupted run has reset, without resetting it again", () => {
     const replicas = [replica(7, 1, { lastTerm: 2 ** 40, confVer: 1_001 }, [1]), replica(7, 2, { lastIndex: 99 })];
-    assert.deepEqual(plan(replicas, { isUnderWay: true }), {
+    assert.deepEqual(plan(replicas, { isInProgress: true }), {
       kept: ["7@1 .."],
       next: [],
       discarded: ["7@2"],

@@ -39,7 +39,7 @@ export interface PlanInput {
   readonly survivors: ReadonlySet<number>;
   readonly resetsAll: boolean;
   /** A recovery has begun, so a region with one member may have been reset and still need its counters raised. */
-  readonly isUnderWay: boolean;
+  readonly isInProgress: boolean;
 }
 
 interface Candidate {
@@ -122,9 +122,9 @@ function assignRanges(candidates: readonly Candidate[]): { owners: (Candidate & 
 }
 
 function needsReset(owner: Candidate & Range, input: PlanInput): boolean {
-  const { survivors, resetsAll, isUnderWay } = input;
+  const { survivors, resetsAll, isInProgress } = input;
   const { kept, newest, replicas } = owner;
-  if (resetsAll || (isUnderWay && isOnlyMember(kept))) return true;
+  if (resetsAll || (isInProgress && isOnlyMember(kept))) return true;
   const isAlive = ({ storeId, peerId }: Peer): boolean =>
     survivors.has(storeId) && !replicas.some((one) => one.peerId === peerId && one.isBroken);
   // The quorum may be gone once the log is applied.

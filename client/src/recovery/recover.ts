@@ -4,8 +4,17 @@ import { PdMethods, RAISE_LEVEL, RecoveryMethods, type RepairReplicasRequestInit
 import type { RecoveryAdmin, RecoveryOptions, RecoveryPlan } from "./api.js";
 import { nextResets, votersOf, type Replica } from "./plan.js";
 import { checkMargins, keysOf, planFrom, requireConfirmed, summarize } from "./summary.js";
-import { POLL_MS, callStore, isTransient, locate, pollStores, refusal, replicasOf, surveyCluster } from "./survey.js";
-import type { Dependencies, Report, Survey } from "./survey.js";
+import {
+  POLL_MS,
+  callStore,
+  isTransient,
+  locate,
+  pollStores,
+  refusal,
+  replicasOf,
+  collectReports,
+} from "./store-reports.js";
+import type { Dependencies, Report, ClusterReports } from "./store-reports.js";
 
 /** How long a step is retried. A store restarts and replays its log within this time. */
 const STEP_MS = 120_000;
@@ -19,52 +28,52 @@ export function recoveryCalls(dependencies: Dependencies): RecoveryAdmin {
   return {
     async planRecovery(options = {}) {
       checkMargins(options);
-      const plan = summarize(await surveyCluster(dependencies, options.lost), options, clock.wallMs());
+      const plan = summarize(await collectReports(dependencies, options.lost), options, clock.wallMs());
       requireConfirmed(plan, options);
       return plan;
     },
     async recover(options = {}) {
       checkMargins(options);
-      const survey = await surveyCluster(dependencies, options.lost ?? []);
-      const plan = summarize(survey, options, clock.wallMs());
+      const collected = await collectReports(dependencies, options.lost ?? []);
+      const plan = summarize(collected, options, clock.wallMs());
       requireConfirmed(plan, options);
-      return plan.isNeeded ? new Recovery(dependencies, survey).run(plan, options) : plan;
+      return plan.isNeeded ? new Recovery(dependencies, collected).run(plan, options) : plan;
     },
     async abortRecovery() {
-      const survey = await pollStores(dependencies);
-      if (survey.reports.length === 0) throw new RheaError("UNAVAILABLE", "cannot abort: no store answers");
-      const reports = survey.reports.filter(({ marker }) => marker !== null);
+      const collected = await pollStores(dependencies);
+      if (collected.reports.length === 0) throw new RheaError("UNAVAILABLE", "cannot abort: no store answers");
+      const reports = collected.reports.filter(({ marker }) => marker !== null);
       if (reports.some(({ marker }) => marker?.isCommitted))
         throw new RheaError(
           "OPERATION_REFUSED",
           "cannot abort: the recovery may already have changed PD or replicas: run recover again to finish it, or restore a backup into a new cluster",
         );
-      await new Recovery(dependencies, { ...survey, reports }).abort();
-      return { aborted: reports.map(({ store }) => store.name), unreachable: survey.lost.map(({ name }) => name) };
+      await new Recovery(dependencies, { ...collected, reports }).abort();
+      return { aborted: reports.map(({ store }) => store.name), unreachable: collected.lost.map(({ name }) => name) };
     },
   };
 }
 
 class Recovery {
   readonly #dependencies: Dependencies;
-  readonly #survey: Survey;
+  readonly #collected: ClusterReports;
   #survivors: readonly Store[];
 
-  constructor(dependencies: Dependencies, survey: Survey) {
+  constructor(dependencies: Dependencies, collected: ClusterReports) {
     this.#dependencies = dependencies;
-    this.#survey = survey;
-    this.#survivors = survey.reports.map(({ store }) => store);
+    this.#collected = collected;
+    this.#survivors = collected.reports.map(({ store }) => store);
   }
 
   async run(preview: RecoveryPlan, options: RecoveryOptions): Promise<RecoveryPlan> {
-    const { lost, tombstones } = this.#survey;
+    const { lost, tombstones } = this.#collected;
     const marker = { survivors: this.#survivors.map(({ storeId }) => storeId), resetsAll: preview.resetsAll };
     try {
       await this.#retry(() =>
         this.#onAll((store) => callStore(this.#dependencies, store, RecoveryMethods.Enter, { marker }, CALL_MS)),
       );
       const reports = await this.#retry(() => this.#settledReports());
-      const plan = summarize({ ...this.#survey, reports }, options, this.#dependencies.clock.wallMs());
+      const plan = summarize({ ...this.#collected, reports }, options, this.#dependencies.clock.wallMs());
       // Applying the logs may have split regions, so their ids are not compared again.
       requireConfirmed({ ...plan, regions: [] }, options);
       await this.#retry(() =>
@@ -109,7 +118,7 @@ class Recovery {
   /** From here on, the lost stores cannot return. */
   async #commit(reports: readonly Report[]): Promise<void> {
     const { pd, timeoutMs } = this.#dependencies;
-    const { lost } = this.#survey;
+    const { lost } = this.#collected;
     const replicas = replicasOf(reports).filter(({ hasData }) => hasData);
     const survivors = reports.map(({ store }) => store);
     const voterCounts = replicas.map((replica) => votersOf(replica).length).sort((a, b) => a - b);

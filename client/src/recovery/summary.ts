@@ -3,7 +3,7 @@ import { RheaError, fromLatin1 } from "@rhea/common";
 import { defaultMargins } from "@rhea/proto";
 import type { RecoveryOptions, RecoveryPlan, RecoveryStore } from "./api.js";
 import { END, planResets, votersOf, type Plan, type Range } from "./plan.js";
-import { refusal, replicasOf, type Report, type Survey } from "./survey.js";
+import { refusal, replicasOf, type Report, type ClusterReports } from "./store-reports.js";
 
 /** Leaves headroom below 2^53 for later writes and recoveries. */
 const MAX_MARGIN = 1e15;
@@ -30,7 +30,7 @@ export function planFrom(reports: readonly Report[], fromCopies = false): Plan &
     replicas: replicasOf(reports),
     survivors: new Set(reports.map(({ store }) => store.storeId)),
     resetsAll,
-    isUnderWay: reports.some(({ marker }) => marker !== null),
+    isInProgress: reports.some(({ marker }) => marker !== null),
   });
   const [gap, ...more] = plan.gaps;
   if (gap === undefined) return { ...plan, resetsAll };
@@ -49,7 +49,7 @@ function planIfHealthy(reports: readonly Report[]): ReturnType<typeof planFrom> 
   if (reports.some(({ marker }) => marker !== null)) return undefined;
   const verified = reports.filter((report) => stateOf(report) === "up");
   const survivors = new Set(verified.map(({ store }) => store.storeId));
-  const plan = planResets({ replicas: replicasOf(verified), survivors, resetsAll: false, isUnderWay: false });
+  const plan = planResets({ replicas: replicasOf(verified), survivors, resetsAll: false, isInProgress: false });
   return plan.resets.length + plan.gaps.length === 0 ? { ...plan, resetsAll: false } : undefined;
 }
 
@@ -67,7 +67,7 @@ export function requireConfirmed(plan: RecoveryPlan, { confirmed }: RecoveryOpti
 
 /** `nowMs`: Unix time. Throws as {@link planFrom} does. */
 export function summarize(
-  { reports, lost, recordsLost }: Survey,
+  { reports, lost, recordsLost }: ClusterReports,
   options: RecoveryOptions,
   nowMs: number,
 ): RecoveryPlan {

@@ -111,7 +111,7 @@ describe("range cache", () => {
     const cache = new RangeCache();
     cache.insert(route(1, "", "d"));
     cache.insert(route(2, "m", "p"));
-    assert.equal(cache.holeAt("d"), cache.holeAt("l"));
-    assert.notEqual(cache.holeAt("l"), cache.holeAt("q"));
+    assert.equal(cache.gapAt("d"), cache.gapAt("l"));
+    assert.notEqual(cache.gapAt("l"), cache.gapAt("q"));
   });
 });

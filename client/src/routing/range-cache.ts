@@ -66,9 +66,9 @@ export class RangeCache {
   }
 
   /**
-   * Names the hole of the cache in which `key` lies: the end of the entry before it. All keys of one hole may wait for one lookup.
+   * Identifies the gap in the cache in which `key` lies: the end of the entry before it. All keys of one gap may wait for one lookup.
    */
-  holeAt(key: string): string {
+  gapAt(key: string): string {
     const pair = this.#tree.getPairOrNextLower(key, this.#pair);
     return pair === undefined ? "" : pair[1].end;
   }

@@ -1,4 +1,4 @@
-/** One region as the client knows it: where it lies and on which stores. */
+/** One region as the client knows it: its key range, epoch and replicas. */
 import type { RegionDetail } from "@rhea/common";
 import { PeerRole, type Region } from "@rhea/proto";
 

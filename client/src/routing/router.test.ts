@@ -27,17 +27,17 @@ function response(...regions: [regionId: number, start: string, end: string, ver
 describe("router", () => {
   it("shares one lookup among all that wait for keys in the same hole", async () => {
     const { clock, scheduler } = new VirtualTime();
-    const asked: string[] = [];
+    const queried: string[] = [];
     const source: RouteSource = {
       name: "PD",
       async routes(key) {
-        asked.push(key.toString());
+        queried.push(key.toString());
         return key.toString() < "m" ? response([1, "", "m", 1]) : response([2, "m", "", 1]);
       },
     };
     const router = new Router({ clock, scheduler, sources: [source] });
     await Promise.all(["a", "b", "c", "x", "y", "d"].map((key) => router.lookup(key)));
-    assert.deepEqual(asked, ["a", "x"]);
+    assert.deepEqual(queried, ["a", "x"]);
     assert.equal(router.get("c")?.regionId, 1);
     assert.equal(router.get("z")?.regionId, 2);
   });
@@ -53,25 +53,25 @@ describe("router", () => {
 
   it("asks the next source when the first fails, and that one first for a while", async () => {
     const { clock, scheduler } = new VirtualTime();
-    const asked: string[] = [];
+    const queried: string[] = [];
     const broken: RouteSource = {
       name: "PD",
       async routes() {
-        asked.push("pd");
+        queried.push("pd");
         throw new RheaError("UNAVAILABLE", "down");
       },
     };
     const stores: RouteSource = {
       name: "stores",
       async routes(key) {
-        asked.push("stores");
+        queried.push("stores");
         return key.toString() < "m" ? response([1, "", "m", 1]) : response([2, "m", "", 1]);
       },
     };
     const router = new Router({ clock, scheduler, sources: [broken, stores] });
     await router.lookup("a");
     await router.lookup("x");
-    assert.deepEqual(asked, ["pd", "stores", "stores"]);
+    assert.deepEqual(queried, ["pd", "stores", "stores"]);
   });
 
   it("does not let an outdated answer displace what a store said, unless it is all that ever comes", async () => {

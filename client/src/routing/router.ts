@@ -59,7 +59,7 @@ export class Router {
   readonly #leaders = new Map<number, number>();
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Store["labels"]>();
-  readonly #flights = new Map<string, Promise<void>>();
+  readonly #pendingLookups = new Map<string, Promise<void>>();
   readonly #refreshes = new WeakMap<Route, Refresh>();
   #refreshAfterMs = 0;
   #outdatedLookups = 0;
@@ -136,13 +136,13 @@ export class Router {
   /** Fills the cache at `key`, with up to `count` regions from there on. Rejects with the last source's error; a key that is known already costs nothing. */
   lookup(key: string, count = PREFETCH): Promise<void> {
     if (this.#cache.get(key) !== undefined) return Promise.resolve();
-    const hole = this.#cache.holeAt(key);
-    let flight = this.#flights.get(hole);
-    if (flight === undefined) {
-      flight = this.#fetch(key, count).finally(() => this.#flights.delete(hole));
-      this.#flights.set(hole, flight);
+    const gap = this.#cache.gapAt(key);
+    let pending = this.#pendingLookups.get(gap);
+    if (pending === undefined) {
+      pending = this.#fetch(key, count).finally(() => this.#pendingLookups.delete(gap));
+      this.#pendingLookups.set(gap, pending);
     }
-    return flight.then(() => this.lookup(key, count)); // the shared lookup may have been for another key in the gap
+    return pending.then(() => this.lookup(key, count)); // the shared lookup may have been for another key in the gap
   }
 
   /**
@@ -169,26 +169,26 @@ export class Router {
     const order = this.#order();
     const failures: (Failure | undefined)[] = order.map(() => undefined);
     return new Promise((resolve, reject) => {
-      let asked = 0;
+      let queried = 0;
       let failed = 0;
       let timer: TimerHandle | undefined;
       const next = (): void => {
         timer?.cancel();
-        const place = asked++;
+        const place = queried++;
         if (place >= order.length) return;
         // At first contact the preferred source says which cluster is meant.
-        const shouldHedge = asked < order.length && this.#addresses.size > 0;
+        const shouldHedge = queried < order.length && this.#addresses.size > 0;
         if (shouldHedge) timer = this.#scheduler.setTimer(HEDGE_DELAY_MS, next);
         void this.#query(order[place] ?? 0, key, count).then((failure) => {
           if (failure === undefined) {
-            asked = order.length;
+            queried = order.length;
             timer?.cancel();
             resolve();
             return;
           }
           failures[place] = failure;
           if (++failed === order.length) reject(combine(failures.flatMap((one) => one ?? [])));
-          else if (failed === asked) next();
+          else if (failed === queried) next();
         });
       };
       next();
@@ -236,16 +236,16 @@ export class Router {
       this.#labels.set(storeId, labels);
     }
     if (hasNewAddress) this.#onStores?.();
-    const said: Route[] = [];
+    const reported: Route[] = [];
     for (const { region, leader } of response.routes) {
       if (region === null) continue;
       const route = toRoute(region);
-      if (covers(route, key)) said.push(route);
+      if (covers(route, key)) reported.push(route);
       if (!this.#take(route) || leader === null || leader.storeId === 0) continue;
       if (!this.#leaders.has(route.regionId)) this.#leaders.set(route.regionId, leader.storeId);
     }
     const known = this.#cache.get(key);
-    return known !== undefined && said.some((route) => route.regionId === known.regionId && !isNewer(known, route));
+    return known !== undefined && reported.some((route) => route.regionId === known.regionId && !isNewer(known, route));
   }
 
   /** Caches one route; false if it is older than the cached one. */
@@ -276,6 +276,6 @@ export class Router {
  */
 function combine(failures: readonly Failure[]): RheaError {
   const first = failures.find(({ error }) => error.code !== "PD_RECORDS_LOST") ?? failures[0];
-  const said = failures.map(({ name, error }) => `${name}: ${error.message}`).join("; ");
-  return new RheaError(first?.error.code ?? "UNAVAILABLE", `route lookup: ${said}`, { cause: first?.error });
+  const reported = failures.map(({ name, error }) => `${name}: ${error.message}`).join("; ");
+  return new RheaError(first?.error.code ?? "UNAVAILABLE", `route lookup: ${reported}`, { cause: first?.error });
 }

@@ -80,7 +80,7 @@ export class StoreRoutes implements RouteSource {
     this.#channels.clear();
   }
 
-  /** `hinted`: the cluster to insist on while the client knows none. */
+  /** `hinted`: the cluster id to require while the client knows none. */
   async #query(address: string, key: Buffer, count: number, hinted: number): Promise<RouteResponse> {
     const { net, cluster } = this.#options;
     if (this.#isClosed) throw new RheaError("SHUTTING_DOWN", "the client was closed");

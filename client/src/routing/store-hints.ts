@@ -34,12 +34,12 @@ export class CachedStores {
 
   /** The cached addresses, unless they are corrupt or belong to another cluster. */
   hint(): StoreHint {
-    const kept = parse(this.#cache?.read() ?? "");
-    return [0, kept.clusterId].includes(this.#cluster.clusterId) ? kept : NO_HINT;
+    const cached = parse(this.#cache?.read() ?? "");
+    return [0, cached.clusterId].includes(this.#cluster.clusterId) ? cached : NO_HINT;
   }
 
-  /** Keeps these before the earlier ones. Writes only if that adds any. */
-  keep(known: Iterable<string>): void {
+  /** Saves these addresses ahead of the cached ones. Writes only if that adds any. */
+  save(known: Iterable<string>): void {
     const { clusterId } = this.#cluster;
     if (this.#cache === undefined || clusterId === 0) return;
     const earlier = this.hint().addresses;

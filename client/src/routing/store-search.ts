@@ -19,8 +19,8 @@ export function searchStores(
   scheduler: Scheduler,
 ): Promise<RouteResponse> {
   return new Promise((resolve, reject) => {
-    const unasked = new Set(addresses);
-    const asked = new Set<string>();
+    const unqueried = new Set(addresses);
+    const queried = new Set<string>();
     const responses: RouteResponse[] = [];
     let lastError = new RheaError(
       "UNAVAILABLE",
@@ -38,19 +38,19 @@ export function searchStores(
     };
     const onResponse = (response: RouteResponse, from: string): void => {
       responses.push(response);
-      const route = holding(response, key);
+      const route = routeContaining(response, key);
       isFound ||= route !== undefined;
       const leader = response.stores.find(({ storeId }) => storeId === route?.leader?.storeId)?.address ?? "";
       if (leader === from) {
         end();
         return;
       }
-      for (const { address } of response.stores) if (address !== "" && !asked.has(address)) unasked.add(address);
-      if (unasked.has(leader)) send(leader);
+      for (const { address } of response.stores) if (address !== "" && !queried.has(address)) unqueried.add(address);
+      if (unqueried.has(leader)) send(leader);
     };
     const send = (address: string): void => {
-      unasked.delete(address);
-      asked.add(address);
+      unqueried.delete(address);
+      queried.add(address);
       open++;
       void query(address)
         .then((response) => {
@@ -63,7 +63,7 @@ export function searchStores(
         });
     };
     const queryMore = (): void => {
-      for (const address of unasked) {
+      for (const address of unqueried) {
         if (open >= MAX_CONCURRENT) return;
         send(address);
       }
@@ -74,7 +74,7 @@ export function searchStores(
   });
 }
 
-function holding({ routes }: RouteResponse, key: Buffer): RegionRoute | undefined {
+function routeContaining({ routes }: RouteResponse, key: Buffer): RegionRoute | undefined {
   return routes.find(
     ({ region }) =>
       region !== null &&

@@ -29,11 +29,11 @@ async function startStores(count: number) {
   const net = new TestNet(time, 0);
   const book = Array.from({ length: count }, (_, i) => ({ storeId: i + 1, address: `s${i + 1}:1` }));
   const held = new Map(book.map(({ storeId }) => [storeId, [] as ReturnType<typeof routeOf>[]]));
-  const state = { clusterId: 7, asked: 0, open: 0, mostOpen: 0, cache: undefined as string | undefined, writes: 0 };
+  const state = { clusterId: 7, queried: 0, open: 0, mostOpen: 0, cache: undefined as string | undefined, writes: 0 };
   const serve = async (storeId: number, address: string): Promise<void> => {
     const server = net.of(address).createServer();
     server.unary(KvMethods.Routes, async ({ startKey, limit, clusterId }) => {
-      state.asked++;
+      state.queried++;
       state.mostOpen = Math.max(state.mostOpen, ++state.open);
       await sleep(time.scheduler, 100);
       state.open--;
@@ -76,7 +76,7 @@ describe("routing without PD", () => {
       if (router.get(keyOf(i)) === undefined) await time.finish(router.lookup(keyOf(i)));
       assert.equal(router.get(keyOf(i))?.regionId, i + 1);
     }
-    assert(state.asked < 15_000, `${state.asked} questions`);
+    assert(state.queried < 15_000, `${state.queried} questions`);
   });
 
   it("asks a bounded number of stores at once, and goes past one that knows a region from before its merge", async () => {
@@ -92,7 +92,7 @@ describe("routing without PD", () => {
     const { time, state, place, router } = await startStores(200);
     place(routeOf(1, 0, 0, [200, 1, 2]));
     await time.finish(router.lookup("a"));
-    assert(state.asked < 100, `${state.asked} questions`);
+    assert(state.queried < 100, `${state.queried} questions`);
   });
 
   it("finds the stores' Service by the name of PD's", async () => {

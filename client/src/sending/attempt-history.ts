@@ -5,8 +5,8 @@ import type { Operation } from "./operation.js";
 
 const MAX_KINDS = 8;
 
-/** Notes one failed attempt. `storeId` 0: the route lookup. */
-export function noteFailure(operation: Operation, storeId: number, what: string): void {
+/** Records one failed attempt. `storeId` 0: the route lookup. */
+export function recordFailure(operation: Operation, storeId: number, what: string): void {
   const line = storeId === 0 ? `route lookup ${what}` : `store ${storeId} ${what}`;
   const history = (operation.history ??= new Map<string, number>());
   const count = history.get(line);
@@ -40,9 +40,9 @@ export function describeFailure(operation: Operation, code: ErrorCode, why: stri
 
 /** Sets `details.maybeApplied` on a write's final error, taking earlier attempts into account. */
 export function withMaybeApplied(error: RheaError, operation: Operation): RheaError {
-  const { maybeApplied: said } = error.details;
-  const maybeApplied = operation.maybeApplied || said === true;
-  if (!operation.isWrite || said === maybeApplied) return error;
+  const { maybeApplied: reported } = error.details;
+  const maybeApplied = operation.maybeApplied || reported === true;
+  if (!operation.isWrite || reported === maybeApplied) return error;
   const message = maybeApplied ? `${error.message}; an earlier attempt may have been applied` : error.message;
   return new RheaError(error.code, message, { details: { ...error.details, maybeApplied }, cause: error });
 }

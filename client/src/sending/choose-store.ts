@@ -29,20 +29,20 @@ export function chooseStore(
   const leading = leader === undefined ? undefined : untried(operation, leader, stores);
   if (leading !== undefined && now >= leading.suspectUntilMs && !isHanging(operation, leading, now)) return leading;
   const count = route.replicas.length;
-  let spare: StoreConnection | undefined;
+  let fallback: StoreConnection | undefined;
   for (let i = 0; i < count; i++) {
     const replica = route.replicas[(first + i) % count];
     const connection = replica === undefined ? undefined : untried(operation, replica.storeId, stores);
     if (replica === undefined || connection === undefined) continue;
     if (isHanging(operation, connection, now)) {
-      if (tried === undefined) spare ??= connection;
+      if (tried === undefined) fallback ??= connection;
     } else if (now >= connection.suspectUntilMs && (!replica.isLearner || operation.isStale)) {
       return connection;
-    } else if (spare === undefined || isHanging(operation, spare, now)) {
-      spare = connection;
+    } else if (fallback === undefined || isHanging(operation, fallback, now)) {
+      fallback = connection;
     }
   }
-  return spare;
+  return fallback;
 }
 
 /** The connection to a store that has not failed this operation in this round. */
@@ -51,7 +51,7 @@ export function untried(operation: Operation, storeId: number, stores: KnownStor
 }
 
 export function isHanging(operation: Operation, connection: StoreConnection, now: number): boolean {
-  if (now < connection.silentUntilMs) return true;
+  if (now < connection.unresponsiveUntilMs) return true;
   const { avoided, avoidedSinceMs, avoidedUntilMs } = operation;
   return avoided === connection.storeId && now < avoidedUntilMs && connection.lastReceivedMs <= avoidedSinceMs;
 }

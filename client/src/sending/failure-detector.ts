@@ -4,13 +4,13 @@ import type { Router } from "../routing/router.js";
 import type { AttemptConnection, Operation } from "./operation.js";
 import { LeaderSearches } from "./leader-search.js";
 import { isOverdue } from "./replica-reads.js";
-import { noteFailure } from "./attempt-history.js";
+import { recordFailure } from "./attempt-history.js";
 
 const MAX_ATTEMPT_TIMEOUT_FACTOR = 4;
 /** How long an operation avoids an unresponsive store. The other replicas elect a new leader meanwhile. */
 const AVOID_MS = 1_500;
 /** When a ping is unanswered for this long, all operations on the stream fail over. */
-const SILENCE_MS = 500;
+const UNRESPONSIVE_MS = 500;
 
 interface Dependencies {
   readonly attemptTimeoutMs: number;
@@ -31,7 +31,7 @@ export class FailureDetector {
     this.#deps = deps;
     this.#searches = new LeaderSearches({
       submit: deps.submit,
-      onFound: (search, regionId, silent) => this.#onLeaderFound(search, regionId, silent),
+      onFound: (search, regionId, stalled) => this.#onLeaderFound(search, regionId, stalled),
     });
   }
 
@@ -56,10 +56,10 @@ export class FailureDetector {
     const wasSent = operation.state === "sent";
     const halfMs = operation.attemptTimeoutMs / 2;
     const pingAgeMs = connection.ping();
-    const isSilent = pingAgeMs >= halfMs;
+    const isUnresponsive = pingAgeMs >= halfMs;
     // Any replica can answer a stale read.
     const isBetterElsewhere = operation.isStale && wasSent && now - operation.sentAtMs >= operation.attemptTimeoutMs;
-    if (!isSilent && !isBetterElsewhere) {
+    if (!isUnresponsive && !isBetterElsewhere) {
       operation.checkAtMs = now + halfMs - Math.max(0, pingAgeMs);
       return;
     }
@@ -67,13 +67,13 @@ export class FailureDetector {
       operation.attemptTimeoutMs * 2,
       this.#deps.attemptTimeoutMs * MAX_ATTEMPT_TIMEOUT_FACTOR,
     );
-    if (isSilent) {
+    if (isUnresponsive) {
       operation.avoided = connection.storeId;
       operation.avoidedSinceMs = now;
       operation.avoidedUntilMs = now + AVOID_MS;
     }
     const waitedMs = Math.round(now - operation.sentAtMs);
-    if (isSilent && pingAgeMs >= SILENCE_MS) {
+    if (isUnresponsive && pingAgeMs >= UNRESPONSIVE_MS) {
       connection.markUnresponsive(waitedMs); // comes back through onLost, for this operation and all others on it
       return;
     }
@@ -99,20 +99,20 @@ export class FailureDetector {
   }
 
   /**
-   * Resends the region's operations on `silent` after a leader search has succeeded. Either another store leads now, or the same store responded
+   * Resends the region's operations on `stalled` after a leader search has succeeded. Either another store leads now, or the same store responded
    * to the search and so has lost the earlier responses, which it sends in order.
    */
-  #onLeaderFound(search: Operation, regionId: number, silent: AttemptConnection): void {
+  #onLeaderFound(search: Operation, regionId: number, stalled: AttemptConnection): void {
     const answeredFor = search.route?.regionId ?? regionId;
-    const isSame = this.#deps.router.leaderOf(answeredFor) === silent.storeId;
+    const isSame = this.#deps.router.leaderOf(answeredFor) === stalled.storeId;
     if (isSame && answeredFor !== regionId) return;
     for (const operation of this.#deps.outstanding.values()) {
-      if (operation.connection !== silent || operation.route?.regionId !== regionId || operation.isStale) continue;
+      if (operation.connection !== stalled || operation.route?.regionId !== regionId || operation.isStale) continue;
       if (isSame && !(operation.isWrite && operation.state === "sent" && operation.sentAtMs < search.startedMs))
         continue;
       if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
-      noteFailure(operation, silent.storeId, "silent");
-      silent.abandon(operation);
+      recordFailure(operation, stalled.storeId, "silent");
+      stalled.abandon(operation);
       operation.tried = operation.prefers = undefined;
       this.#deps.retry(operation);
     }

@@ -6,13 +6,13 @@
 import { errorFromWire, type RheaError } from "@rhea/common";
 import { Command, CommandKind, CommandResult } from "@rhea/proto";
 import { Operation, type AttemptConnection } from "./operation.js";
-import { noteFailure } from "./attempt-history.js";
+import { recordFailure } from "./attempt-history.js";
 
 /**
  * A search starts when a response is this late: shorter than an election, longer than a typical pause. For a slow store the threshold is twice its
  * average latency, since a search only adds load.
  */
-const SILENCE_MS = 450;
+const UNRESPONSIVE_MS = 450;
 const LATEST_MS = 2_000;
 /** A search ends by then; while operations still wait, another one follows. */
 const SEARCH_MS = 2_000;
@@ -22,8 +22,8 @@ const NOOP = Command.encode({ kind: CommandKind.CMD_NOOP }).finish();
 export interface LeaderSearchOptions {
   /** Submits the no-op write. */
   readonly submit: (search: Operation) => void;
-  /** The no-op, which was sent after the operations pending on `silent`, has succeeded. */
-  readonly onFound: (search: Operation, regionId: number, silent: AttemptConnection) => void;
+  /** The no-op, which was sent after the operations pending on `stalled`, has succeeded. */
+  readonly onFound: (search: Operation, regionId: number, stalled: AttemptConnection) => void;
 }
 
 /** The searches of one client; one at a time for each region. */
@@ -38,22 +38,22 @@ export class LeaderSearches {
   }
 
   /** Starts a search if the operation's response is overdue. */
-  check(operation: Operation, silent: AttemptConnection, now: number): void {
+  check(operation: Operation, stalled: AttemptConnection, now: number): void {
     const { route } = operation;
     const waitedMs = now - operation.sentAtMs;
-    if (operation.state !== "sent" || waitedMs < SILENCE_MS || operation.isStale) return;
-    if (operation.isLongPoll || waitedMs < Math.min(2 * silent.averageLatencyMs, LATEST_MS)) return;
+    if (operation.state !== "sent" || waitedMs < UNRESPONSIVE_MS || operation.isStale) return;
+    if (operation.isLongPoll || waitedMs < Math.min(2 * stalled.averageLatencyMs, LATEST_MS)) return;
     if (route === undefined || route.replicas.length < 2 || this.#regions.has(route.regionId)) return;
     const { regionId } = route;
-    const search = this.#begin(this.#regions, operation, regionId, silent, now, () => {
-      if (operation.connection !== silent || this.#probingLeader.has(regionId)) return;
-      this.#options.submit(this.#begin(this.#probingLeader, operation, regionId, silent, search.deadlineMs));
+    const search = this.#begin(this.#regions, operation, regionId, stalled, now, () => {
+      if (operation.connection !== stalled || this.#probingLeader.has(regionId)) return;
+      this.#options.submit(this.#begin(this.#probingLeader, operation, regionId, stalled, search.deadlineMs));
     });
-    search.avoided = silent.storeId;
+    search.avoided = stalled.storeId;
     search.avoidedSinceMs = Infinity;
     search.avoidedUntilMs = search.deadlineMs;
     // Shared, so that the search's failures appear in the operation's error.
-    noteFailure(operation, silent.storeId, "response overdue");
+    recordFailure(operation, stalled.storeId, "response overdue");
     search.history = operation.history;
     this.#options.submit(search);
   }
@@ -62,7 +62,7 @@ export class LeaderSearches {
     running: Set<number>,
     operation: Operation,
     regionId: number,
-    silent: AttemptConnection,
+    stalled: AttemptConnection,
     now: number,
     onNotFound: () => void = () => undefined,
   ): Operation {
@@ -79,7 +79,7 @@ export class LeaderSearches {
       },
       resolve: () => {
         running.delete(regionId);
-        this.#options.onFound(search, regionId, silent);
+        this.#options.onFound(search, regionId, stalled);
       },
       reject: (_error: RheaError) => {
         running.delete(regionId);

@@ -127,7 +127,7 @@ export class Operation {
   /** Consecutive back-offs. */
   backoffs = 0;
   /** Immediate repetitions since the last back-off. */
-  hops = 0;
+  immediateRetries = 0;
   /** Stores that failed since the last back-off or change of route. */
   tried: number[] | undefined = undefined;
   /** Dropped once a preferred replica has failed it. */

@@ -44,7 +44,7 @@ export class ReplicaReads {
       : this.#nearest(healthy, route, now);
   }
 
-  /** Notes that a replica did not serve a read. */
+  /** Records that a replica did not serve a read. */
   skip(route: Route, storeId: number, now: number): void {
     const stores = this.#skippedUntil.get(route) ?? new Map<number, number>();
     this.#skippedUntil.set(route, stores.set(storeId, now + SKIP_MS));

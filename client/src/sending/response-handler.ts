@@ -10,7 +10,7 @@ import type { AttemptConnection, Operation } from "./operation.js";
 import type { ReplicaReads } from "./replica-reads.js";
 import type { Sessions } from "./session.js";
 import type { StoreConnection } from "./store-connection.js";
-import { noteFailure } from "./attempt-history.js";
+import { recordFailure } from "./attempt-history.js";
 import { classifyError, classifyReadError, isAmbiguous } from "./retry-policy.js";
 
 /** Backoff cap while a region has no leader or no reachable replica: an election takes less than a second. */
@@ -75,7 +75,7 @@ export class ResponseHandler {
   /** Retries or rejects after a failed attempt, which must already be detached from its connection. */
   onFailure(operation: Operation, error: RheaError, from: AttemptConnection): void {
     operation.lastError = error;
-    noteFailure(operation, from.storeId, error.code);
+    recordFailure(operation, from.storeId, error.code);
     const { route } = operation;
     const decision = operation.isWrite ? classifyError(error.code) : classifyReadError(error.code);
     if (decision === "final" || route === undefined) {

@@ -14,7 +14,7 @@ export class RoundTrip {
   /** Begins a measurement if one is due; then the caller sends a hello. */
   begin(now: number): boolean {
     if (now < this.#dueMs) return false;
-    if (this.#beganMs !== undefined) this.#note(Infinity);
+    if (this.#beganMs !== undefined) this.#addSample(Infinity);
     this.#beganMs = now;
     this.#dueMs = now + EVERY_MS;
     return true;
@@ -25,11 +25,11 @@ export class RoundTrip {
     if (this.#beganMs === undefined) return;
     // The first sample includes the connection setup, so take another at once.
     if (this.ms === Infinity) this.#dueMs = now;
-    this.#note(now - this.#beganMs);
+    this.#addSample(now - this.#beganMs);
     this.#beganMs = undefined;
   }
 
-  #note(ms: number): void {
+  #addSample(ms: number): void {
     this.ms = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
   }

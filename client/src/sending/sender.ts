@@ -19,7 +19,7 @@ import { ReplicaReads } from "./replica-reads.js";
 import { MAX_BACKOFF_MS, ResponseHandler } from "./response-handler.js";
 import { Sessions } from "./session.js";
 import type { StoreConnection, ConnectionStats } from "./store-connection.js";
-import { describeFailure, noteFailure, withMaybeApplied } from "./attempt-history.js";
+import { describeFailure, recordFailure, withMaybeApplied } from "./attempt-history.js";
 import { timeoutCode, isFinalForLookup } from "./retry-policy.js";
 
 /** Deadlines and back-offs are checked this often while operations are outstanding. */
@@ -30,7 +30,7 @@ const MIN_BACKOFF_MS = 10;
 /** A tick that is this late means that the process was paused. */
 const STALL_MS = 100;
 /** Consecutive immediate retries before a backoff is forced. */
-const MAX_HOPS = 8;
+const MAX_IMMEDIATE_RETRIES = 8;
 
 export interface SenderStats extends Readonly<ConnectionStats> {
   readonly outstanding: number;
@@ -233,8 +233,8 @@ export class Sender {
     if (operation.load !== undefined) this.#limiter.onDropped();
     if (operation.state === "sent" && operation.isWrite) operation.maybeApplied = true;
     const code = operation.state === "waiting" ? timeoutCode(operation.lastError?.code) : "DEADLINE_EXCEEDED";
-    if (operation.state === "routing") noteFailure(operation, 0, "no answer");
-    else if (operation.connection !== undefined) noteFailure(operation, operation.connection.storeId, "no answer");
+    if (operation.state === "routing") recordFailure(operation, 0, "no answer");
+    else if (operation.connection !== undefined) recordFailure(operation, operation.connection.storeId, "no answer");
     this.#detach(operation);
     const elapsed = Math.round(now - operation.startedMs);
     this.#reject(operation, describeFailure(operation, code, `timed out after ${elapsed} ms`));
@@ -314,7 +314,7 @@ export class Sender {
         if (operation.state !== "routing") return;
         const failure = RheaError.from(error);
         operation.lastError = failure;
-        noteFailure(operation, 0, failure.code);
+        recordFailure(operation, 0, failure.code);
         if (isFinalForLookup(failure)) this.#reject(operation, failure);
         else this.#backOff(operation, MAX_BACKOFF_MS, 0);
       },
@@ -344,13 +344,13 @@ export class Sender {
       return;
     }
     operation.state = "idle";
-    if (++operation.hops > MAX_HOPS) this.#backOff(operation, MAX_BACKOFF_MS, 0);
+    if (++operation.immediateRetries > MAX_IMMEDIATE_RETRIES) this.#backOff(operation, MAX_BACKOFF_MS, 0);
     else this.#attempt(operation);
   }
 
   #backOff(operation: Operation, maxMs: number, minMs: number): void {
     const pauseMs = backoffMs(this.#env.rng, operation.backoffs++, MIN_BACKOFF_MS, maxMs);
-    operation.hops = 0;
+    operation.immediateRetries = 0;
     operation.tried = undefined;
     operation.state = "waiting";
     operation.wakeAtMs = this.#env.clock.monotonicMs() + Math.max(pauseMs, minMs);

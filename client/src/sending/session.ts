@@ -20,7 +20,7 @@ export class Session {
   #seenLowest = 0;
   #seenSinceMs = 0;
   /** How many commands carry a seq (parts of a divided list share one), by seq modulo the window. */
-  readonly #holders = new Uint16Array(SESSION_WINDOW);
+  readonly #refCounts = new Uint16Array(SESSION_WINDOW);
 
   constructor(clientId: Buffer) {
     this.clientId = clientId;
@@ -43,21 +43,21 @@ export class Session {
   /** Allocates the next seq. Requires {@link Session.hasCapacity}. */
   begin(): number {
     const seq = this.#next++;
-    this.#holders[seq % SESSION_WINDOW] = 1;
+    this.#refCounts[seq % SESSION_WINDOW] = 1;
     return seq;
   }
 
   /** Says that one more command carries `seq`, which is outstanding. */
   share(seq: number): void {
     const slot = seq % SESSION_WINDOW;
-    this.#holders[slot] = (this.#holders[slot] ?? 0) + 1;
+    this.#refCounts[slot] = (this.#refCounts[slot] ?? 0) + 1;
   }
 
   /** Releases one command's reference to `seq`. */
   end(seq: number): void {
     const slot = seq % SESSION_WINDOW;
-    this.#holders[slot] = (this.#holders[slot] ?? 1) - 1;
-    while (this.#lowest < this.#next && this.#holders[this.#lowest % SESSION_WINDOW] === 0) this.#lowest++;
+    this.#refCounts[slot] = (this.#refCounts[slot] ?? 1) - 1;
+    while (this.#lowest < this.#next && this.#refCounts[this.#lowest % SESSION_WINDOW] === 0) this.#lowest++;
   }
 }
 

@@ -5,11 +5,11 @@ import { KnownCluster } from "../known-cluster.js";
 import { StoreConnection, type ConnectionOptions } from "./store-connection.js";
 
 describe("a store whose ping waits behind other bytes", () => {
-  for (const [what, sentPerLook, queuedBytes, isSilent] of [
+  for (const [what, sentPerLook, queuedBytes, isUnresponsive] of [
     ["a backlog leaves at 140 KB/s", 70_000, 600_000, false],
     ["a backlog stands still", 100, 600_000, true],
   ] as const) {
-    it(`is ${isSilent ? "" : "not "}silent while ${what}`, async () => {
+    it(`is ${isUnresponsive ? "" : "not "}silent while ${what}`, async () => {
       const time = new VirtualTime();
       let traffic = { received: 0, sent: 0 };
       const stream = { queuedBytes, listen: () => undefined, send: () => true };
@@ -24,7 +24,7 @@ describe("a store whose ping waits behind other bytes", () => {
         traffic = { received: check * 100, sent: check * sentPerLook };
         mostOwedMs = Math.max(mostOwedMs, connection.ping());
       }
-      assert.equal(mostOwedMs > 0, isSilent);
+      assert.equal(mostOwedMs > 0, isUnresponsive);
     });
   }
 });

@@ -31,7 +31,7 @@ const PROTOCOL_VERSION = 1;
 const MIN_PAUSE_MS = 25;
 const MAX_PAUSE_MS = 200;
 /** How long an unresponsive store is avoided: longer than the election that replaces it as leader. */
-const SILENT_PAUSE_MS = 2_000;
+const UNRESPONSIVE_PAUSE_MS = 2_000;
 
 /** The lowest bandwidth assumed for a link to a store. */
 const SLOW_BYTES_PER_MS = 1_000;
@@ -39,7 +39,7 @@ const SLOW_BYTES_PER_MS = 1_000;
 /** Traffic that proves liveness while a ping is queued behind it: more than keepalives, and more than HTTP/2 sends without a window update. */
 const PROGRESS_BYTES = { received: 4_096, sent: 128 << 10 } as const;
 /** gRPC may still buffer this many bytes after it reports them as sent. */
-const HIDDEN_BYTES = 1 << 20;
+const TRANSPORT_BUFFER_BYTES = 1 << 20;
 const NO_TRAFFIC = { received: 0, sent: 0 };
 
 /** Stream errors that apply unchanged to every operation on the stream. */
@@ -97,7 +97,7 @@ export class StoreConnection implements AttemptConnection {
   /** Until then it is not dialled again. */
   reconnectAtMs = 0;
   /** Until then even leader hints to this store are ignored: it was unresponsive, and another try costs a whole attempt. */
-  silentUntilMs = 0;
+  unresponsiveUntilMs = 0;
 
   readonly #options: ConnectionOptions;
   #channel: RpcChannel | undefined;
@@ -194,7 +194,7 @@ export class StoreConnection implements AttemptConnection {
    */
   markUnresponsive(waitedMs: number): void {
     const now = this.#options.clock.monotonicMs();
-    this.suspectUntilMs = this.silentUntilMs = now + SILENT_PAUSE_MS;
+    this.suspectUntilMs = this.unresponsiveUntilMs = now + UNRESPONSIVE_PAUSE_MS;
     const error = new RheaError(
       "UNAVAILABLE",
       `store ${this.storeId} at ${this.address}: silent for ${Math.round(waitedMs)} ms`,
@@ -211,7 +211,7 @@ export class StoreConnection implements AttemptConnection {
   #backlogBytes(): number {
     let unanswered = 0;
     for (const { bytes } of this.#inflight.values()) unanswered += bytes;
-    return (this.#stream?.queuedBytes ?? 0) + Math.min(unanswered, HIDDEN_BYTES);
+    return (this.#stream?.queuedBytes ?? 0) + Math.min(unanswered, TRANSPORT_BUFFER_BYTES);
   }
 
   #suspect(): void {
@@ -393,7 +393,7 @@ export class StoreConnection implements AttemptConnection {
     this.roundTrip.end(this.lastReceivedMs);
     this.#pauseMs = MIN_PAUSE_MS;
     this.suspectUntilMs = 0;
-    this.silentUntilMs = 0;
+    this.unresponsiveUntilMs = 0;
     return true;
   }
 

@@ -1,7 +1,7 @@
 /** What a timestamp is made of. */
 import { RheaError } from "@rhea/common";
 import { TIMESTAMP_LIMITS } from "@rhea/proto";
-import { whole } from "../option-range.js";
+import { integerOption } from "../option-range.js";
 
 const LOGICAL_BITS = BigInt(TIMESTAMP_LIMITS.logicalBits);
 const MAX_LOGICAL = 2 ** TIMESTAMP_LIMITS.logicalBits - 1;
@@ -23,6 +23,6 @@ export function timestampParts(timestamp: bigint): TimestampParts {
 
 /** Puts a timestamp together; without `logical`, the first of that millisecond. Throws INVALID_ARGUMENT for parts out of range. */
 export function timestampOf(physicalMs: number, logical = 0): bigint {
-  const physical = whole(physicalMs, "physicalMs", 0, 0, TIMESTAMP_LIMITS.physicalMs);
-  return (BigInt(physical) << LOGICAL_BITS) + BigInt(whole(logical, "logical", 0, 0, MAX_LOGICAL));
+  const physical = integerOption(physicalMs, "physicalMs", 0, 0, TIMESTAMP_LIMITS.physicalMs);
+  return (BigInt(physical) << LOGICAL_BITS) + BigInt(integerOption(logical, "logical", 0, 0, MAX_LOGICAL));
 }

@@ -14,15 +14,15 @@ export async function fetchFirstPages(
   timeoutMs: number,
 ): Promise<{ readonly pages: readonly Page[]; readonly position: Part[] }> {
   const deadlineMs = ctx.clock.monotonicMs() + timeoutMs;
-  const answered: { readonly page: Page; readonly part: Part }[] = [];
+  const responses: { readonly page: Page; readonly part: Part }[] = [];
   const fetchPage = async (request: PageRequest): Promise<void> => {
     const leftMs = Math.max(1, deadlineMs - ctx.clock.monotonicMs());
     const page = await requests.fetchPage(request, { timeoutMs: leftMs, waitMs: 0, maxBytes: MIN_PAGE_BYTES });
     if ("changes" in page)
-      answered.push({ page, part: { ...request, from: page.oldest ?? request.from ?? page.next } });
+      responses.push({ page, part: { ...request, from: page.oldest ?? request.from ?? page.next } });
     else await Promise.all(page.map(fetchPage));
   };
   await Promise.all(ranges.map(fetchPage));
-  answered.sort((a, b) => (a.page.start < b.page.start ? -1 : 1));
-  return { pages: answered.map(({ page }) => page), position: answered.map(({ part }) => part) };
+  responses.sort((a, b) => (a.page.start < b.page.start ? -1 : 1));
+  return { pages: responses.map(({ page }) => page), position: responses.map(({ part }) => part) };
 }

@@ -33,13 +33,13 @@ export interface Page extends Range {
 export type Halves = readonly [PageRequest, PageRequest];
 
 /** Copies a mark, which is long-lived and must not pin its message's buffer. */
-const own = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.from(mark.key) });
+const copyMark = (mark: ChangeMark): ChangeMark => ({ ...mark, key: Uint8Array.from(mark.key) });
 
 function decodePage({ start, end }: Range, result: KvResult): Page {
   const page = readResult(result).changes;
   if (!page?.next) throw new RheaError("INTERNAL", "a store answered a watch with something else");
   const { changes, more, next, oldest } = page;
-  return { start, end, changes, more, next: own(next), oldest: oldest === null ? undefined : own(oldest) };
+  return { start, end, changes, more, next: copyMark(next), oldest: oldest === null ? undefined : copyMark(oldest) };
 }
 
 export class PageRequests {
@@ -89,10 +89,10 @@ export class PageRequests {
       span: {
         fits: (route) => coversRange(route, start, end),
         divide: ({ route }) => {
-          const border = route?.end ?? "";
+          const boundary = route?.end ?? "";
           resolve([
-            { start, end: border, from },
-            { start: border, end, from },
+            { start, end: boundary, from },
+            { start: boundary, end, from },
           ]);
         },
       },

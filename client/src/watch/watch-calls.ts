@@ -28,9 +28,9 @@ export function createWatchCalls(ctx: CallContext, scheduler: Scheduler, cluster
       try {
         if (plan.signal?.aborted === true) cancel();
         const ranges = plan.from?.position ?? [{ ...plan.range, from: undefined }];
-        const asked = fetchFirstPages(ctx, requests, ranges, timeoutOf(options, ctx.options.timeoutMs));
+        const fetching = fetchFirstPages(ctx, requests, ranges, timeoutOf(options, ctx.options.timeoutMs));
         // The cluster id is known only now. A position from another cluster explains any other error, so it takes precedence.
-        const { pages, position } = await asked.finally(() => requireCluster(plan.from?.clusterId, cluster));
+        const { pages, position } = await fetching.finally(() => requireCluster(plan.from?.clusterId, cluster));
         plan.signal?.throwIfAborted();
         const { clusterId } = cluster;
         if (pages.some(({ oldest }) => oldest !== undefined))

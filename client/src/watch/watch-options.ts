@@ -2,7 +2,7 @@
 import { RheaError, toLatin1 } from "@rhea/common";
 import { WATCH_LIMITS } from "@rhea/proto";
 import { encodeBound, encodeKey, encodeRange, keyAfter, type Key, type KeyRange } from "../keys.js";
-import { whole } from "../option-range.js";
+import { integerOption } from "../option-range.js";
 import type { CallOptions } from "../options.js";
 import { clipTo, decodePosition, rangeOf, type Position, type Range } from "./position.js";
 
@@ -50,9 +50,9 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw invalid("signal must be an AbortSignal");
   if (typeof previous !== "boolean") throw invalid("previous must be true or false");
   if (onProgress !== undefined && typeof onProgress !== "function") throw invalid("onProgress must be a function");
-  const progressMs = whole(options?.progressMs, "progressMs", WATCH_LIMITS.waitMs, 100, WATCH_LIMITS.waitMs);
+  const progressMs = integerOption(options?.progressMs, "progressMs", WATCH_LIMITS.waitMs, 100, WATCH_LIMITS.waitMs);
   const earlier = options?.from === undefined ? undefined : decodePosition(options.from);
-  const range = askedRange(options ?? {}) ?? (earlier && rangeOf(earlier.position));
+  const range = requestedRange(options ?? {}) ?? (earlier && rangeOf(earlier.position));
   if (range === undefined) throw invalid('give one of key, prefix and range; { prefix: "" } watches all keys');
   const from = earlier && { ...earlier, position: clipTo(earlier.position, range) };
   const known = from === undefined ? range : rangeOf(from.position);
@@ -61,7 +61,7 @@ export function planWatch(options: WatchOptions | undefined): WatchPlan {
   return { range, from, withPrevious: previous, onProgress, progressMs, signal };
 }
 
-function askedRange({ key, prefix, range }: WatchOptions): Range | undefined {
+function requestedRange({ key, prefix, range }: WatchOptions): Range | undefined {
   if ([key, prefix, range].filter((one) => one !== undefined).length > 1)
     throw invalid("give only one of key, prefix and range");
   if (key !== undefined) {

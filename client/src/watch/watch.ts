@@ -56,7 +56,7 @@ const BUFFER_BYTES = 8 << 20;
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
 const PAUSE_MS = 250;
 
-export interface WatchParts {
+export interface WatchDependencies {
   readonly ctx: CallContext;
   readonly scheduler: Scheduler;
   readonly requests: PageRequests;
@@ -65,7 +65,7 @@ export interface WatchParts {
 }
 
 export class RunningWatch implements Watch {
-  readonly #parts: WatchParts;
+  readonly #deps: WatchDependencies;
   /** Covers the pages that were fully delivered. */
   readonly #position: Part[];
   /** Invariant: a region is polled again only after its last page has left this queue. */
@@ -82,12 +82,12 @@ export class RunningWatch implements Watch {
   #ending: RheaError | "closed" | undefined;
   readonly #events = this.#deliver();
   readonly #onAbort = (): void => {
-    this.#end(new RheaError("CANCELLED", "watch: cancelled by the caller", { cause: this.#parts.plan.signal?.reason }));
+    this.#end(new RheaError("CANCELLED", "watch: cancelled by the caller", { cause: this.#deps.plan.signal?.reason }));
   };
 
   /** `first`: the first page of each part of `position`. */
-  constructor(parts: WatchParts, position: Part[], first: readonly Page[]) {
-    this.#parts = parts;
+  constructor(parts: WatchDependencies, position: Part[], first: readonly Page[]) {
+    this.#deps = parts;
     this.#position = position;
     this.#regions = first.length;
     this.#progressAtMs = parts.ctx.clock.monotonicMs();
@@ -102,7 +102,7 @@ export class RunningWatch implements Watch {
       const from = { ...page.next, step: last.step, key: Buffer.concat([last.key, Buffer.alloc(1)]) };
       advance(position, { start: page.start, end: page.end, from });
     }
-    return encodePosition(position, this.#parts.clusterId);
+    return encodePosition(position, this.#deps.clusterId);
   }
 
   [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
@@ -123,8 +123,8 @@ export class RunningWatch implements Watch {
   #end(ending: RheaError | "closed"): void {
     this.#ending ??= ending;
     this.#queue.length = 0;
-    this.#parts.plan.signal?.removeEventListener("abort", this.#onAbort);
-    this.#parts.requests.close();
+    this.#deps.plan.signal?.removeEventListener("abort", this.#onAbort);
+    this.#deps.requests.close();
     this.#wake?.();
   }
 
@@ -133,7 +133,7 @@ export class RunningWatch implements Watch {
       while (this.#ending === undefined) {
         const next = this.#queue.shift();
         if (next === undefined) await new Promise<void>((resolve) => (this.#wake = resolve));
-        else if (next === "progress") this.#parts.plan.onProgress?.(this.position);
+        else if (next === "progress") this.#deps.plan.onProgress?.(this.position);
         else if (next instanceof RheaError) throw next;
         else if (next.oldest !== undefined) this.#end(await this.#compacted(next, next.oldest));
         else yield* this.#deliverPage(next);
@@ -146,7 +146,7 @@ export class RunningWatch implements Watch {
 
   /** Other regions may be compacted too, so all are queried for a position that is valid everywhere. */
   async #compacted({ start, end }: Page, from: ChangeMark): Promise<CompactedError> {
-    const { ctx, requests, clusterId } = this.#parts;
+    const { ctx, requests, clusterId } = this.#deps;
     const known = [...this.#position];
     advance(known, { start, end, from });
     const { position } = await fetchFirstPages(ctx, requests, known, ctx.options.timeoutMs).catch(() => ({
@@ -170,7 +170,7 @@ export class RunningWatch implements Watch {
 
   /** Gets the next page of a range, however long that takes. */
   async #follow(request: PageRequest): Promise<void> {
-    const { ctx, scheduler, requests, plan } = this.#parts;
+    const { ctx, scheduler, requests, plan } = this.#deps;
     const maxBytes = Math.min(Math.max(BUFFER_BYTES / this.#regions, MIN_PAGE_BYTES), WATCH_LIMITS.pageBytes);
     const isWanted = (): boolean => this.#ending === undefined && this.#pending.get(request.end) === request;
     this.#pending.set(request.end, request);
@@ -214,14 +214,14 @@ export class RunningWatch implements Watch {
       if (this.#joinsLeft({ start, end, from })) return;
       void this.#follow({ start, end, from });
     }
-    if (!page.more && this.#parts.plan.onProgress !== undefined) this.#confirm(start);
+    if (!page.more && this.#deps.plan.onProgress !== undefined) this.#confirm(start);
   }
 
   /** After a region merge, joins two ranges that are at the same mark. Otherwise the watch would keep polling once for every former region. */
   #joinsLeft({ start, end, from }: Part): boolean {
     const left = start === "" ? undefined : this.#pending.get(start);
     if (left === undefined || !isSameMark(left.from, from)) return false;
-    const route = this.#parts.ctx.router.get(left.start);
+    const route = this.#deps.ctx.router.get(left.start);
     if (route === undefined || !coversRange(route, left.start, end)) return false;
     const both = { start: left.start, end, from };
     this.#pending.delete(start);
@@ -234,9 +234,9 @@ export class RunningWatch implements Watch {
   }
 
   #confirm(start: string): void {
-    const nowMs = this.#parts.ctx.clock.monotonicMs();
+    const nowMs = this.#deps.ctx.clock.monotonicMs();
     // Half, because an idle region responds once per period, and may be slightly early.
-    const isDue = nowMs - this.#progressAtMs >= this.#parts.plan.progressMs / 2;
+    const isDue = nowMs - this.#progressAtMs >= this.#deps.plan.progressMs / 2;
     if (this.#confirmed.add(start).size < this.#regions || !isDue) return;
     this.#confirmed.clear();
     this.#progressAtMs = nowMs;

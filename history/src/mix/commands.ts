@@ -31,7 +31,7 @@ export function callOf(op: RegisterOp, reading?: ReadOptions): ValueCall {
   return { ops: [op], run: async (client) => [await runRegisterOp(client, op, reading)] };
 }
 
-const read = (kind: "get" | "contains" | "ttl") => (draw: RandomArgs) => callOf({ kind, key: draw.key }, draw.reading);
+const read = (kind: "get" | "contains" | "ttl") => (args: RandomArgs) => callOf({ kind, key: args.key }, args.reading);
 
 const write =
   (kind: "put" | "putIfAbsent" | "getAndPut" | "merge") =>
@@ -46,12 +46,12 @@ function rangeOf({ key, keys, reading }: RandomArgs): Range {
   return { start: key, end: `${keys.at(-1) ?? key}\0`, ...reading };
 }
 
-function scanning(draw: RandomArgs, scan: (client: MixClient, range: Range) => Promise<readonly Entry[]>): ValueCall {
+function scanning(args: RandomArgs, scan: (client: MixClient, range: Range) => Promise<readonly Entry[]>): ValueCall {
   return {
-    ops: draw.keys.map((key) => ({ kind: "get", key })),
+    ops: args.keys.map((key) => ({ kind: "get", key })),
     async run(client) {
-      const entries = await scan(client, rangeOf(draw));
-      return draw.keys.map((key) => entries.find((entry) => entry.key.toString() === key)?.value.toString() ?? null);
+      const entries = await scan(client, rangeOf(args));
+      return args.keys.map((key) => entries.find((entry) => entry.key.toString() === key)?.value.toString() ?? null);
     },
   };
 }
@@ -80,11 +80,11 @@ export const VALUE_COMMANDS = {
     ops: keys.map((key) => ({ kind: "get", key })),
     run: async (client) => (await client.multiGet(keys, reading)).map((value) => value?.toString() ?? null),
   }),
-  scan: (draw) => scanning(draw, (client, range) => client.scan(range)),
+  scan: (args) => scanning(args, (client, range) => client.scan(range)),
   // With a limit, regions are read sequentially. This limit excludes no key.
-  reverseScan: (draw) => scanning(draw, (client, range) => client.reverseScan({ ...range, limit: draw.keys.length })),
-  iterator: (draw) =>
-    scanning(draw, async (client, range) => {
+  reverseScan: (args) => scanning(args, (client, range) => client.reverseScan({ ...range, limit: args.keys.length })),
+  iterator: (args) =>
+    scanning(args, async (client, range) => {
       const entries: Entry[] = [];
       for await (const entry of client.iterator({ ...range, bufSize: 1 })) entries.push(entry);
       return entries;
@@ -98,14 +98,14 @@ export const VALUE_COMMANDS = {
     const call = { name: "swap", version: 1, keys: [key], args: JSON.stringify(op) };
     return { ops: [op], run: async (client) => [(await client.execute(call)) ?? null] };
   },
-  compareAndPut: (draw) => callOf(comparison(draw, draw.key)),
+  compareAndPut: (args) => callOf(comparison(args, args.key)),
   delete: ({ key }) => callOf({ kind: "delete", key }),
   putAll({ keys, fresh, ttlMs }) {
     const ops = keys.map((key) => ({ kind: "put", key, value: fresh(), ttlMs }) as const);
     return writing(ops, (client) => client.putAll(ops, { ttlMs }));
   },
-  compareAndPutAll(draw) {
-    const ops = draw.keys.map((key) => comparison(draw, key));
+  compareAndPutAll(args) {
+    const ops = args.keys.map((key) => comparison(args, key));
     const entries = ops.map(({ key, expected, value }) => ({
       key,
       expect: expected ?? undefined,
@@ -114,17 +114,17 @@ export const VALUE_COMMANDS = {
     return {
       ops,
       async run(client) {
-        const isApplied = await client.compareAndPutAll(entries, { ttlMs: draw.ttlMs });
+        const isApplied = await client.compareAndPutAll(entries, { ttlMs: args.ttlMs });
         return isApplied || ops.length === 1 ? ops.map(() => isApplied) : [];
       },
     };
   },
-  deleteAll: (draw) => writing(deletions(draw), (client) => client.deleteAll(draw.keys)),
-  deleteRange(draw) {
-    const { start, end } = rangeOf(draw);
-    return writing(deletions(draw), (client) => client.deleteRange(start, end));
+  deleteAll: (args) => writing(deletions(args), (client) => client.deleteAll(args.keys)),
+  deleteRange(args) {
+    const { start, end } = rangeOf(args);
+    return writing(deletions(args), (client) => client.deleteRange(start, end));
   },
-} satisfies Record<string, (draw: RandomArgs) => ValueCall>;
+} satisfies Record<string, (args: RandomArgs) => ValueCall>;
 
 /** By the name of the client's call. */
 export const SEQUENCE_COMMANDS = {
@@ -139,4 +139,4 @@ export const SEQUENCE_COMMANDS = {
     ops: [{ kind: "reset", key }],
     run: (client) => client.resetSequence(key).then(() => [0]),
   }),
-} satisfies Record<string, (draw: RandomArgs) => Call<SequenceOp, number>>;
+} satisfies Record<string, (args: RandomArgs) => Call<SequenceOp, number>>;

@@ -10,7 +10,7 @@ const POLLS = { inLease: 4, inAll: 6 } as const;
 export interface LockContext {
   readonly client: MixClient;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Notes that an operation begins. Gives the function that notes its response. */
+  /** Records that an operation begins. Gives the function that records its response. */
   readonly begin: (op: LockOp) => (result: LockResult) => void;
 }
 
@@ -21,10 +21,10 @@ function grantOf(owner: Owner | undefined): Grant | null {
 /** Takes a lock, holds it and releases it. Some holds outlast the lease, which then ends or is renewed. */
 async function lock({ key, fresh, chance }: RandomArgs, { client, sleep, begin }: LockContext): Promise<boolean> {
   const [acquirer, holder] = [client.lock(key, { leaseMs: LEASE_MS, watchdog: chance(0.6) }), fresh()];
-  const answer = begin({ kind: "lock", key, holder });
+  const complete = begin({ kind: "lock", key, holder });
   const isGranted = await acquirer.tryLock({ context: holder, timeoutMs: chance(0.8) ? 0 : LEASE_MS });
   const token = acquirer.fencingToken;
-  answer(isGranted ? token : grantOf(acquirer.owner));
+  complete(isGranted ? token : grantOf(acquirer.owner));
   if (!isGranted) return false;
   const isLong = chance(0.15);
   for (let polls = isLong ? POLLS.inAll : 1; polls > 0; polls--) {
@@ -39,8 +39,8 @@ async function lock({ key, fresh, chance }: RandomArgs, { client, sleep, begin }
 }
 
 async function readOwner({ key }: RandomArgs, { client, begin }: LockContext): Promise<boolean> {
-  const answer = begin({ kind: "owner", key });
-  answer(grantOf(await client.lock(key, { leaseMs: LEASE_MS, watchdog: false }).readOwner()));
+  const complete = begin({ kind: "owner", key });
+  complete(grantOf(await client.lock(key, { leaseMs: LEASE_MS, watchdog: false }).readOwner()));
   return false;
 }
 

@@ -68,7 +68,7 @@ export interface MixCaller {
   readonly client: MixClient;
 }
 
-/** What became of a call. `failed` changed no value and no sequence; `unknown` may have, or may yet. */
+/** The outcome of a call. `failed` changed no value and no sequence; `unknown` may have, or may yet. */
 export interface Called {
   readonly command: Command;
   readonly outcome: "read" | "written" | "failed" | "unknown";
@@ -96,7 +96,7 @@ export class Mix {
   #sequences: Recorder<SequenceOp, number>;
   #locks: History<LockOp, LockResult>;
   /** The last observed values. Exact after {@link Mix.readBack}, unless a call has an unknown outcome. */
-  readonly #held = new Map<string, string | null>();
+  readonly #lastSeen = new Map<string, string | null>();
   readonly #expiring = new Map<string, boolean>();
   readonly #next = new Map<string, number>();
   readonly #grants = new Map<string, Grant>();
@@ -118,12 +118,12 @@ export class Mix {
   /** Draws one call and runs it. Throws only what is no RheaError. */
   async call(caller: MixCaller): Promise<Called> {
     const command = this.#pick(this.#options.hasProcedure === true ? WEIGHTED : WEIGHTED_WITHOUT_EXECUTE);
-    const draw = this.#draw();
-    const ofName = { ...draw, key: this.#pick(this.names) };
+    const args = this.#randomArgs();
+    const ofName = { ...args, key: this.#pick(this.names) };
     if (isIn(LOCK_COMMANDS, command)) return this.#useLock(command, caller, ofName);
     if (isIn(SEQUENCE_COMMANDS, command))
       return this.#run<SequenceOp, number>(command, caller, this.#sequences, SEQUENCE_COMMANDS[command](ofName));
-    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command](draw);
+    const call: Call<RegisterOp, RegisterResult> = VALUE_COMMANDS[command](args);
     for (const op of call.ops) this.#letExpire(op);
     return this.#run(command, caller, this.#values, call);
   }
@@ -136,7 +136,7 @@ export class Mix {
         this.#options.keys.map((key) => () => this.#run(kind, caller, this.#values, callOf({ kind, key }))),
       ),
       ...this.names.map((key) => () => {
-        const call = SEQUENCE_COMMANDS.getLatestSequence({ ...this.#draw(), key });
+        const call = SEQUENCE_COMMANDS.getLatestSequence({ ...this.#randomArgs(), key });
         return this.#run<SequenceOp, number>("getLatestSequence", caller, this.#sequences, call);
       }),
     ];
@@ -148,8 +148,8 @@ export class Mix {
   }
 
   /** Checks the history, and returns a violation or undecided result per affected key. Empty if it is linearizable. */
-  judge(limits?: CheckLimits): Extract<Verdict, { ok: false }>[] {
-    const judge = <Op extends { readonly key: string }, Result, State>(
+  check(limits?: CheckLimits): Extract<Verdict, { ok: false }>[] {
+    const check = <Op extends { readonly key: string }, Result, State>(
       history: History<Op, Result>,
       model: Model<Op, Result, State>,
     ) =>
@@ -162,35 +162,35 @@ export class Mix {
         return verdict.ok ? [] : [verdict];
       });
     return [
-      ...judge(this.#values.history, registerModel),
-      ...judge(this.#sequences.history, sequenceModel),
-      ...judge(this.#locks, lockModel),
+      ...check(this.#values.history, registerModel),
+      ...check(this.#sequences.history, sequenceModel),
+      ...check(this.#locks, lockModel),
     ];
   }
 
   /** Forgets its history, and begins the next with what {@link Mix.readBack} has just found. No call may be in progress or have an unknown outcome. */
   beginRound(): void {
     const { clock } = this.#options;
-    const note = <Op, Result>(history: History<Op, Result>, op: Op, result: Result): void =>
+    const record = <Op, Result>(history: History<Op, Result>, op: Op, result: Result): void =>
       history.complete(history.invoke(BEFORE, op), result);
     this.#values = { ...this.#values, history: createHistory(clock) };
     this.#sequences = { ...this.#sequences, history: createHistory(clock) };
     this.#locks = createHistory(clock);
-    for (const [key, value] of this.#held) {
+    for (const [key, value] of this.#lastSeen) {
       if (value === null) continue;
       const op = { kind: "put", key, value, ttlMs: this.#expiring.get(key) === true ? 1 : undefined } as const;
-      note(this.#values.history, op, null);
+      record(this.#values.history, op, null);
       this.#letExpire(op);
     }
-    for (const [key, step] of this.#next) if (step > 0) note(this.#sequences.history, { kind: "next", key, step }, 0);
-    for (const [key, { holder, token }] of this.#grants) note(this.#locks, { kind: "lock", key, holder }, token);
+    for (const [key, step] of this.#next) if (step > 0) record(this.#sequences.history, { kind: "next", key, step }, 0);
+    for (const [key, { holder, token }] of this.#grants) record(this.#locks, { kind: "lock", key, holder }, token);
   }
 
   #pick<T>(items: readonly T[]): T {
     return items[Math.floor(this.#options.random() * items.length)] as T;
   }
 
-  #draw(): RandomArgs {
+  #randomArgs(): RandomArgs {
     const { keys, random } = this.#options;
     const key = this.#pick(keys);
     const from = keys.indexOf(key);
@@ -200,7 +200,7 @@ export class Mix {
       reading: { readFrom: this.#pick(["leader", "nearest", "any"] as const) },
       ttlMs: random() < 0.25 ? this.#pick(TTLS_MS) : undefined,
       fresh: () => `v${this.#serial++}`,
-      guess: (one) => this.#held.get(one) ?? null,
+      guess: (one) => this.#lastSeen.get(one) ?? null,
       chance: (ratio) => random() < ratio,
     };
   }
@@ -212,8 +212,8 @@ export class Mix {
 
   #learn(op: RegisterOp, result: RegisterResult): void {
     if (op.kind === "ttl") this.#expiring.set(op.key, result === true);
-    else if (op.kind === "get") this.#held.set(op.key, result as string | null);
-    else if (!registerModel.isReadOnly(op, { result })) this.#held.set(op.key, "value" in op ? op.value : null);
+    else if (op.kind === "get") this.#lastSeen.set(op.key, result as string | null);
+    else if (!registerModel.isReadOnly(op, { result })) this.#lastSeen.set(op.key, "value" in op ? op.value : null);
   }
 
   async #run<Op extends { readonly kind: string }, Result>(
@@ -231,8 +231,8 @@ export class Mix {
       if (!(error instanceof RheaError)) throw error;
       const isHarmless = error.details.maybeApplied === false || call.ops.every(({ kind }) => READS.has(kind));
       if (isHarmless) for (const { id } of begun) history.fail(id);
-      const isUsual = command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT";
-      return { command, outcome: isHarmless ? "failed" : "unknown", ...(!isUsual && { error }) };
+      const isExpected = command === "compareAndPutAll" && begun.length > 1 && error.code === "INVALID_ARGUMENT";
+      return { command, outcome: isHarmless ? "failed" : "unknown", ...(!isExpected && { error }) };
     }
     let hasWritten = false;
     for (const [at, { op, id }] of begun.entries()) {
@@ -247,7 +247,7 @@ export class Mix {
     return { command, outcome: hasWritten ? "written" : "read" };
   }
 
-  async #useLock(command: keyof typeof LOCK_COMMANDS, { name, client }: MixCaller, draw: RandomArgs): Promise<Called> {
+  async #useLock(command: keyof typeof LOCK_COMMANDS, { name, client }: MixCaller, args: RandomArgs): Promise<Called> {
     const begin: LockContext["begin"] = (op) => {
       const id = this.#locks.invoke(name, op);
       return (result) => {
@@ -257,7 +257,7 @@ export class Mix {
       };
     };
     try {
-      const hasWritten = await LOCK_COMMANDS[command](draw, { client, sleep: this.#options.sleep, begin });
+      const hasWritten = await LOCK_COMMANDS[command](args, { client, sleep: this.#options.sleep, begin });
       return { command, outcome: hasWritten ? "written" : "read" };
     } catch (error) {
       if (!(error instanceof RheaError)) throw error;

@@ -34,15 +34,15 @@ export type RegisterOp =
 export type RegisterResult = string | boolean | null;
 
 /** `ttlFrom`: the value of the write whose TTL it has. */
-type Held = { readonly value: string; readonly ttlFrom: string | undefined } | null;
+type State = { readonly value: string; readonly ttlFrom: string | undefined } | null;
 
 /** Models the reads and writes of single keys, with and without a TTL. */
-export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
+export const registerModel: Model<RegisterOp, RegisterResult, State> = {
   name: "register",
   keyOf: (op) => op.key,
   initial: null,
-  step(held, op, outcome): Step<Held> {
-    const { result, state } = run(held, op);
+  step(current, op, outcome): Step<State> {
+    const { result, state } = run(current, op);
     if (outcome !== undefined && outcome.result !== result) {
       return { ok: false, reason: `would answer ${show(result)}` };
     }
@@ -53,45 +53,48 @@ export const registerModel: Model<RegisterOp, RegisterResult, Held> = {
     if (op.kind === "putIfAbsent") return result !== null;
     return op.kind === "cas" && result === false;
   },
-  identify: (held) => (held === null ? 0 : `${held.ttlFrom?.length ?? ""}:${held.ttlFrom ?? ""}${held.value}`),
+  identify: (current) =>
+    current === null ? 0 : `${current.ttlFrom?.length ?? ""}:${current.ttlFrom ?? ""}${current.value}`,
   describe(op, outcome) {
     const answer = outcome === undefined ? "open" : show(outcome.result);
     const ttl = "ttlMs" in op && op.ttlMs !== undefined ? ` for ${op.ttlMs} ms` : "";
     if (op.kind === "cas") return `cas ${show(op.expected)} => ${show(op.value)}${ttl} -> ${answer}`;
     return "value" in op ? `${op.kind} ${show(op.value)}${ttl} -> ${answer}` : `${op.kind} -> ${answer}`;
   },
-  describeState: (held) => `${show(held?.value ?? null)}${held?.ttlFrom === undefined ? "" : " with a TTL"}`,
+  describeState: (current) => `${show(current?.value ?? null)}${current?.ttlFrom === undefined ? "" : " with a TTL"}`,
 };
 
-function written(value: string | null, { ttlMs }: Write): Held {
+function written(value: string | null, { ttlMs }: Write): State {
   return value === null ? null : { value, ttlFrom: ttlMs === undefined ? undefined : value };
 }
 
-function run(held: Held, op: RegisterOp): { result: RegisterResult; state: Held } {
-  const before = held?.value ?? null;
+function run(current: State, op: RegisterOp): { result: RegisterResult; state: State } {
+  const before = current?.value ?? null;
   switch (op.kind) {
     case "get":
-      return { result: before, state: held };
+      return { result: before, state: current };
     case "contains":
-      return { result: held !== null, state: held };
+      return { result: current !== null, state: current };
     case "ttl":
-      return { result: held && held.ttlFrom !== undefined, state: held };
+      return { result: current && current.ttlFrom !== undefined, state: current };
     case "put":
       return { result: null, state: written(op.value, op) };
     case "merge": {
       const value = before === null ? op.value : `${before},${op.value}`;
-      return { result: null, state: { value, ttlFrom: op.ttlMs === undefined ? held?.ttlFrom : op.value } };
+      return { result: null, state: { value, ttlFrom: op.ttlMs === undefined ? current?.ttlFrom : op.value } };
     }
     case "delete":
       return { result: null, state: null };
     case "getAndPut":
       return { result: before, state: written(op.value, op) };
     case "putIfAbsent":
-      return { result: before, state: held ?? written(op.value, op) };
+      return { result: before, state: current ?? written(op.value, op) };
     case "cas":
-      return before === op.expected ? { result: true, state: written(op.value, op) } : { result: false, state: held };
+      return before === op.expected
+        ? { result: true, state: written(op.value, op) }
+        : { result: false, state: current };
     case "expire":
-      return { result: null, state: held?.ttlFrom === op.value ? null : held };
+      return { result: null, state: current?.ttlFrom === op.value ? null : current };
   }
 }
 

@@ -14,41 +14,41 @@ export type RowOp =
 /** What the operation answered: `read` the whole row, `swap` whether it was applied, `write` null. */
 export type RowResult = Row | boolean | null;
 
-interface Held {
+interface State {
   readonly values: Row;
   /** Equal for equal rows. */
   readonly text: string;
 }
 
 /** Models rows: a half-applied write, or a read of two moments, has no place in any order. */
-export const rowModel: Model<RowOp, RowResult, Held> = {
+export const rowModel: Model<RowOp, RowResult, State> = {
   name: "row",
   keyOf: (op) => op.key,
-  initial: hold({}),
-  step(held, op, outcome): Step<Held> {
-    if (op.kind === "read") return answer(held, held.text, outcome && textOf(outcome.result));
-    if (op.kind === "write") return { ok: true, state: hold({ ...held.values, ...op.values }) };
-    const fits = Object.entries(op.expected).every(([column, value]) => held.values[column] === value);
-    const next = fits ? hold({ ...held.values, ...op.values }) : held;
+  initial: stateOf({}),
+  step(current, op, outcome): Step<State> {
+    if (op.kind === "read") return answer(current, current.text, outcome && textOf(outcome.result));
+    if (op.kind === "write") return { ok: true, state: stateOf({ ...current.values, ...op.values }) };
+    const fits = Object.entries(op.expected).every(([column, value]) => current.values[column] === value);
+    const next = fits ? stateOf({ ...current.values, ...op.values }) : current;
     return answer(next, String(fits), outcome && textOf(outcome.result));
   },
   isReadOnly: (op, { result }) => op.kind === "read" || result === false,
-  identify: (held) => held.text,
+  identify: (current) => current.text,
   describe(op, outcome) {
     const result = outcome === undefined ? "open" : op.kind === "write" ? "done" : textOf(outcome.result);
     if (op.kind === "read") return `read -> ${result}`;
     if (op.kind === "write") return `write ${textOf(op.values)} -> ${result}`;
     return `swap ${textOf(op.expected)} => ${textOf(op.values)} -> ${result}`;
   },
-  describeState: (held) => held.text,
+  describeState: (current) => current.text,
 };
 
-function answer(state: Held, expected: string, observed: string | undefined): Step<Held> {
+function answer(state: State, expected: string, observed: string | undefined): Step<State> {
   if (observed !== undefined && observed !== expected) return { ok: false, reason: `would answer ${expected}` };
   return { ok: true, state };
 }
 
-function hold(values: Row): Held {
+function stateOf(values: Row): State {
   return { values, text: textOf(values) };
 }
 

@@ -16,15 +16,15 @@ export class Agents {
   readonly repository: Repository = { store: memoryObjectStore(), codec: objectCodec() };
   /** The share of storage calls that fail. Half of those take effect all the same. */
   failureRatio = 0;
-  readonly #site: SmallCluster;
+  readonly #cluster: SmallCluster;
   readonly #faults: CutFaults;
   readonly #running: { readonly env: ProcessEnvironment; readonly agent: BackupAgent }[] = [];
   readonly #intervalMs: number;
   #started = 0;
 
-  constructor(site: SmallCluster, faults: CutFaults, intervalMs = INTERVAL_MS) {
+  constructor(cluster: SmallCluster, faults: CutFaults, intervalMs = INTERVAL_MS) {
     this.#intervalMs = intervalMs;
-    this.#site = site;
+    this.#cluster = cluster;
     this.#faults = faults;
   }
 
@@ -34,8 +34,8 @@ export class Agents {
 
   /** Starts an agent beside those that run. */
   start(): void {
-    const { random, onViolation } = this.#site;
-    const env = processEnvironment(this.#site, `agent${++this.#started}`);
+    const { random, onViolation } = this.#cluster;
+    const env = processEnvironment(this.#cluster, `agent${++this.#started}`);
     const baseIntervalMs = random.pick([1_000, 60_000]);
     const { signal } = new AbortController();
     setMaxListeners(0, signal); // the simulated network never removes its listeners
@@ -67,7 +67,7 @@ export class Agents {
   }
 
   #countingCuts(env: ProcessEnvironment): CutSource {
-    const { pd, random, count } = this.#site;
+    const { pd, random, count } = this.#cluster;
     const admin = createAdmin({ pd, timeoutMs: 2_000 }, env);
     // Without retries, incomplete cuts reach the repository too.
     const source = cutSource({
@@ -88,18 +88,18 @@ export class Agents {
   }
 
   #faultyStore({ scheduler }: ProcessEnvironment): ObjectStore {
-    const { random, count } = this.#site;
+    const { random, count } = this.#cluster;
     const { store } = this.repository;
-    const travel = async (): Promise<void> => {
+    const networkHop = async (): Promise<void> => {
       await sleep(scheduler, random.between(1, 10));
       if (!random.chance(this.failureRatio / 2)) return;
       count("storageFailure");
       throw new RheaError("UNAVAILABLE", "the bucket is unreachable");
     };
     const call = async <T>(work: () => Promise<T>): Promise<T> => {
-      await travel();
+      await networkHop();
       const result = await work();
-      await travel();
+      await networkHop();
       return result;
     };
     return {
@@ -108,7 +108,7 @@ export class Agents {
       get: (name) => call(() => store.get(name)),
       delete: (name) => call(() => store.delete(name)),
       async *list(prefix) {
-        await travel();
+        await networkHop();
         yield* store.list(prefix);
       },
     };

@@ -18,7 +18,7 @@ export interface RestoredRow {
 interface AppliedState extends KeyRange {
   readonly timeMs: number;
   readonly revision: number;
-  readonly stamp: number;
+  readonly regionTimeMs: number;
   readonly sequenceFloor: number;
   /** Envelopes by engine key. */
   readonly rows: ReadonlyMap<string, Buffer>;
@@ -53,7 +53,7 @@ export class AppliedStates {
   }
 
   /** Says why a range was not in this state at `timeMs`. */
-  judge(timeMs: number, range: RangeState, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
+  check(timeMs: number, range: RangeState, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
     const states = this.#states.filter(
       (state) => state.timeMs <= timeMs + ROUNDING_MS && isInRange(range.start, state.start, state.end),
     );
@@ -106,7 +106,7 @@ export class AppliedStates {
       if (envelope !== undefined) rows.set(key, envelope);
     }
     const { start, end } = descriptor;
-    this.#states.push({ start, end, revision, sequenceFloor, stamp: time.stamp, timeMs: this.#now(), rows });
+    this.#states.push({ start, end, revision, sequenceFloor, regionTimeMs: time.stamp, timeMs: this.#now(), rows });
   }
 }
 
@@ -127,7 +127,7 @@ function compareRows(
     if (!holds(range, key)) continue;
     const { value, expiresAt } = openEnvelope(envelope);
     const row = rows.get(key);
-    const ttlMs = expiresAt === undefined ? undefined : expiresAt - Math.max(range.regionTimeMs, state.stamp);
+    const ttlMs = expiresAt === undefined ? undefined : expiresAt - Math.max(range.regionTimeMs, state.regionTimeMs);
     const isRight =
       (ttlMs ?? Infinity) <= 0 ? row === undefined : row?.value.equals(value) === true && row.ttlMs === ttlMs;
     if (!isRight) return `row ${JSON.stringify(key)} ${row === undefined ? "is missing" : "has another value or TTL"}`;

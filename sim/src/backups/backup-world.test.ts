@@ -1,7 +1,7 @@
 /** `WORLD=n` runs that simulation alone. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { runBackupWorld } from "./backup-world.js";
+import { runBackupSimulation } from "./backup-simulation.js";
 import { CUT_FAULTS } from "./cut-faults.js";
 
 const SEEDS = 24;
@@ -19,21 +19,25 @@ describe("backup worlds", function () {
 
   if (given !== undefined) {
     it(`world ${given} replays exactly`, async () => {
-      const report = await runBackupWorld(Number(given));
+      const report = await runBackupSimulation(Number(given));
       assert.equal(report.failure, undefined);
-      assert.deepEqual(await runBackupWorld(report.seed), report, "the world depends on something besides its seed");
+      assert.deepEqual(
+        await runBackupSimulation(report.seed),
+        report,
+        "the world depends on something besides its seed",
+      );
     });
     return;
   }
 
   it("archive a range delete that the new leader's snapshot already reflected (world 1631)", async () => {
-    assert.equal((await runBackupWorld(1631)).failure, undefined);
+    assert.equal((await runBackupSimulation(1631)).failure, undefined);
   });
 
   it("restore every point to the cluster's state at its time", async () => {
     const seen = new Set<string>();
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { failure, faults } = await runBackupWorld(seed);
+      const { failure, faults } = await runBackupSimulation(seed);
       const replay = `WORLD=${seed} npx mocha sim/src/backups/backup-world.test.ts`;
       assert.equal(failure, undefined, `${failure ?? ""}; replay: ${replay}`);
       for (const name of Object.keys(faults)) seen.add(name);

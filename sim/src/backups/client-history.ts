@@ -21,7 +21,7 @@ export class ClientHistory {
     this.#now = now;
   }
 
-  note(kind: CounterEvent["kind"], key: string, value: number): void {
+  record(kind: CounterEvent["kind"], key: string, value: number): void {
     const events = this.#events.get(key) ?? [];
     events.push({ kind, value, timeMs: this.#now() });
     this.#events.set(key, events);
@@ -33,7 +33,7 @@ export class ClientHistory {
   }
 
   /** Says why the rows of a range cannot be those of `timeMs`. */
-  judge(timeMs: number, { start, end }: KeyRange, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
+  check(timeMs: number, { start, end }: KeyRange, rows: ReadonlyMap<string, RestoredRow>): string | undefined {
     for (const [key, events] of this.#events) {
       if (!isInRange(key, start, end)) continue;
       const restored = Number(rows.get(`d${key}`)?.value.toString() ?? 0);

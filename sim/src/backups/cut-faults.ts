@@ -4,7 +4,7 @@
  */
 import { RheaError, sleep, type Net, type RpcChannel } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
-import { drawLeader } from "../world/sim-cluster.js";
+import { randomLeader } from "../world/sim-cluster.js";
 import type { SimStore } from "../world/sim-store.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import type { ProcessEnvironment } from "./process-environment.js";
@@ -18,16 +18,16 @@ export const CUT_FAULTS = ["lateHold", "lateRelease", "deposed", "slowApply"] as
 const DELAY_MS = 800;
 
 export class CutFaults {
-  readonly #site: SmallCluster;
+  readonly #cluster: SmallCluster;
   readonly #planned = new Map<string, { kind: (typeof CUT_FAULTS)[number]; store: SimStore }>();
 
-  constructor(site: SmallCluster) {
-    this.#site = site;
+  constructor(cluster: SmallCluster) {
+    this.#cluster = cluster;
   }
 
   /** Hits the next cut of any agent. */
   plan(kind: (typeof CUT_FAULTS)[number]): void {
-    const store = drawLeader(this.#site)?.store;
+    const store = randomLeader(this.#cluster)?.store;
     if (store?.running === undefined) return;
     if (kind === "slowApply") this.#delayApply(store);
     else this.#planned.set(store.running.address, { kind, store });
@@ -47,7 +47,7 @@ export class CutFaults {
       const fault = this.#planned.get(address);
       if (fault === undefined || method.path !== BackupMethods.Hold.path) return send();
       this.#planned.delete(address);
-      this.#site.count(fault.kind);
+      this.#cluster.count(fault.kind);
       const delay = sleep(scheduler, DELAY_MS);
       if (fault.kind === "lateHold") {
         beforeRelease = Promise.allSettled([delay.then(send)]);
@@ -65,7 +65,7 @@ export class CutFaults {
   }
 
   #isolate(store: SimStore): void {
-    const { partitions, stores, queue } = this.#site;
+    const { partitions, stores, queue } = this.#cluster;
     store.pause(DELAY_MS);
     queue.plan(DELAY_MS + 50, partitions.isolate(store.node, [...stores().map(({ node }) => node), "writers"]));
   }
@@ -79,6 +79,6 @@ export class CutFaults {
     let delay: Promise<unknown> | undefined = sleep(env.scheduler, DELAY_MS).then(() => (delay = undefined));
     overlay.whenWritable = (apply) =>
       delay === undefined ? whenWritable(apply) : delay.then(() => whenWritable(apply));
-    this.#site.count("slowApply");
+    this.#cluster.count("slowApply");
   }
 }

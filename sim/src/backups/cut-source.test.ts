@@ -4,7 +4,7 @@ import { createClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { BackupMethods } from "@rhea/proto";
 import { waitFor } from "../merges/merge-context.js";
-import { drawLeader } from "../world/sim-cluster.js";
+import { randomLeader } from "../world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { CutFaults } from "./cut-faults.js";
@@ -13,44 +13,44 @@ import { processEnvironment, type ProcessEnvironment } from "./process-environme
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 2, maxMessageBytes: 1 << 16 };
 
 describe("the cut source", () => {
-  let site: SmallCluster;
+  let cluster: SmallCluster;
   let env: ProcessEnvironment;
   let source: CutSource;
   beforeEach(async () => {
-    site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
-    env = processEnvironment(site, "agent");
-    source = cutSource({ admin: site.admin, env });
+    cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
+    env = processEnvironment(cluster, "agent");
+    source = cutSource({ admin: cluster.admin, env });
     assert.deepEqual((await take()).gaps, []);
   });
 
   async function finish<T>(work: Promise<T>): Promise<T> {
     let isSettled = false;
     void Promise.allSettled([work]).then(() => (isSettled = true));
-    assert.ok(await waitFor(site, 30_000, () => isSettled));
+    assert.ok(await waitFor(cluster, 30_000, () => isSettled));
     return work;
   }
 
   const take = (): Promise<Cut> => finish(source.take());
 
   it("completes a cut after PD and the leader's store have died", async () => {
-    site.members[0]?.kill();
-    drawLeader(site)?.store.kill();
+    cluster.members[0]?.kill();
+    randomLeader(cluster)?.store.kill();
     const { gaps, storeBoots } = await take();
     assert.deepEqual([gaps, storeBoots.length], [[], 2]);
   });
 
   it("returns gaps without a quorum, and fails without any store", async () => {
-    for (const store of site.stores().slice(1)) store.kill();
+    for (const store of cluster.stores().slice(1)) store.kill();
     const { regions, gaps } = await take();
     assert.deepEqual([regions.length, gaps.length], [0, 1]);
-    site.stores()[0]?.kill();
+    cluster.stores()[0]?.kill();
     await assert.rejects(take(), { code: "UNAVAILABLE", message: /connection refused/ });
   });
 
   it("gives up reading from a store that went silent after the cut", async () => {
     const cut = await take();
     const [region = assert.fail()] = cut.regions;
-    drawLeader(site)?.store.pause(60_000);
+    randomLeader(cluster)?.store.pause(60_000);
     const beganMs = env.clock.monotonicMs();
     for (let read = 0; read < 2; read++)
       await assert.rejects(finish(cut.read(region)[Symbol.asyncIterator]().next()), /stopped answering/);
@@ -58,11 +58,11 @@ describe("the cut source", () => {
   });
 
   it("lengthens the hold until slow disks have drained", async () => {
-    for (const { disk } of site.stores()) disk.slowByMs = 100;
-    const client = createClient({ pd: site.pd }, env);
+    for (const { disk } of cluster.stores()) disk.slowByMs = 100;
+    const client = createClient({ pd: cluster.pd }, env);
     const write = (): void => {
       void Promise.allSettled([client.put("key", "value")]);
-      site.later(30, 30, write);
+      cluster.later(30, 30, write);
     };
     write();
     await finish(sleep(env.scheduler, 500));
@@ -70,17 +70,17 @@ describe("the cut source", () => {
   });
 
   it("leaves out a store whose hold began after the cut's instant", async () => {
-    const faults = new CutFaults(site);
-    source = cutSource({ admin: site.admin, env: { ...env, net: faults.wrap(env) }, retryMs: 0 });
+    const faults = new CutFaults(cluster);
+    source = cutSource({ admin: cluster.admin, env: { ...env, net: faults.wrap(env) }, retryMs: 0 });
     faults.plan("lateHold");
     assert.match((await take()).gaps[0]?.reason ?? "", /answered too late/);
   });
 
   it("gets no terms from replicas that wait for admission", async () => {
-    const [store = assert.fail()] = site.stores();
-    for (const one of [...site.members, ...site.stores()]) one.kill();
+    const [store = assert.fail()] = cluster.stores();
+    for (const one of [...cluster.members, ...cluster.stores()]) one.kill();
     store.start();
-    assert.ok(await waitFor(site, 5_000, () => store.running !== undefined));
+    assert.ok(await waitFor(cluster, 5_000, () => store.running !== undefined));
     const request = { clusterId: 1, storeId: store.storeId, cutId: "cut" };
     const release = env.net
       .connect(store.running?.address ?? "")
@@ -90,18 +90,18 @@ describe("the cut source", () => {
 
   it("refuses a cluster that is being restored, even while PD is down", async () => {
     const refusal = { code: "OPERATION_REFUSED", message: /being restored/ };
-    await finish(site.admin.beginRestore("backup"));
+    await finish(cluster.admin.beginRestore("backup"));
     await assert.rejects(take(), refusal);
     await finish(sleep(env.scheduler, 3_000));
-    site.members[0]?.kill();
+    cluster.members[0]?.kill();
     await assert.rejects(take(), refusal);
   });
 
   it("names a store that is too old for backups", async () => {
-    const [store = assert.fail()] = site.stores();
+    const [store = assert.fail()] = cluster.stores();
     const address = store.running?.address ?? "";
     store.kill();
-    await processEnvironment(site, store.node).net.createServer().listen(address);
+    await processEnvironment(cluster, store.node).net.createServer().listen(address);
     await assert.rejects(take(), { code: "VERSION_UNSUPPORTED", message: /s1:7410 does not support backups/ });
   });
 });

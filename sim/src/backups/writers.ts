@@ -4,10 +4,10 @@ import { sleep } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { CompactionRequest, HeaderResponse, LeaseGrantRequest } from "@rhea/proto/etcd";
 import type { Step } from "../keyspaces/model.js";
-import type { Port } from "../keyspaces/ports.js";
+import type { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { encode } from "../keyspaces/wire.js";
 import { attempt } from "../world/admin-faults.js";
-import { drawKey } from "../world/clients.js";
+import { randomKey } from "../world/clients.js";
 import type { SmallCluster } from "../world/small-cluster.js";
 import type { ClientHistory } from "./client-history.js";
 import { processEnvironment, type ProcessEnvironment } from "./process-environment.js";
@@ -21,8 +21,8 @@ const BULK = { transactions: 9, keys: 120 } as const;
 export class Writers {
   operations = 0;
   completed = 0;
-  readonly #site: SmallCluster;
-  readonly #ports: readonly Port[];
+  readonly #cluster: SmallCluster;
+  readonly #ports: readonly SimEtcdPort[];
   readonly #history: ClientHistory;
   readonly #env: ProcessEnvironment;
   readonly #client: RheaClient;
@@ -31,13 +31,13 @@ export class Writers {
   #lease = 0;
 
   /** They start when constructed. */
-  constructor(site: SmallCluster, ports: readonly Port[], history: ClientHistory) {
-    this.#site = site;
+  constructor(cluster: SmallCluster, ports: readonly SimEtcdPort[], history: ClientHistory) {
+    this.#cluster = cluster;
     this.#ports = ports;
     this.#history = history;
-    this.#env = processEnvironment(site, "writers");
-    this.#client = createClient({ pd: site.pd, timeoutMs: 60_000, attemptTimeoutMs: 150 }, this.#env);
-    this.#counters = Array.from({ length: COUNTERS }, (_, i) => `${drawKey(site.random)}-counter${i}`).sort();
+    this.#env = processEnvironment(cluster, "writers");
+    this.#client = createClient({ pd: cluster.pd, timeoutMs: 60_000, attemptTimeoutMs: 150 }, this.#env);
+    this.#counters = Array.from({ length: COUNTERS }, (_, i) => `${randomKey(cluster.random)}-counter${i}`).sort();
     for (const key of this.#counters) this.#repeat(300, () => this.#increment(key));
     this.#repeat(500, () => this.#readCounter());
     this.#repeat(120, async () => this.#writeNative());
@@ -51,14 +51,18 @@ export class Writers {
         "bulkPut",
         Array.from({ length: BULK.keys }, (_, i) => ({ kind: "put", key: `m${at}/${i}`, value: "v", lease: 0 })),
       );
-    this.#site.later(600, 900, () => this.#transact("bulkDelete", [{ kind: "delete", key: "m", end: "n" }]));
+    this.#cluster.later(600, 900, () => this.#transact("bulkDelete", [{ kind: "delete", key: "m", end: "n" }]));
   }
 
   /** As a restore of a prefix or a keyspace does. */
   raiseCounters(): void {
     const step = this.operations;
-    const margins = this.#site.random.chance(0.7) && { revision: 1_000 * step, sequenceMargin: 5, keyspaceMargin: 5 };
-    attempt(this.#site, "raise", this.#client.raiseCounters({ sequenceFloor: step, ...margins, ...CALL }));
+    const margins = this.#cluster.random.chance(0.7) && {
+      revision: 1_000 * step,
+      sequenceMargin: 5,
+      keyspaceMargin: 5,
+    };
+    attempt(this.#cluster, "raise", this.#client.raiseCounters({ sequenceFloor: step, ...margins, ...CALL }));
   }
 
   async close(): Promise<void> {
@@ -70,36 +74,36 @@ export class Writers {
       for (;;) {
         this.operations++;
         await work();
-        await sleep(this.#env.scheduler, this.#site.random.between(1, maxPauseMs));
+        await sleep(this.#env.scheduler, this.#cluster.random.between(1, maxPauseMs));
       }
     };
-    run().catch(this.#site.onViolation);
+    run().catch(this.#cluster.onViolation);
   }
 
   async #increment(key: string): Promise<void> {
     const value = this.operations;
-    this.#history.note("sent", key, value);
+    this.#history.record("sent", key, value);
     await this.#client.put(key, String(value));
-    this.#history.note("seen", key, value);
+    this.#history.record("seen", key, value);
     this.completed++;
   }
 
   async #readCounter(): Promise<void> {
-    const key = this.#site.random.pick(this.#counters);
+    const key = this.#cluster.random.pick(this.#counters);
     const value = await this.#client.get(key);
-    this.#history.note("seen", key, Number(value?.toString() ?? 0));
+    this.#history.record("seen", key, Number(value?.toString() ?? 0));
     this.completed++;
   }
 
   #writeNative(): void {
-    const { random } = this.#site;
+    const { random } = this.#cluster;
     const client = this.#client;
-    const [key, value, ttlMs] = [drawKey(random), `v${this.operations}`, random.between(50, 3_000)];
+    const [key, value, ttlMs] = [randomKey(random), `v${this.operations}`, random.between(50, 3_000)];
     const calls: Record<string, () => Promise<unknown>> = {
       put: () => client.put(key, value, CALL),
       putAll: () =>
         client.putAll(
-          Array.from({ length: 12 }, (_, i) => ({ key: `${drawKey(random)}/${i % 2}`, value })),
+          Array.from({ length: 12 }, (_, i) => ({ key: `${randomKey(random)}/${i % 2}`, value })),
           CALL,
         ),
       putWithTtl: () => client.put(key, this.#history.expiringValue(ttlMs), { ...CALL, ttlMs }),
@@ -109,23 +113,23 @@ export class Writers {
     };
     const [name, call] = random.pick(Object.entries(calls));
     attempt(
-      this.#site,
+      this.#cluster,
       name,
       call().then(() => this.completed++),
     );
   }
 
   #writeKeyspace(): void {
-    const { random } = this.#site;
-    const [key, dice] = [`k${random.int(6)}`, random.int(10)];
-    if (dice === 0)
+    const { random } = this.#cluster;
+    const [key, roll] = [`k${random.int(6)}`, random.int(10)];
+    if (roll === 0)
       this.#call("compaction", "KV/Compact", toBytes(CompactionRequest, { revision: this.#keyspaceRevision }));
-    else if (dice === 1)
+    else if (roll === 1)
       this.#call("lease", "Lease/LeaseGrant", toBytes(LeaseGrantRequest, { id: BigInt(++this.#lease), ttl: 2 }));
-    else if (dice === 2) this.#transact("keyspaceDelete", [{ kind: "delete", key, end: "l" }]);
+    else if (roll === 2) this.#transact("keyspaceDelete", [{ kind: "delete", key, end: "l" }]);
     else
       this.#transact("keyspacePut", [
-        { kind: "put", key, value: `v${this.operations}`, lease: dice === 3 ? this.#lease : 0 },
+        { kind: "put", key, value: `v${this.operations}`, lease: roll === 3 ? this.#lease : 0 },
       ]);
   }
 
@@ -137,10 +141,10 @@ export class Writers {
   #call(name: string, method: string, request: Uint8Array): void {
     const onMessage = (response: Uint8Array): void => {
       this.#keyspaceRevision = HeaderResponse.decode(response).header?.revision ?? 0;
-      this.#site.count(name);
+      this.#cluster.count(name);
       this.completed++;
     };
-    const port = this.#site.pickAny(this.#ports.filter(({ isOpen }) => isOpen));
+    const port = this.#cluster.pickAny(this.#ports.filter(({ isOpen }) => isOpen));
     port?.call(KEYSPACE, method, { onMessage, onEnd: () => undefined }).send(request);
   }
 }

@@ -1,5 +1,5 @@
-/** Runs many keyspace simulations in this process: `keyspace-campaign.ts FROM COUNT STEP [PACE]`, a line of JSON per simulation on standard output. */
+/** Runs many keyspace simulations in this process: `keyspace-campaign.ts FROM COUNT STEP [APPLY_MODE]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
-import { PACES, runKeyspaceWorld } from "../keyspaces/keyspace-world.js";
+import { APPLY_MODES, runKeyspaceSimulation } from "../keyspaces/keyspace-simulation.js";
 
-await runCampaign(PACES, runKeyspaceWorld);
+await runCampaign(APPLY_MODES, runKeyspaceSimulation);

@@ -1,5 +1,5 @@
 /** Runs many lock simulations in this process: `lock-campaign.ts FROM COUNT STEP`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
-import { runLockWorld } from "../locks/lock-world.js";
+import { runLockSimulation } from "../locks/lock-simulation.js";
 
-await runCampaign([], runLockWorld);
+await runCampaign([], runLockSimulation);

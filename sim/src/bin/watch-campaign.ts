@@ -1,5 +1,5 @@
 /** Runs many watch simulations in this process: `watch-campaign.ts FROM COUNT STEP [CHANGELOG]`, a line of JSON per simulation on standard output. */
 import { runCampaign } from "../env-node/campaign-program.js";
-import { CHANGELOGS, runWatchWorld } from "../watches/watch-world.js";
+import { CHANGELOGS, runWatchSimulation } from "../watches/watch-simulation.js";
 
-await runCampaign(CHANGELOGS, runWatchWorld);
+await runCampaign(CHANGELOGS, runWatchSimulation);

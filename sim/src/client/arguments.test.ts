@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import type { Entry } from "@rhea/client";
 import { connect } from "@rhea/client/env-node";
 import { rejection } from "@rhea/testkit";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 /** Calls a method by its dotted path, without the compiler's checks. */
 async function call(target: object, path: string, ...args: unknown[]): Promise<unknown> {
@@ -108,7 +108,7 @@ const MISTAKES: readonly (readonly [path: string, args: readonly unknown[], advi
 
 describe("arguments from plain JavaScript", () => {
   it("are refused with advice, before anything is sent, if they would be misread", async () => {
-    const { client, proxy, time } = await makeWorld();
+    const { client, proxy, time } = await makeSimulation();
     const misplaced = { leaseMs: 500, timeoutMs: 5 };
     const locks = { acquirer: client.lock("k", { leaseMs: 500 }), impatient: client.lock("k", misplaced) };
     const target = { ...client, ...locks, election: client.elect("k"), connect };
@@ -120,7 +120,7 @@ describe("arguments from plain JavaScript", () => {
   });
 
   it("may have fields of the caller's own, and be shared between calls", async () => {
-    const { client, time } = await makeWorld();
+    const { client, time } = await makeSimulation();
     const shared = {
       ttl: 1,
       ttlMs: 1_000,
@@ -145,7 +145,7 @@ describe("arguments from plain JavaScript", () => {
   });
 
   it("may come from map, or be null or false in place of options", async () => {
-    const { client, time } = await makeWorld();
+    const { client, time } = await makeSimulation();
     await time.finish(call(client, "batch", [{ type: "put", ...ENTRY }].values()));
     const mapped = ["k", "k"].map((...args) => call(client, "get", ...args));
     const others = [null, false, { signal: null }, new AbortController()].map((options) =>
@@ -157,7 +157,7 @@ describe("arguments from plain JavaScript", () => {
 
 describe("a prefix", () => {
   it("selects the keys to scan, watch and delete, across regions", async () => {
-    const { client, stores, time } = await makeWorld(["b2", "d"]);
+    const { client, stores, time } = await makeSimulation(["b2", "d"]);
     await stores.write(["a", "b", "b1", "b2", "c", "d"]);
     const prefix = "b";
     assert.equal(keysOf(await time.finish(client.scan({ prefix }))), "b,b1,b2");

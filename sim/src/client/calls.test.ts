@@ -4,7 +4,7 @@ import { PartialWriteError } from "@rhea/client";
 import { RheaError } from "@rhea/common";
 import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const ALPHABET = Array.from("abcdefghijklmnopqrstuvwxyz");
 const text = (value: Buffer | undefined): string | undefined => value?.toString();
@@ -18,7 +18,7 @@ async function partialFailure(call: Promise<unknown>): Promise<PartialWriteError
 
 describe("calls on one key", () => {
   it("refuse bad keys and values before anything is sent", async () => {
-    const { client, proxy } = await makeWorld();
+    const { client, proxy } = await makeSimulation();
     await assert.rejects(client.put("", "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k".repeat(4097), "x"), { code: "KEY_TOO_LARGE" });
     await assert.rejects(client.put("k", Buffer.alloc(6 * 1024 * 1024 + 1)), { code: "VALUE_TOO_LARGE" });
@@ -30,7 +30,7 @@ describe("calls on one key", () => {
   });
 
   it("refuse text that UTF-8 cannot hold: different keys would become the same", async () => {
-    const { client, proxy } = await makeWorld();
+    const { client, proxy } = await makeSimulation();
     const half = "a\ud800";
     await assert.rejects(client.put(half, "x"), { code: "INVALID_ARGUMENT", message: /^key:/ });
     await assert.rejects(client.put("k", half), { code: "INVALID_ARGUMENT", message: /^value:/ });
@@ -40,7 +40,7 @@ describe("calls on one key", () => {
   });
 
   it("take keys and values as they are at the call: the caller may use his buffers again at once", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     const value = Buffer.alloc(1);
     const writes = ["a", "b", "c"].map((key) => {
       value.write(key);
@@ -57,7 +57,7 @@ describe("calls on one key", () => {
   });
 
   it("keep keys with non-ASCII text apart by their UTF-8 bytes", async () => {
-    const { client, proxy, time } = await makeWorld([Buffer.from("é").toString("latin1")]);
+    const { client, proxy, time } = await makeSimulation([Buffer.from("é").toString("latin1")]);
     await time.finish(client.put("é", "1"));
     await time.finish(client.put("z", "2"));
     assert.deepEqual(
@@ -71,7 +71,7 @@ describe("calls on several keys", () => {
   const keys = Array.from({ length: 30 }, (_, i) => `${String.fromCharCode(97 + (i % 26))}${i}`);
 
   it("divide by region and answer in the order asked for", async () => {
-    const { client, proxy, stores, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, stores, time } = await makeSimulation(["g", "p"]);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: `=${key}` }))));
     assert.equal(proxy.seen.length, 3);
     const asked = [...keys, "missing"].reverse();
@@ -87,7 +87,7 @@ describe("calls on several keys", () => {
   });
 
   it("divide only the part whose region split meanwhile, with fresh seqs when it was certainly not applied", async () => {
-    const { client, proxy, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeSimulation(["m"]);
     await time.finish(client.ready());
     await stores.split(10, "g", 20, 3);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
@@ -99,7 +99,7 @@ describe("calls on several keys", () => {
   });
 
   it("keep the seq of a divided part that may have been applied, so that it is not applied twice", async () => {
-    const { client, proxy, stores, time } = await makeWorld();
+    const { client, proxy, stores, time } = await makeSimulation();
     await time.finish(client.ready());
     proxy.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
     const write = client.putAll(keys.map((key) => ({ key, value: "old" })));
@@ -117,7 +117,7 @@ describe("calls on several keys", () => {
   });
 
   it("say which regions failed and apply the others", async () => {
-    const { client, proxy, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeSimulation(["m"]);
     await time.finish(client.ready());
     proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
     const error = await time.finish(partialFailure(client.putAll(keys.map((key) => ({ key, value: key })))));
@@ -135,7 +135,7 @@ describe("calls on several keys", () => {
   });
 
   it("say of every key whether it was written, was not, or perhaps", async () => {
-    const { client, proxy, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, time } = await makeSimulation(["g", "p"]);
     await time.finish(client.ready());
     const list = ["z", "a", "h", "b", "q"];
     const fates = { 10: "serve", 11: "apply-and-drop", 12: wireError("PROPOSAL_DROPPED") } as const;
@@ -163,7 +163,7 @@ describe("calls on several keys", () => {
   });
 
   it("write all or nothing where the client itself has no room for all parts", async () => {
-    const { client, stores, time } = await makeWorld(["m"], { maxOutstanding: 2 });
+    const { client, stores, time } = await makeSimulation(["m"], { maxOutstanding: 2 });
     await time.finish(client.ready());
     const other = client.put("a", "1");
     const entries = ["b", "x"].map((key) => ({ key, value: "1" }));
@@ -175,14 +175,14 @@ describe("calls on several keys", () => {
   });
 
   it("are not cut short by the client's limit when their regions are found", async () => {
-    const { client, stores, time } = await makeWorld(["m"], { maxOutstanding: 1 });
+    const { client, stores, time } = await makeSimulation(["m"], { maxOutstanding: 1 });
     const entries = ["b", "x"].map((key) => ({ key, value: "1" }));
     await time.finish(client.putAll(entries, { signal: new AbortController().signal }));
     assert.equal((await stores.keys()).length, 2);
   });
 
   it("ask for half as much when the values exceed a message", async () => {
-    const { client, proxy, time } = await makeWorld();
+    const { client, proxy, time } = await makeSimulation();
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
     proxy.intercept = ({ operation }) =>
       (operation.read?.keys.length ?? 0) > 8 ? wireError("BATCH_TOO_LARGE") : "serve";
@@ -191,7 +191,7 @@ describe("calls on several keys", () => {
   });
 
   it("give up the other parts of a read when one fails", async () => {
-    const { client, proxy, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, time } = await makeSimulation(["g", "p"]);
     await time.finish(client.ready());
     proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("PERMISSION_DENIED") : "drop");
     const startMs = time.nowMs;
@@ -200,7 +200,7 @@ describe("calls on several keys", () => {
   });
 
   it("delete a range over regions", async () => {
-    const { client, stores, time } = await makeWorld(["g", "p"]);
+    const { client, stores, time } = await makeSimulation(["g", "p"]);
     await time.finish(client.putAll(keys.map((key) => ({ key, value: key }))));
     await stores.split(11, "k", 30, 3);
     await time.finish(client.deleteRange("c", "t"));
@@ -211,7 +211,7 @@ describe("calls on several keys", () => {
   });
 
   it("compare and put all within one region, and refuse several below feature level 8", async () => {
-    const { client, stores, time } = await makeWorld(["m"], {}, 3, { featureLevel: 7 });
+    const { client, stores, time } = await makeSimulation(["m"], {}, 3, { featureLevel: 7 });
     assert.equal(
       await time.finish(
         client.compareAndPutAll([
@@ -244,7 +244,7 @@ describe("calls on several keys", () => {
 describe("transactions", () => {
   it("all commit when 200 contend for two keys @slow", async function () {
     this.timeout(120_000);
-    const { client, time } = await makeWorld(["m"]);
+    const { client, time } = await makeSimulation(["m"]);
     const swap = (value: string) => client.atomic().get("a").get("z").put("a", value).put("z", value).commit();
     const results = await time.finish(Promise.all(Array.from({ length: 200 }, (_, i) => swap(String(i)))));
     for (const { values } of results) assert.deepEqual(values[0], values[1]);
@@ -257,7 +257,7 @@ describe("transactions", () => {
 
   it("keep compareAndPutAll's limits across regions @slow", async function () {
     this.timeout(120_000);
-    const { client, time } = await makeWorld(["m"]);
+    const { client, time } = await makeSimulation(["m"]);
     const update = Buffer.alloc(495);
     const entries = Array.from({ length: 16_384 }, (_, i) => ({ key: i === 0 ? "z" : `a${i}`, update }));
     assert.equal(await time.finish(client.compareAndPutAll(entries, { ttlMs: 600_000 })), true);
@@ -265,7 +265,7 @@ describe("transactions", () => {
   });
 
   it("report a possible write after a timeout only if they write", async () => {
-    const { client, proxy, time } = await makeWorld(["m"]);
+    const { client, proxy, time } = await makeSimulation(["m"]);
     const read = () => client.atomic().get("a").get("z");
     proxy.intercept = () => wireError("DEADLINE_EXCEEDED");
     const maybeApplied = async (transaction: ReturnType<typeof read>) =>
@@ -275,7 +275,7 @@ describe("transactions", () => {
   });
 
   it("refuse an option in the wrong place", async () => {
-    const { client } = await makeWorld();
+    const { client } = await makeSimulation();
     assert.throws(() => client.atomic().put("a", "1", { timeoutMs: 1 } as never), { message: /to commit/ });
     await assert.rejects(client.atomic().commit({ ttlMs: 1 } as never), { message: /to each put/ });
   });
@@ -293,9 +293,9 @@ describe("scans", () => {
         fc.option(key, { nil: undefined }),
         fc.option(fc.integer({ min: 1, max: 250 }), { nil: undefined }),
         fc.boolean(),
-        async (keys, borders, start, end, limit, isReverse) => {
+        async (keys, splitKeys, start, end, limit, isReverse) => {
           fc.pre(start === undefined || end === undefined || start < end);
-          const { client, stores, time } = await makeWorld([...borders].sort());
+          const { client, stores, time } = await makeSimulation([...splitKeys].sort());
           await stores.write(keys);
           const expected = [...keys]
             .sort()
@@ -315,7 +315,7 @@ describe("scans", () => {
   });
 
   it("read no more regions than a limit needs", async () => {
-    const { client, proxy, stores, time } = await makeWorld(["g", "p"]);
+    const { client, proxy, stores, time } = await makeSimulation(["g", "p"]);
     await stores.write(["a", "b", "h", "q"]);
     await time.finish(client.scan({ limit: 2 }));
     assert.deepEqual(
@@ -325,7 +325,7 @@ describe("scans", () => {
   });
 
   it("iterate lazily, with the next page on its way", async () => {
-    const { client, proxy, stores, time } = await makeWorld(["m"]);
+    const { client, proxy, stores, time } = await makeSimulation(["m"]);
     await stores.write(ALPHABET);
     const iterator = client.iterator({ bufSize: 5 });
     const first = await time.finish(iterator.next());
@@ -344,7 +344,7 @@ describe("scans", () => {
   });
 
   it("iterate over the range as it was at the call", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     await stores.write(["a", "b", "c"]);
     const start = Buffer.from("b");
     const iterator = client.iterator({ start });
@@ -354,7 +354,7 @@ describe("scans", () => {
   });
 
   it("go on after keys of the greatest length", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     const longest = (last: string): string => "a".repeat(4095) + last;
     const keys = [longest("a"), longest("b"), longest("\xff"), "b", "\xff".repeat(4096)];
     await stores.write(keys);
@@ -368,7 +368,7 @@ describe("scans", () => {
   });
 
   it("go on where a region that split meanwhile continues", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     await stores.write(ALPHABET);
     await time.finish(client.ready());
     await stores.split(10, "m", 20, 2);
@@ -379,7 +379,7 @@ describe("scans", () => {
 
 describe("batch", () => {
   it("writes what was given, also in a later group", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     const value = Buffer.from("1");
     const batch = client.batch([
       { type: "get", key: "a" },
@@ -391,12 +391,12 @@ describe("batch", () => {
   });
 
   it("reads a sequence between the writes before and after it", async () => {
-    const { client, time } = await makeWorld();
-    const [take, look] = [
+    const { client, time } = await makeSimulation();
+    const [take, check] = [
       { type: "getSequence", key: "s", step: 5 },
       { type: "getLatestSequence", key: "s" },
     ] as const;
-    const results = await time.finish(client.batch([look, take, look, take]));
+    const results = await time.finish(client.batch([check, take, check, take]));
     assert.deepEqual(
       results.map((result) => result.status === "fulfilled" && result.value),
       [0, { start: 0, end: 5 }, 5, { start: 5, end: 10 }],
@@ -404,7 +404,7 @@ describe("batch", () => {
   });
 
   it("answers in call order and settles each on its own", async () => {
-    const { client, proxy, time } = await makeWorld(["m"]);
+    const { client, proxy, time } = await makeSimulation(["m"]);
     proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("DISK_FULL") : "serve");
     const results = await time.finish(
       client.batch([

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { compileProcedures } from "@rhea/store";
 import { rejection } from "@rhea/testkit";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const adding = (amount: number) => {
   const text = `export const name = "add", version = 1;
@@ -13,8 +13,8 @@ const ADD = { name: "add", version: 1, keys: ["a"] };
 /** `amounts`: what the procedure of each store adds; 0: the store has none. Region 10 is on the first three. */
 async function worldOf(...amounts: number[]) {
   const loaded = amounts.map((amount) => (amount === 0 ? [] : adding(amount)));
-  const world = await makeWorld([], {}, amounts.length, { proceduresOf: (storeId) => loaded[storeId - 1]! });
-  return { ...world, add: () => world.time.finish(world.client.execute(ADD)) };
+  const sim = await makeSimulation([], {}, amounts.length, { proceduresOf: (storeId) => loaded[storeId - 1]! });
+  return { ...sim, add: () => sim.time.finish(sim.client.execute(ADD)) };
 }
 
 describe("execute on several stores", () => {
@@ -77,8 +77,8 @@ describe("execute on several stores", () => {
 
   it("refuses a malformed call before it sends anything", async () => {
     const { client, proxy } = await worldOf(1, 1, 1);
-    for (const wrong of [{ keys: [] }, { keys: "ab" }, { version: 1.5 }, { name: undefined }, { args: {} }])
-      await assert.rejects(client.execute({ ...ADD, ...(wrong as object) }), { code: "INVALID_ARGUMENT" });
+    for (const problem of [{ keys: [] }, { keys: "ab" }, { version: 1.5 }, { name: undefined }, { args: {} }])
+      await assert.rejects(client.execute({ ...ADD, ...(problem as object) }), { code: "INVALID_ARGUMENT" });
     assert.deepEqual(proxy.seen, []);
   });
 });

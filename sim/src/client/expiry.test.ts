@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { LIMITS } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
-async function start(borders: readonly string[] = []) {
-  const world = await makeWorld(borders);
-  const run = <T>(call: Promise<T>): Promise<T> => world.time.finish(call);
-  return { ...world, run, text: async (key: string) => (await run(world.client.get(key)))?.toString() };
+async function start(splitKeys: readonly string[] = []) {
+  const sim = await makeSimulation(splitKeys);
+  const run = <T>(call: Promise<T>): Promise<T> => sim.time.finish(call);
+  return { ...sim, run, text: async (key: string) => (await run(sim.client.get(key)))?.toString() };
 }
 
 describe("a TTL", () => {

@@ -4,23 +4,23 @@ import type { RheaError } from "@rhea/common";
 import { CommandKind, type CommandInit } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { wireError, type Delivery } from "./testing/fault-proxy.js";
-import { makeWarmWorld } from "./testing/world.js";
+import { makeWarmSimulation } from "./testing/simulation.js";
 
 const { CMD_LOCK, CMD_KEEP_LEASE, CMD_UNLOCK } = CommandKind;
 
 /** Two acquirers of one lock. `sent`: the kinds of what reached a store since it was last called; "read" for a read. */
 async function makeLocks(options: LockOptions = { leaseMs: 60_000 }, connect: Partial<ConnectOptions> = {}) {
-  const world = await makeWarmWorld([], connect);
-  const [a, b] = [world.client.lock("job", options), world.client.lock("job", options)];
+  const sim = await makeWarmSimulation([], connect);
+  const [a, b] = [sim.client.lock("job", options), sim.client.lock("job", options)];
   const lost: RheaError[] = [];
   a.on("lost", (error) => lost.push(error));
-  const sent = () => world.proxy.seen.splice(0).map(({ command }) => command?.kind ?? "read");
+  const sent = () => sim.proxy.seen.splice(0).map(({ command }) => command?.kind ?? "read");
   sent();
   const fault = (kind: CommandInit["kind"], fate: Delivery): void => {
-    world.proxy.intercept = ({ command }) => (command?.kind === kind ? fate : "serve");
+    sim.proxy.intercept = ({ command }) => (command?.kind === kind ? fate : "serve");
   };
-  const finish = <T>(call: Promise<T>): Promise<T> => world.time.finish(call);
-  return { ...world, a, b, lost, sent, fault, finish };
+  const finish = <T>(call: Promise<T>): Promise<T> => sim.time.finish(call);
+  return { ...sim, a, b, lost, sent, fault, finish };
 }
 
 describe("a lock", () => {
@@ -52,7 +52,7 @@ describe("a lock", () => {
 
   it("is lost before its lease ends at the store, counted from the request", async () => {
     const { a, time, proxy, lost, finish } = await makeLocks({ leaseMs: 1_000 });
-    proxy.answerAfterMs = 400;
+    proxy.responseDelayMs = 400;
     await finish(a.lock());
     const { signal } = a;
     await time.advance(549);

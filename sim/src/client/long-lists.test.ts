@@ -4,14 +4,14 @@ import { PartialWriteError } from "@rhea/client";
 import { LIMITS } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const entriesOf = (length: number, prefix = "k") =>
   Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, value: "v" }));
 
 describe("a list that does not fit into one command", () => {
   it("is written and deleted whole, and the last entry of a key wins", async () => {
-    const { client, time } = await makeWorld(["m"]);
+    const { client, time } = await makeSimulation(["m"]);
     const entries = [...entriesOf(LIMITS.writtenKeys + 1), ...entriesOf(2, "x"), { key: "k0", value: "last" }];
     await time.finish(client.putAll(entries));
     const found = await time.finish(client.scan());
@@ -21,13 +21,13 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("is split by size", async () => {
-    const { client, stores, time } = await makeWorld();
+    const { client, stores, time } = await makeSimulation();
     await time.finish(client.putAll(["a", "b"].map((key) => ({ key, value: Buffer.alloc(5 << 20) }))));
     assert.deepEqual(await stores.keys(), ["a", "b"]);
   });
 
   it("stays one command for each region whose part fits", async () => {
-    const { client, proxy, time } = await makeWorld(["m"]);
+    const { client, proxy, time } = await makeSimulation(["m"]);
     await time.finish(client.putAll([...entriesOf(9_000), ...entriesOf(9_000, "x")]));
     assert.deepEqual(
       proxy.seen.map(({ regionId }) => regionId),
@@ -45,7 +45,7 @@ describe("a list that does not fit into one command", () => {
       fc.array(fc.boolean()),
       fc.constantFrom(undefined, undefined, 3e6),
       async (list, drops, callTtlMs) => {
-        const { client, proxy, stores, time } = await makeWorld(["m"], { maxOutstanding: 8 });
+        const { client, proxy, stores, time } = await makeSimulation(["m"], { maxOutstanding: 8 });
         await time.finish(client.ready());
         await stores.split(10, "g", 30, 1);
         let attempts = 0;
@@ -66,7 +66,7 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("keeps the TTLs of scanned entries, also more of them than the client has capacity for", async () => {
-    const { client, time } = await makeWorld([], { maxOutstanding: 4 });
+    const { client, time } = await makeSimulation([], { maxOutstanding: 4 });
     for (const [i, { key }] of entriesOf(12).entries())
       await time.finish(client.put(key, "v", i === 0 ? {} : { ttlMs: i * 1_000 }));
     const before = await time.finish(client.scan());
@@ -75,7 +75,7 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("is cancelled by its signal", async () => {
-    const { client, proxy, time } = await makeWorld();
+    const { client, proxy, time } = await makeSimulation();
     proxy.intercept = () => "drop";
     const stop = new AbortController();
     time.plan(100, () => stop.abort());
@@ -85,7 +85,7 @@ describe("a list that does not fit into one command", () => {
   });
 
   it("stops at a batch that times out, and reports every entry", async () => {
-    const { client, proxy, time } = await makeWorld();
+    const { client, proxy, time } = await makeSimulation();
     let commands = 0;
     proxy.intercept = () => (commands++ === 0 ? "serve" : "drop");
     const entries = [1e6, 2e6, 3e6].map((ttlMs) => ({ key: "k", value: "v", ttlMs }));
@@ -104,7 +104,7 @@ describe("a list that does not fit into one command", () => {
 
 describe("compareAndPutAll", () => {
   it("is atomic up to the list limit, and refuses more", async () => {
-    const { client, time } = await makeWorld();
+    const { client, time } = await makeSimulation();
     const entries = entriesOf(LIMITS.writtenKeys);
     await time.finish(client.putAll(entries));
     const swaps = entries.map(({ key }) => ({ key, expect: "v", update: "w" }));
@@ -115,7 +115,7 @@ describe("compareAndPutAll", () => {
   });
 
   it("takes the TTL on which its entries agree", async () => {
-    const { client, time } = await makeWorld();
+    const { client, time } = await makeSimulation();
     const entry = { key: "a", update: "1", ttlMs: 500 };
     await assert.rejects(client.compareAndPutAll([entry, { key: "b", update: "1" }]), /differ in ttlMs/);
     await time.finish(client.compareAndPutAll([entry, { key: "b", update: undefined }]));

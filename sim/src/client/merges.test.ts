@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { KvMethods, type KvRequestsInit } from "@rhea/proto";
 import { createProcessTime } from "@rhea/testkit";
-import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 
@@ -12,27 +12,29 @@ const KEYS = ["a", "b", "c", "d", "e", "f"];
 
 /** Three regions of two keys each, all known to the client. */
 async function start() {
-  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
-  const { queue, random, net, pd, admin } = site;
+  const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
+  const { queue, random, net, pd, admin } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const client = createClient({ pd }, { ...time, net: net.processNet("c", time).net, rng: random });
   const finish = async <T>(call: Promise<T>): Promise<T> => {
     let isOver = false;
     const end = () => (isOver = true);
     call.then(end, end);
-    assert.ok(await waitFor(site, 20_000, () => isOver));
+    assert.ok(await waitFor(cluster, 20_000, () => isOver));
     return call;
   };
-  for (const key of ["c", "e"]) assert.ok(await splitAt(site, key));
+  for (const key of ["c", "e"]) assert.ok(await splitAt(cluster, key));
   await finish(client.putAll(KEYS.map((key) => ({ key, value: "0" }))));
   const mergeAll = async () => {
-    const [left, , right] = regionsOf(site);
+    const [left, , right] = regionsOf(cluster);
     for (const { regionId } of [left!, right!]) {
-      assert.ok(await ask(site, () => admin.merge(regionId)));
-      assert.ok(await waitFor(site, 5_000, () => regionsOf(site).every((region) => region.regionId !== regionId)));
+      assert.ok(await retryUntilAccepted(cluster, () => admin.merge(regionId)));
+      assert.ok(
+        await waitFor(cluster, 5_000, () => regionsOf(cluster).every((region) => region.regionId !== regionId)),
+      );
     }
   };
-  return { site, client, finish, mergeAll };
+  return { cluster, client, finish, mergeAll };
 }
 
 describe("a client after merges", function () {
@@ -68,7 +70,7 @@ describe("a client after merges", function () {
   });
 
   it("watches the merged region with one request, and misses nothing", async () => {
-    const { site, client, finish, mergeAll } = await start();
+    const { cluster, client, finish, mergeAll } = await start();
     let marks = 0;
     const watch = await finish(client.watch({ prefix: "", progressMs: 1_000, onProgress: () => marks++ }));
     const keys: string[] = [];
@@ -77,15 +79,15 @@ describe("a client after merges", function () {
     })();
     await finish(client.putAll(["a", "c", "e"].map((key) => ({ key, value: "1" }))));
     await mergeAll();
-    await waitFor(site, 6_000, () => false);
+    await waitFor(cluster, 6_000, () => false);
     const ranges = new Set<string>();
-    site.net.tap = (from, _to, path, message) => {
+    cluster.net.tap = (from, _to, path, message) => {
       if (from !== "c" || path !== KvMethods.Operations.path) return;
       for (const { read } of ((message as KvRequestsInit).regions ?? []).flatMap(({ operations }) => operations ?? []))
         if (read?.changes) ranges.add(`${String(read.key)}..${String(read.endKey)}`);
     };
     marks = 0;
-    await waitFor(site, 3_000, () => false);
+    await waitFor(cluster, 3_000, () => false);
     assert.deepEqual([[...ranges], marks > 0], [[".."], true]);
     await finish(client.putAll(["b", "d", "f"].map((key) => ({ key, value: "1" }))));
     await finish(loop);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { RheaError } from "@rhea/common";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 /** A client that gets 500 calls a second served: 50 at a time, in 100 ms. */
-async function slowWorld(maxOutstanding = 65_536) {
-  const { client, proxy, time } = await makeWorld([], { maxInflightPerStore: 50, maxOutstanding });
+async function slowSimulation(maxOutstanding = 65_536) {
+  const { client, proxy, time } = await makeSimulation([], { maxInflightPerStore: 50, maxOutstanding });
   await time.finish(client.put("k", "v"));
-  proxy.answerAfterMs = 100;
+  proxy.responseDelayMs = 100;
   /** Starts calls at a fixed rate. The result goes on counting their outcomes. */
   const offer = async (perSecond: number, seconds: number) => {
     const seen = { served: 0, errors: new Set<string>() };
@@ -25,7 +25,7 @@ async function slowWorld(maxOutstanding = 65_536) {
 
 describe("a client of an overloaded store", () => {
   it("rejects the excess early, keeps its throughput, and recovers", async () => {
-    const { client, time, offer } = await slowWorld();
+    const { client, time, offer } = await slowSimulation();
     await offer(1_000, 5);
     const overloaded = await offer(1_000, 3);
     const after = await offer(100, 1);
@@ -36,7 +36,7 @@ describe("a client of an overloaded store", () => {
   });
 
   it("rejects nothing of a fixed number of workers, however long they wait", async () => {
-    const { client, time } = await slowWorld();
+    const { client, time } = await slowSimulation();
     const work = async () => {
       for (let i = 0; i < 4; i++) assert.equal(String(await client.get("k")), "v");
     };
@@ -44,7 +44,7 @@ describe("a client of an overloaded store", () => {
   });
 
   it("rejects nothing during or after an outage", async () => {
-    const { proxy, offer } = await slowWorld();
+    const { proxy, offer } = await slowSimulation();
     proxy.intercept = () => ({ code: "LEADER_NOT_AVAILABLE" });
     const during = await offer(300, 3);
     proxy.intercept = () => "serve";
@@ -53,12 +53,12 @@ describe("a client of an overloaded store", () => {
   });
 
   it("queues up to a raised maxOutstanding", async () => {
-    const { offer } = await slowWorld(100_000);
+    const { offer } = await slowSimulation(100_000);
     assert.equal((await offer(1_000, 4)).errors.size, 0);
   });
 
   it("renews a lock ahead of its queue and beyond maxOutstanding", async () => {
-    const { client, time, offer } = await slowWorld(1_000);
+    const { client, time, offer } = await slowSimulation(1_000);
     const lock = client.lock("lock", { leaseMs: 1_000, watchdog: true });
     await time.finish(lock.lock());
     await offer(10_000, 0.2);

@@ -3,28 +3,28 @@ import { getEventListeners } from "node:events";
 import type { ConnectOptions, Entry } from "@rhea/client";
 import { rejection } from "@rhea/testkit";
 import { wireError } from "./testing/fault-proxy.js";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const keyOf = (i: number): string => `k${String(i).padStart(4, "0")}`;
 const keysOf = (entries: readonly Entry[]): string[] => entries.map(({ key }) => key.toString());
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
 /** So many regions with so many keys each; a page holds 100. */
-async function makeFilledWorld(regions: number, keysEach: number, options: Partial<ConnectOptions> = {}) {
-  const world = await makeWorld(
+async function makeFilledSimulation(regions: number, keysEach: number, options: Partial<ConnectOptions> = {}) {
+  const sim = await makeSimulation(
     range(regions - 1).map((i) => keyOf((i + 1) * keysEach)),
     options,
   );
   const keys = range(regions * keysEach).map(keyOf);
-  await world.stores.write(keys);
-  return { ...world, keys };
+  await sim.stores.write(keys);
+  return { ...sim, keys };
 }
 
 describe("a scan without a limit", () => {
   for (const call of ["scan", "reverseScan"] as const) {
     it(`reads eight regions at a time, each once, with two lookups (${call})`, async () => {
-      const { client, proxy, time, keys } = await makeFilledWorld(48, 2);
-      proxy.answerAfterMs = 100;
+      const { client, proxy, time, keys } = await makeFilledSimulation(48, 2);
+      proxy.responseDelayMs = 100;
       let most = 0;
       proxy.intercept = () => {
         most = Math.max(most, client.stats().outstanding);
@@ -38,7 +38,7 @@ describe("a scan without a limit", () => {
   }
 
   it("keeps the order when later regions answer first and regions have several pages", async () => {
-    const { client, proxy, time, keys } = await makeFilledWorld(4, 230);
+    const { client, proxy, time, keys } = await makeFilledSimulation(4, 230);
     await time.finish(client.ready());
     proxy.distanceMs.set(1, 90).set(2, 40);
     const bounds = { start: keyOf(7), end: keyOf(900) };
@@ -47,9 +47,9 @@ describe("a scan without a limit", () => {
   });
 
   it("has every key once when regions split before, at and behind the end of a page that is on its way", async () => {
-    const { client, proxy, stores, time, keys } = await makeFilledWorld(3, 250);
+    const { client, proxy, stores, time, keys } = await makeFilledSimulation(3, 250);
     await time.finish(client.ready());
-    proxy.answerAfterMs = 400;
+    proxy.responseDelayMs = 400;
     const scan = client.scan();
     await time.settle();
     await stores.split(10, keyOf(50), 20, 1);
@@ -61,7 +61,7 @@ describe("a scan without a limit", () => {
   });
 
   it("fails as soon as one part does, and gives up the others", async () => {
-    const { client, proxy, time } = await makeFilledWorld(12, 1);
+    const { client, proxy, time } = await makeFilledSimulation(12, 1);
     await time.finish(client.ready());
     proxy.intercept = ({ regionId }) => (regionId === 13 ? wireError("PERMISSION_DENIED") : "drop");
     const startMs = time.nowMs;
@@ -72,7 +72,7 @@ describe("a scan without a limit", () => {
   });
 
   it("ends with its signal or its time, and leaves nothing behind", async () => {
-    const { client, proxy, time } = await makeFilledWorld(12, 1);
+    const { client, proxy, time } = await makeFilledSimulation(12, 1);
     const controller = new AbortController();
     const { signal } = controller;
     await time.finish(client.scan({ signal }));
@@ -90,21 +90,21 @@ describe("a scan without a limit", () => {
 
   it("names the time of the whole call when a late page times out, as does one with a limit", async () => {
     for (const limit of [undefined, 1_000]) {
-      const { client, proxy, time } = await makeFilledWorld(1, 500);
-      proxy.answerAfterMs = 400;
+      const { client, proxy, time } = await makeFilledSimulation(1, 500);
+      proxy.responseDelayMs = 400;
       await assert.rejects(time.finish(client.scan({ limit, timeoutMs: 1_000 })), /timed out after 10\d\d ms/);
     }
   });
 
   it("keeps within the room that its client has", async () => {
-    const { client, time, keys } = await makeFilledWorld(6, 1, { maxOutstanding: 2 });
+    const { client, time, keys } = await makeFilledSimulation(6, 1, { maxOutstanding: 2 });
     assert.deepEqual(keysOf(await time.finish(client.scan())), keys);
   });
 });
 
 describe("a scan with a limit", () => {
   it("reads only the regions that it needs, though all routes are known", async () => {
-    const { client, proxy, time } = await makeFilledWorld(6, 2);
+    const { client, proxy, time } = await makeFilledSimulation(6, 2);
     await time.finish(client.ready());
     await time.finish(client.scan({ limit: 4 }));
     await time.finish(client.reverseScan({ limit: 3 }));

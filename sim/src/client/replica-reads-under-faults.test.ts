@@ -4,7 +4,7 @@ import type { ReadOptions, RheaClient } from "@rhea/client";
 import { sleep } from "@rhea/common";
 import { checkLinearizable, createHistory, registerModel, type RegisterOp, type RegisterResult } from "@rhea/history";
 import { createRandom } from "@rhea/testkit";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const KEYS = ["a", "h", "p", "x"];
 /** Each has a client of its own: one that has given up on a replica would keep the others away from it. */
@@ -24,23 +24,23 @@ class Run {
   behind = 0;
   readonly tooOld: string[] = [];
   readonly history;
-  readonly #world;
+  readonly #sim;
   readonly #random;
   /** By key: when each number was acknowledged. */
   readonly #acknowledgedMs = new Map(KEYS.map((key) => [key, [] as number[]]));
   #isOver = false;
 
-  constructor(world: Awaited<ReturnType<typeof makeWorld>>, seed: number) {
-    this.#world = world;
+  constructor(sim: Awaited<ReturnType<typeof makeSimulation>>, seed: number) {
+    this.#sim = sim;
     this.#random = createRandom(seed);
-    this.history = createHistory<RegisterOp, RegisterResult>(world.time.clock);
+    this.history = createHistory<RegisterOp, RegisterResult>(sim.time.clock);
   }
 
   async play(): Promise<void> {
-    const { stores, time } = this.#world;
+    const { stores, time } = this.#sim;
     const writers = KEYS.map((key) => this.#repeat(250, () => this.#write(key)));
     const readers = READERS.map((options) => {
-      const client = this.#world.makeClient();
+      const client = this.#sim.makeClient();
       return this.#repeat(120, () => this.#read(client, options));
     });
     const work = Promise.all([...writers, ...readers]);
@@ -60,7 +60,7 @@ class Run {
   }
 
   async #disturb(split: readonly [number, string, number] | undefined): Promise<void> {
-    const { stores, time } = this.#world;
+    const { stores, time } = this.#sim;
     const random = this.#random;
     await stores.elect(random.between(10, 11), random.between(1, 3));
     if (split !== undefined) {
@@ -75,12 +75,12 @@ class Run {
   async #repeat(mostPauseMs: number, step: () => Promise<void>): Promise<void> {
     while (!this.#isOver) {
       await step();
-      await sleep(this.#world.time.scheduler, this.#random.between(1, mostPauseMs));
+      await sleep(this.#sim.time.scheduler, this.#random.between(1, mostPauseMs));
     }
   }
 
   async #write(key: string): Promise<void> {
-    const { client, time } = this.#world;
+    const { client, time } = this.#sim;
     const times = this.#acknowledgedMs.get(key) ?? assert.fail();
     const value = `${times.length}`;
     const id = this.history.invoke("writer", { kind: "put", key, value });
@@ -97,7 +97,7 @@ class Run {
       this.history.complete(id, await this.#get(client, key, options));
       return;
     }
-    const calledMs = this.#world.time.nowMs;
+    const calledMs = this.#sim.time.nowMs;
     const value = await this.#get(client, key, options);
     const missedMs = this.#acknowledgedMs.get(key)?.[Number(value ?? -1) + 1] ?? Infinity;
     if (missedMs < calledMs) this.behind++;
@@ -120,11 +120,11 @@ describe("reads from replicas under cuts, changes of leaders and splits", () => 
   it("are linearizable, or no older than their bound @slow", async () => {
     let [behind, atLearner] = [0, 0];
     const holds = async (seed: number): Promise<void> => {
-      const world = await makeWorld(["m"], {}, 4);
-      const { proxy, stores } = world;
+      const sim = await makeSimulation(["m"], {}, 4);
+      const { proxy, stores } = sim;
       for (const regionId of [10, 11]) await stores.addLearner(regionId, 4);
       for (const storeId of stores.ids) proxy.distanceMs.set(storeId, 1 + ((seed + storeId) % 4) * 3);
-      const run = new Run(world, seed);
+      const run = new Run(sim, seed);
       await run.play();
       assert.deepEqual(run.tooOld, []);
       const verdict = checkLinearizable(run.history, registerModel);

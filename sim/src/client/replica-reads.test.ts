@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import type { ConnectOptions, ReadOptions } from "@rhea/client";
 import { CommandKind } from "@rhea/proto";
 import { wireError } from "./testing/fault-proxy.js";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 const IN_ZONE_3 = { readFrom: "nearest", labels: { zone: "z3" } } as const;
 
 /** Store n stands in zone zn; store 1 leads region 10, which holds "0" at "a". */
-async function makeZones(options: Partial<ConnectOptions>, borders: string[] = [], count = 3) {
-  const world = await makeWorld(borders, options, count);
-  const { client, proxy, time } = world;
+async function makeZones(options: Partial<ConnectOptions>, splitKeys: string[] = [], count = 3) {
+  const sim = await makeSimulation(splitKeys, options, count);
+  const { client, proxy, time } = sim;
   proxy.editRoutes = (routes) => ({
     ...routes,
     stores: routes.stores?.map((store) => ({ ...store, labels: { zone: `z${store.storeId ?? 0}` } })),
@@ -22,7 +22,7 @@ async function makeZones(options: Partial<ConnectOptions>, borders: string[] = [
     return { result, asked: proxy.seen.slice(from).map(({ storeId }) => storeId), tookMs: time.nowMs - startMs };
   };
   const get = (how?: ReadOptions, key = "a") => watch(async () => (await client.get(key, how))?.toString());
-  return { ...world, watch, get };
+  return { ...sim, watch, get };
 }
 
 describe("readFrom", () => {
@@ -50,7 +50,7 @@ describe("readFrom", () => {
   });
 
   it("any: asks all replicas in turn, a learner too, and each has the last write", async () => {
-    const { client, proxy, stores, time } = await makeWorld([], { readFrom: "any" }, 4);
+    const { client, proxy, stores, time } = await makeSimulation([], { readFrom: "any" }, 4);
     await stores.addLearner(10, 4);
     for (let i = 0; i < 8; i++) {
       await stores.write(["a"], `${i}`);
@@ -186,15 +186,15 @@ describe("readFrom", () => {
   });
 
   it("refuses what it does not know", async () => {
-    const { client, proxy } = await makeWorld();
+    const { client, proxy } = await makeSimulation();
     const refused = { code: "INVALID_ARGUMENT" };
     await assert.rejects(client.get("a", { readFrom: "follower" as "any" }), refused);
     for (const maxStalenessMs of [-1, 0.5, NaN, 2 ** 32])
       await assert.rejects(client.scan({ maxStalenessMs }), refused);
     await assert.rejects(client.multiGet(["a"], { maxStalenessMs: 1, readOnlySafe: false }), refused);
     assert.equal(proxy.lookups, 0);
-    await assert.rejects(makeWorld([], { readFrom: "toString" as "any" }), refused);
-    await assert.rejects(makeWorld([], { labels: "zone=a" as never }), refused);
+    await assert.rejects(makeSimulation([], { readFrom: "toString" as "any" }), refused);
+    await assert.rejects(makeSimulation([], { labels: "zone=a" as never }), refused);
   });
 });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
-import { ask, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
+import { retryUntilAccepted, regionsOf, splitAt, waitFor } from "../merges/merge-context.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 
@@ -10,23 +10,23 @@ const RAFT = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes
 const RESTORING = { message: /being restored/ };
 
 async function start(awaitRestore?: () => boolean) {
-  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, awaitRestore });
-  const { queue, random, net, pd } = site;
+  const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT, awaitRestore });
+  const { queue, random, net, pd } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };
   const finish = async <T>(call: Promise<T>): Promise<T> => {
     let isOver = false;
     const end = () => (isOver = true);
     call.then(end, end);
-    assert.ok(await waitFor(site, 20_000, () => isOver));
+    assert.ok(await waitFor(cluster, 20_000, () => isOver));
     return call;
   };
   const restartPd = () => {
-    site.members[0]?.kill();
-    site.members[0]?.start();
+    cluster.members[0]?.kill();
+    cluster.members[0]?.start();
   };
   return {
-    site,
+    cluster,
     finish,
     restartPd,
     client: createClient({ pd }, env),
@@ -38,15 +38,17 @@ describe("raising counters", function () {
   this.timeout(60_000);
 
   it("reaches the regions of a range; splits inherit the floor, and merges take the higher one", async () => {
-    const { site, client, finish } = await start();
+    const { cluster, client, finish } = await start();
     const latest = (...keys: string[]) => finish(Promise.all(keys.map((key) => client.getLatestSequence(key))));
-    for (const key of ["c", "e"]) assert.ok(await splitAt(site, key));
+    for (const key of ["c", "e"]) assert.ok(await splitAt(cluster, key));
     await finish(client.raiseCounters({ start: "d", sequenceFloor: 500 }));
-    assert.ok(await splitAt(site, "g"));
+    assert.ok(await splitAt(cluster, "g"));
     assert.deepEqual(await latest("a", "c", "e", "g"), [0, 500, 500, 500]);
-    const [target, source] = regionsOf(site);
-    assert.ok(await ask(site, () => site.admin.merge(source!.regionId, { into: target!.regionId })));
-    assert.ok(await waitFor(site, 5_000, () => regionsOf(site).length === 3));
+    const [target, source] = regionsOf(cluster);
+    assert.ok(
+      await retryUntilAccepted(cluster, () => cluster.admin.merge(source!.regionId, { into: target!.regionId })),
+    );
+    assert.ok(await waitFor(cluster, 5_000, () => regionsOf(cluster).length === 3));
     assert.deepEqual(await latest("a", "c"), [500, 500]);
   });
 
@@ -96,14 +98,14 @@ describe("the restore gate", function () {
   this.timeout(60_000);
 
   it("admits only the restore's client, also after restarts without PD, and lets waiting calls finish afterwards", async () => {
-    const { site, client, restorer, finish, restartPd } = await start();
+    const { cluster, client, restorer, finish, restartPd } = await start();
     const { admin } = restorer;
     await finish(admin.beginRestore("one"));
     await finish(restorer.put("k", "restored"));
     await assert.rejects(finish(client.put("k", "v")), RESTORING);
     await assert.rejects(finish(client.getTimestamp()), RESTORING);
-    for (const one of [...site.members, ...site.stores()]) one.kill();
-    for (const store of site.stores()) store.start();
+    for (const one of [...cluster.members, ...cluster.stores()]) one.kill();
+    for (const store of cluster.stores()) store.start();
     assert.equal(String(await finish(restorer.get("k"))), "restored");
     await assert.rejects(finish(client.get("k")), RESTORING);
     restartPd();

@@ -28,8 +28,8 @@ const newRepository = (): Repository => ({ store: memoryObjectStore(), codec: ob
 
 /** `lateMs` is added to the time at which restores believe to run. */
 async function start(repository: Repository, lateMs = 0) {
-  const site = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
-  const { queue, random, net, pd } = site;
+  const cluster = await startSmallCluster(createSimContext(1), { storeCount: 3, raft: RAFT });
+  const { queue, random, net, pd } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const env = { ...time, net: net.processNet("c", time).net, rng: random };
   const [kv, restorer] = [createClient({ pd }, env), createClient({ pd, forRestore: true }, env)];
@@ -38,7 +38,7 @@ async function start(repository: Repository, lateMs = 0) {
     const end = () => (isOver = true);
     const result = work();
     result.then(end, end);
-    assert.ok(await waitFor(site, 300_000, () => isOver), site.violations.join());
+    assert.ok(await waitFor(cluster, 300_000, () => isOver), cluster.violations.join());
     return result;
   };
   const readMetadata = async () => {
@@ -81,7 +81,7 @@ async function start(repository: Repository, lateMs = 0) {
     await kv.admin.keyspaces.delete(old!);
     while ((await kv.admin.keyspaces.describe(name))?.id === old!.id) await sleep(env.scheduler, 100);
   };
-  return { site, kv, restorer, run, backup, restore, preview, deleteKeyspace };
+  return { cluster, kv, restorer, run, backup, restore, preview, deleteKeyspace };
 }
 
 /** `content` has words of the form key=value=lease, in Latin-1. The only lease is 1. */
@@ -113,13 +113,13 @@ const contentOf = async (kv: RheaClient): Promise<string> =>
   (await kv.scan()).map(({ key, value }) => `${String(key)}=${String(value)}`).join(" ");
 
 /** A client whose process dies at its first call of `fatal`: that call and all later ones fail. */
-function dyingAt<T extends object>(calls: T, fatal: string, life = { isOver: false }): T {
+function dyingAt<T extends object>(calls: T, fatal: string, incarnation = { isOver: false }): T {
   return new Proxy(calls, {
     get(target, name): unknown {
       const member: unknown = Reflect.get(target, name);
-      if (typeof member === "object" && member !== null) return dyingAt(member, fatal, life);
-      life.isOver ||= name === fatal;
-      return life.isOver ? () => Promise.reject(new RheaError("CANCELLED", "killed")) : member;
+      if (typeof member === "object" && member !== null) return dyingAt(member, fatal, incarnation);
+      incarnation.isOver ||= name === fatal;
+      return incarnation.isOver ? () => Promise.reject(new RheaError("CANCELLED", "killed")) : member;
     },
   });
 }
@@ -140,7 +140,7 @@ describe("a restore", function () {
   it("can be run again after dying at each step, and keeps clients out until then", async () => {
     const repository = newRepository();
     const [source, target] = [await start(repository), await start(repository)];
-    assert.ok(await splitAt(source.site, "m"));
+    assert.ok(await splitAt(source.cluster, "m"));
     await source.run(async () => {
       await source.kv.putAll(["a", "z"].map((key) => ({ key, value: "1" })));
       await source.kv.getSequence("ids", 7);
@@ -172,7 +172,7 @@ describe("a restore", function () {
       const { config } = await kv.admin.clusterInfo();
       assert.deepEqual([config?.mergeLimit, config?.learners, config?.users?.list[0]?.weight], [3, 0, 6]);
     });
-    assert.ok(regionsOf(target.site).some((region) => region.start === "m"));
+    assert.ok(regionsOf(target.cluster).some((region) => region.start === "m"));
   });
 
   it("puts counters above the newest point's, and above those of an earlier restore", async () => {

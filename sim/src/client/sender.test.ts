@@ -3,12 +3,12 @@ import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { PD, wireError } from "./testing/fault-proxy.js";
-import { makeWarmWorld, makeWorld } from "./testing/world.js";
+import { makeWarmSimulation, makeSimulation } from "./testing/simulation.js";
 
 describe("sender", () => {
   describe("batching", () => {
     it("sends the operations of one turn in one message per store", async () => {
-      const { client, proxy, stores, time } = await makeWorld(["g", "p"]);
+      const { client, proxy, stores, time } = await makeSimulation(["g", "p"]);
       await time.finish(client.ready());
       proxy.messages.length = 0;
       const keys = Array.from({ length: 256 }, (_, i) => `${"ahq"[i % 3]}/${i}`);
@@ -21,7 +21,7 @@ describe("sender", () => {
     });
 
     it("groups the regions of one store in its message", async () => {
-      const { client, proxy, stores, time } = await makeWorld(["g"]);
+      const { client, proxy, stores, time } = await makeSimulation(["g"]);
       await stores.elect(11, 1);
       await time.finish(client.ready());
       await time.finish(Promise.all([client.put("a", "1"), client.put("x", "2"), client.get("b")]));
@@ -29,7 +29,7 @@ describe("sender", () => {
     });
 
     it("sends each operation alone when batching is off", async () => {
-      const { client, proxy, time } = await makeWorld([], { batching: false });
+      const { client, proxy, time } = await makeSimulation([], { batching: false });
       await time.finish(client.ready());
       await time.finish(Promise.all([client.put("a", "1"), client.put("b", "2")]));
       assert.deepEqual(
@@ -39,7 +39,7 @@ describe("sender", () => {
     });
 
     it("divides a turn that exceeds the message limit", async () => {
-      const { client, proxy, stores, time } = await makeWorld([], { maxMessageBytes: 1024 });
+      const { client, proxy, stores, time } = await makeSimulation([], { maxMessageBytes: 1024 });
       await time.finish(client.ready());
       await time.finish(Promise.all(Array.from({ length: 10 }, (_, i) => client.put(`k${i}`, "x".repeat(300)))));
       assert.ok(proxy.messages.length >= 4, String(proxy.messages.length));
@@ -47,7 +47,7 @@ describe("sender", () => {
     });
 
     it("waits for answers when a store has its fill of operations", async () => {
-      const { client, proxy, time } = await makeWorld([], { maxInflightPerStore: 4 });
+      const { client, proxy, time } = await makeSimulation([], { maxInflightPerStore: 4 });
       await time.finish(client.ready());
       await time.finish(Promise.all(Array.from({ length: 10 }, (_, i) => client.put(`k${i}`, "v"))));
       assert.deepEqual(
@@ -57,7 +57,7 @@ describe("sender", () => {
     });
 
     it("waits while a stream is full", async () => {
-      const { client, proxy, sockets, time } = await makeWorld();
+      const { client, proxy, sockets, time } = await makeSimulation();
       await time.finish(client.put("a", "1"));
       const [stream] = sockets.streams;
       assert.ok(stream);
@@ -75,7 +75,7 @@ describe("sender", () => {
 
   describe("leaders", () => {
     it("follows a hint without a lookup and remembers it", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await time.finish(client.put("a", "1"));
       const { lookups } = proxy;
       await stores.elect(10, 3);
@@ -89,7 +89,7 @@ describe("sender", () => {
     });
 
     it("goes through the other replicas while there is no leader, and finds the new one", async () => {
-      const { client, stores, time } = await makeWorld();
+      const { client, stores, time } = await makeSimulation();
       await time.finish(client.put("a", "1"));
       await stores.depose();
       const write = client.put("a", "2");
@@ -102,7 +102,7 @@ describe("sender", () => {
     });
 
     it("asks for routes again when a hint names a store outside the known peers", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await stores.move(10, [1, 2]);
       await time.finish(client.put("a", "1"));
       const { lookups } = proxy;
@@ -114,7 +114,7 @@ describe("sender", () => {
 
   describe("broken stores", () => {
     it("repeats what was on a broken stream elsewhere, with the same seq, and it is applied once", async () => {
-      const { client, proxy, stores, time } = await makeWarmWorld();
+      const { client, proxy, stores, time } = await makeWarmSimulation();
       proxy.intercept = ({ storeId }) => (storeId === 1 ? "apply-and-drop" : "serve");
       const writes = Promise.all([client.put("a", "1"), client.getAndPut("b", "1")]);
       await time.settle();
@@ -131,7 +131,7 @@ describe("sender", () => {
 
     it("takes a stream that ends with an error about one message for a broken one: what was on it may be applied", async () => {
       for (const code of ["INVALID_ARGUMENT", "BATCH_TOO_LARGE", "INTERNAL"] as const) {
-        const { client, proxy, stores, time } = await makeWarmWorld();
+        const { client, proxy, stores, time } = await makeWarmSimulation();
         proxy.intercept = () => "apply-and-drop";
         const write = client.getAndPut("a", "1");
         await time.settle();
@@ -144,7 +144,7 @@ describe("sender", () => {
 
     it("reads from a sound replica, whatever a broken one says", async () => {
       for (const code of ["OPERATION_REFUSED", "INTERNAL", "CORRUPTION"] as const) {
-        const { client, proxy, stores, time } = await makeWorld();
+        const { client, proxy, stores, time } = await makeSimulation();
         await time.finish(client.put("a", "1"));
         proxy.intercept = ({ storeId }) => (storeId === 1 ? wireError(code) : "serve");
         await stores.elect(10, 2);
@@ -161,7 +161,7 @@ describe("sender", () => {
     });
 
     it("waits for a leader with room when one is full, and says DISK_FULL when there is none", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       const isFull = ({ storeId }: { storeId: number }) => storeId === 1 && stores.routes()[0]?.leader?.storeId === 1;
       proxy.intercept = (seen) => (isFull(seen) ? wireError("DISK_FULL", { retryAfterMs: 100 }) : "serve");
       const write = client.put("a", "1");
@@ -178,7 +178,7 @@ describe("sender", () => {
 
     it("finds the next leader soon after its election, long before an attempt's time is over", async () => {
       for (const hangs of ["the store", "the region"]) {
-        const { client, proxy, stores, time } = await makeWarmWorld(["m"], { attemptTimeoutMs: 5_000 });
+        const { client, proxy, stores, time } = await makeWarmSimulation(["m"], { attemptTimeoutMs: 5_000 });
         await time.advance(10);
         if (hangs === "the store") proxy.hung.add(1);
         else proxy.intercept = ({ storeId, regionId }) => (storeId === 1 && regionId === 10 ? "drop" : "serve");
@@ -193,15 +193,15 @@ describe("sender", () => {
     });
 
     it("stays with a leader that is slow", async () => {
-      const { client, proxy, time } = await makeWarmWorld();
-      proxy.answerAfterMs = 800;
+      const { client, proxy, time } = await makeWarmSimulation();
+      proxy.responseDelayMs = 800;
       await time.finish(Promise.all([client.put("a", "1"), client.get("a")]));
       const asked = proxy.seen.filter(({ command }) => command?.kind !== CommandKind.CMD_NOOP);
       assert.deepEqual(new Set(asked.map(({ storeId }) => storeId)), new Set([1]));
     });
 
     it("waits for an answer that is arriving over a slow line", async () => {
-      const { client, proxy, stores, sockets, time } = await makeWarmWorld();
+      const { client, proxy, stores, sockets, time } = await makeWarmSimulation();
       const [stream] = sockets.streams;
       proxy.hung.add(1);
       sockets.receivedBytes = () => 100 * time.nowMs;
@@ -218,7 +218,7 @@ describe("sender", () => {
     });
 
     it("leaves a store that hangs after one attempt's time", async () => {
-      const { client, proxy, stores, time } = await makeWarmWorld();
+      const { client, proxy, stores, time } = await makeWarmSimulation();
       proxy.hung.add(1);
       await stores.elect(10, 2);
       const startMs = time.nowMs;
@@ -227,7 +227,7 @@ describe("sender", () => {
     });
 
     it("does not go back to a silent leader while others still believe in it", async () => {
-      const { client, proxy, stores, time } = await makeWarmWorld();
+      const { client, proxy, stores, time } = await makeWarmSimulation();
       proxy.hung.add(1);
       const startMs = time.nowMs;
       const write = client.put("a", "1");
@@ -238,7 +238,7 @@ describe("sender", () => {
     });
 
     it("keeps serving a store's other regions while one of them hangs", async () => {
-      const { client, proxy, stores, time } = await makeWorld(["m"]);
+      const { client, proxy, stores, time } = await makeSimulation(["m"]);
       await stores.elect(11, 1);
       await time.finish(client.put("a", "0"));
       await time.advance(10);
@@ -253,7 +253,7 @@ describe("sender", () => {
     });
 
     it("does not wait for a leader that hangs again while others still believe in it", async () => {
-      const { client, proxy, stores, time } = await makeWarmWorld();
+      const { client, proxy, stores, time } = await makeWarmSimulation();
       await time.advance(10);
       proxy.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
       const startMs = time.nowMs;
@@ -265,15 +265,15 @@ describe("sender", () => {
     });
 
     it("lets operations wait in line at a store that answers slowly, without asking others", async () => {
-      const { client, proxy, time } = await makeWarmWorld([], { maxInflightPerStore: 1 });
-      proxy.answerAfterMs = 400;
+      const { client, proxy, time } = await makeWarmSimulation([], { maxInflightPerStore: 1 });
+      proxy.responseDelayMs = 400;
       await time.finish(Promise.all(Array.from({ length: 8 }, (_, i) => client.put(`k${i}`, "1"))));
       assert.deepEqual(new Set(proxy.seen.map(({ storeId }) => storeId)), new Set([1]));
       assert.equal(client.stats().retries, 0);
     });
 
     it("reconnects to a store that comes back as the only replica", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await stores.move(10, [1]);
       await time.finish(client.put("a", "0"));
       proxy.kill(1);
@@ -285,7 +285,7 @@ describe("sender", () => {
     });
 
     it("asks where a region is when one of its stores has it no more and the others are gone", async () => {
-      const { client, proxy, stores, time } = await makeWorld(["m", "t"], {}, 4);
+      const { client, proxy, stores, time } = await makeSimulation(["m", "t"], {}, 4);
       await time.finish(Promise.all([client.put("a", "0"), client.put("m", "0"), client.put("t", "0")]));
       proxy.kill(2, 3);
       // Others' writes dial the two dead stores in turns: there is always one whose turn has not come.
@@ -303,21 +303,21 @@ describe("sender", () => {
     });
 
     it("keeps on working with all PDs down", async () => {
-      const { client, proxy, stores, time } = await makeWarmWorld(["m"]);
+      const { client, proxy, stores, time } = await makeWarmSimulation(["m"]);
       proxy.kill(PD);
       await stores.split(11, "t", 20, 3);
       await time.finish(Promise.all([client.put("n", "1"), client.put("z", "1")]));
     });
 
     it("finds its way with nothing but a store's address", async () => {
-      const { client, time } = await makeWarmWorld(["m"], { pd: [], stores: ["nowhere:1", "store-2:7410"] });
+      const { client, time } = await makeWarmSimulation(["m"], { pd: [], stores: ["nowhere:1", "store-2:7410"] });
       assert.equal((await time.finish(client.get("a")))?.toString(), "0");
     });
   });
 
   describe("splits", () => {
     it("learns the new regions from the error, without a lookup", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await time.finish(client.put("z", "0"));
       const { lookups } = proxy;
       await stores.split(10, "m", 20, 1);
@@ -327,7 +327,7 @@ describe("sender", () => {
     });
 
     it("asks PD when the error names no regions", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await time.finish(client.put("z", "0"));
       const { lookups } = proxy;
       await stores.split(10, "m", 20, 1);
@@ -337,7 +337,7 @@ describe("sender", () => {
     });
 
     it("does not take old regions from a store that lags behind", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       await time.finish(client.put("z", "0"));
       const old = { regionId: 10, endKey: Buffer.alloc(0), epoch: { confVer: 0, version: 0 }, peers: [] };
       proxy.intercept = ({ storeId }) =>
@@ -350,7 +350,7 @@ describe("sender", () => {
 
   describe("retries and deadlines", () => {
     it("keeps bytes and seq of a write over all its attempts", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       const codes = ["PROPOSAL_DROPPED", "STALE_COMMAND", "SERVER_BUSY", "LEADER_NOT_AVAILABLE"] as const;
       let failed = 0;
       proxy.intercept = () => {
@@ -364,7 +364,7 @@ describe("sender", () => {
     });
 
     it("waits as long as a busy store asks for", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.intercept = ({ operation }) =>
         operation.id === 1 ? wireError("SERVER_BUSY", { retryAfterMs: 700 }) : "serve";
       await time.finish(client.put("a", "1"));
@@ -372,7 +372,7 @@ describe("sender", () => {
     });
 
     it("waits for the feature level that a command needs, and says VERSION_UNSUPPORTED if it does not come", async () => {
-      const { client, proxy, stores, time } = await makeWorld();
+      const { client, proxy, stores, time } = await makeSimulation();
       proxy.intercept = () => wireError("VERSION_UNSUPPORTED");
       const error = await time.finish(rejection(client.put("a", "1", { timeoutMs: 1_000 })));
       assert.deepEqual([error.code, error.details.maybeApplied], ["VERSION_UNSUPPORTED", false]);
@@ -384,7 +384,7 @@ describe("sender", () => {
     });
 
     it("does not wait for a store that refuses its protocol", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.intercept = () => "drop";
       const write = rejection(client.put("a", "1"));
       await time.settle();
@@ -393,7 +393,7 @@ describe("sender", () => {
     });
 
     it("never repeats a caller's error", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.intercept = () => wireError("INVALID_ARGUMENT");
       const error = await time.finish(rejection(client.put("a", "1")));
       assert.deepEqual([error.code, error.details.maybeApplied], ["INVALID_ARGUMENT", false]);
@@ -401,7 +401,7 @@ describe("sender", () => {
     });
 
     it("says on timeout what was tried and that the write may have been applied", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
       const error = await time.finish(rejection(client.put("user/1", "x", { timeoutMs: 3_000 })));
       assert.equal(error.code, "DEADLINE_EXCEEDED");
@@ -412,7 +412,7 @@ describe("sender", () => {
     });
 
     it("says on timeout that a write was not applied where that is certain", async () => {
-      const { client, stores, time } = await makeWorld();
+      const { client, stores, time } = await makeSimulation();
       await stores.depose();
       const error = await time.finish(rejection(client.put("a", "x", { timeoutMs: 500 })));
       assert.equal(error.details.maybeApplied, false);
@@ -420,7 +420,7 @@ describe("sender", () => {
     });
 
     it("counts time from the call on, also while no route can be found", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.kill(PD);
       const error = await time.finish(rejection(client.get("a", { timeoutMs: 800 })));
       assert.equal(error.code, "DEADLINE_EXCEEDED");
@@ -429,7 +429,7 @@ describe("sender", () => {
     });
 
     it("gives up at once when the signal fires, and does not start when it has", async () => {
-      const { client, proxy, time } = await makeWorld();
+      const { client, proxy, time } = await makeSimulation();
       proxy.intercept = () => "drop";
       const controller = new AbortController();
       const write = rejection(client.put("a", "1", { signal: controller.signal }));
@@ -444,7 +444,7 @@ describe("sender", () => {
     });
 
     it("refuses more than its limit of outstanding operations", async () => {
-      const { client, time } = await makeWorld([], { maxOutstanding: 2 });
+      const { client, time } = await makeSimulation([], { maxOutstanding: 2 });
       const calls = [client.put("a", "1"), client.put("b", "1")];
       const error = await rejection(client.put("c", "1"));
       assert.deepEqual([error.code, error.details.maybeApplied], ["SERVER_BUSY", false]);
@@ -452,7 +452,7 @@ describe("sender", () => {
     });
 
     it("rejects what is outstanding when it is closed, and leaves no timer behind", async () => {
-      const { client, proxy, timers, time } = await makeWorld();
+      const { client, proxy, timers, time } = await makeSimulation();
       proxy.intercept = () => "drop";
       const write = rejection(client.put("a", "1"));
       await time.settle();
@@ -465,7 +465,7 @@ describe("sender", () => {
   });
 
   it("routes stale reads to all replicas in turn", async () => {
-    const { client, proxy, stores, time } = await makeWorld();
+    const { client, proxy, stores, time } = await makeSimulation();
     await stores.depose();
     await time.finish(client.ready());
     for (let i = 0; i < 3; i++) await time.finish(client.get("a", { readOnlySafe: false }));

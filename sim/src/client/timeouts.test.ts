@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import { CommandKind } from "@rhea/proto";
 import { rejection } from "@rhea/testkit";
 import { PD, wireError, type FaultProxy } from "./testing/fault-proxy.js";
-import { makeWarmWorld, makeWorld } from "./testing/world.js";
+import { makeWarmSimulation, makeSimulation } from "./testing/simulation.js";
 
 /** Writes that stores got, without what searches for a leader sent. */
 const writesOf = (proxy: FaultProxy): FaultProxy["seen"] =>
@@ -11,24 +11,24 @@ const writesOf = (proxy: FaultProxy): FaultProxy["seen"] =>
 
 describe("patience", () => {
   it("waits for a leader that takes longer than an attempt's time, and asks it once", async () => {
-    for (const [answerAfterMs, attemptTimeoutMs] of [
+    for (const [responseDelayMs, attemptTimeoutMs] of [
       [1_600, 1_000],
       [400, 150],
       [6_000, 1_000],
       [200, 40],
     ] as const) {
-      const { client, proxy, time } = await makeWarmWorld([], { attemptTimeoutMs });
-      proxy.answerAfterMs = answerAfterMs;
+      const { client, proxy, time } = await makeWarmSimulation([], { attemptTimeoutMs });
+      proxy.responseDelayMs = responseDelayMs;
       const startMs = time.nowMs;
       await time.finish(client.put("a", "1"));
       const tookMs = time.nowMs - startMs;
-      assert.ok(tookMs < answerAfterMs + 50, `${answerAfterMs} ms at the store, ${tookMs} ms for the client`);
+      assert.ok(tookMs < responseDelayMs + 50, `${responseDelayMs} ms at the store, ${tookMs} ms for the client`);
       assert.equal(writesOf(proxy).length, 2);
     }
   });
 
   it("lets a busy store take its time to accept a connection, whoever else calls meanwhile", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld([], { attemptTimeoutMs: 150 });
+    const { client, proxy, stores, time } = await makeWarmSimulation([], { attemptTimeoutMs: 150 });
     proxy.kill(...stores.ids);
     await proxy.start(...stores.ids);
     proxy.connectMs = 600;
@@ -47,7 +47,7 @@ describe("patience", () => {
   });
 
   it("asks anew for an answer that a living leader has lost", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld();
+    const { client, proxy, stores, time } = await makeWarmSimulation();
     let left = 1;
     proxy.intercept = () => (left-- > 0 ? "apply-and-drop" : "serve");
     const startMs = time.nowMs;
@@ -57,7 +57,7 @@ describe("patience", () => {
   });
 
   it("finds a leader that is elected late", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld();
+    const { client, proxy, stores, time } = await makeWarmSimulation();
     proxy.intercept = ({ storeId }) => (storeId === 1 ? "drop" : "serve");
     for (const lateMs of [3_000, 5_000, 7_000]) {
       await stores.elect(10, 1);
@@ -72,8 +72,8 @@ describe("patience", () => {
   });
 
   it("reads what came while its own process stood still before it judges anybody", async () => {
-    const { client, proxy, time } = await makeWarmWorld();
-    proxy.answerAfterMs = 50;
+    const { client, proxy, time } = await makeWarmSimulation();
+    proxy.responseDelayMs = 50;
     const write = client.put("a", "1", { timeoutMs: 1_500 });
     await time.advance(25);
     time.stall(2_000);
@@ -82,7 +82,7 @@ describe("patience", () => {
   });
 
   it("gives up a full stream to a store that is gone, also when nothing is on its way there any more", async () => {
-    const { client, proxy, sockets, time } = await makeWarmWorld();
+    const { client, proxy, sockets, time } = await makeWarmSimulation();
     const [stream] = sockets.streams;
     assert.ok(stream);
     stream.isFull = true;
@@ -96,7 +96,7 @@ describe("patience", () => {
   });
 
   it("asks where a region is while a peer that was left behind still speaks for it", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld([], {}, 6);
+    const { client, proxy, stores, time } = await makeWarmSimulation([], {}, 6);
     await stores.move(10, [4, 5, 6]);
     proxy.intercept = ({ storeId }) => (storeId === 3 ? wireError("NOT_LEADER") : "serve");
     const startMs = time.nowMs;
@@ -105,7 +105,7 @@ describe("patience", () => {
   });
 
   it("does not wait for PD when the stores come back first", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld();
+    const { client, proxy, stores, time } = await makeWarmSimulation();
     proxy.hung.add(PD);
     proxy.kill(...stores.ids);
     const write = client.put("a", "1", { timeoutMs: 30_000 });
@@ -117,7 +117,7 @@ describe("patience", () => {
   });
 
   it("finds a region without PD although a store that was away names an older one in its place", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld([], {}, 6);
+    const { client, proxy, stores, time } = await makeWarmSimulation([], {}, 6);
     const old = stores.routes().map(({ region }) => ({ region }));
     await stores.split(10, "m", 20, 1);
     await stores.move(20, [4, 5, 6]); // the parent's stores do not know where its child went
@@ -129,19 +129,19 @@ describe("patience", () => {
   });
 
   it("does not flood PD with questions while many regions are down", async () => {
-    const borders = ["b", "c", "d", "e", "f", "g", "h", "i", "j"];
-    const { client, proxy, stores, time } = await makeWorld(borders);
+    const splitKeys = ["b", "c", "d", "e", "f", "g", "h", "i", "j"];
+    const { client, proxy, stores, time } = await makeSimulation(splitKeys);
     const put = (key: string): Promise<unknown> => client.put(key, "1", { timeoutMs: 5_000 }).catch(() => undefined);
-    await time.finish(Promise.all(["a", ...borders].map(put)));
+    await time.finish(Promise.all(["a", ...splitKeys].map(put)));
     const { lookups } = proxy;
     proxy.kill(...stores.ids);
-    await time.finish(Promise.all(["a", ...borders].map(put)));
+    await time.finish(Promise.all(["a", ...splitKeys].map(put)));
     assert.ok(proxy.lookups - lookups <= 20, `${proxy.lookups - lookups} lookups in 5 s`);
   });
 
   it("does not go on looking for others where a leader always takes its time", async () => {
-    const { client, proxy, time } = await makeWarmWorld();
-    proxy.answerAfterMs = 700;
+    const { client, proxy, time } = await makeWarmSimulation();
+    proxy.responseDelayMs = 700;
     for (let i = 0; i < 10; i++) await time.finish(client.put("a", "1"));
     const before = proxy.seen.length;
     for (let i = 0; i < 10; i++) await time.finish(client.put("a", "1"));
@@ -149,7 +149,7 @@ describe("patience", () => {
   });
 
   it("says that a write may have been applied also where it ends because no route can be found", async () => {
-    const { client, proxy, time } = await makeWarmWorld();
+    const { client, proxy, time } = await makeWarmSimulation();
     let left = 1;
     proxy.intercept = () => (left-- > 0 ? "apply-and-drop" : wireError("EPOCH_NOT_MATCH")); // it names no regions: PD is asked
     const write = rejection(client.put("a", "1"));
@@ -163,7 +163,7 @@ describe("patience", () => {
   });
 
   it("keeps a connection that works, whatever older address books say", async () => {
-    const { client, proxy, stores, time } = await makeWarmWorld(["m"]);
+    const { client, proxy, stores, time } = await makeWarmSimulation(["m"]);
     const old = stores.ids.map((storeId) => ({ storeId, address: `old-${storeId}:1` }));
     proxy.editRoutes = ({ routes }) => ({ routes, stores: old });
     proxy.intercept = ({ regionId }) => (regionId === 11 ? wireError("REGION_NOT_FOUND") : "serve");
@@ -174,7 +174,7 @@ describe("patience", () => {
   });
 
   it("soon finds out that a leader without room has handed over, however long that took", async () => {
-    const { client, proxy, time } = await makeWarmWorld();
+    const { client, proxy, time } = await makeWarmSimulation();
     proxy.intercept = () => wireError("DISK_FULL", { retryAfterMs: 250 });
     const writes = Promise.all(Array.from({ length: 20 }, (_, i) => client.put(`k${i}`, "1")));
     await time.advance(6_000);

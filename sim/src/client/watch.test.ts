@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { CompactedError, type Watch, type WatchEvent, type WatchOptions } from "@rhea/client";
 import { rejection } from "@rhea/testkit";
-import { makeWorld } from "./testing/world.js";
+import { makeSimulation } from "./testing/simulation.js";
 
 function show({ kind, key, value, previous, isPreviousOmitted }: WatchEvent): string {
   const was = isPreviousOmitted === true ? "?" : previous?.toString();
   return `${kind} ${String(key)}${value === undefined ? "" : `=${String(value)}`}${was === undefined ? "" : ` was ${was}`}`;
 }
 
-async function start(...how: Parameters<typeof makeWorld>) {
-  const world = await makeWorld(...how);
-  const run = <T>(call: Promise<T>): Promise<T> => world.time.finish(call);
-  const watch = (options: WatchOptions) => run(world.client.watch(options));
+async function start(...how: Parameters<typeof makeSimulation>) {
+  const sim = await makeSimulation(...how);
+  const run = <T>(call: Promise<T>): Promise<T> => sim.time.finish(call);
+  const watch = (options: WatchOptions) => run(sim.client.watch(options));
   const next = (from: Watch) => run(from[Symbol.asyncIterator]().next());
   const take = async (from: Watch, count: number): Promise<string[]> => {
     const shown: string[] = [];
@@ -26,7 +26,7 @@ async function start(...how: Parameters<typeof makeWorld>) {
     })();
     return shown;
   };
-  return { ...world, run, watch, next, take, follow };
+  return { ...sim, run, watch, next, take, follow };
 }
 
 /** Only the events of one key have an order. */
@@ -269,7 +269,7 @@ describe("a watch", () => {
   it("refuses options and positions that would make it see other keys than are meant", async () => {
     const { client, run, watch } = await start();
     const from = (await watch({ prefix: "a/" })).position;
-    const wrong = [
+    const problem = [
       ...[
         {},
         { prefix: undefined },
@@ -285,7 +285,7 @@ describe("a watch", () => {
       ...[{ from, prefix: "a" }, { from, prefix: "b" }, { from: from.slice(0, -2) }, { from: 5 }, { from: "" }],
       ...[{ range: { start: "b", end: "a" } }, { key: "a", previous: "yes" }, { key: "a", progressMs: 0 }],
     ];
-    for (const options of wrong)
+    for (const options of problem)
       assert.equal((await rejection(watch(options as WatchOptions))).code, "INVALID_ARGUMENT", JSON.stringify(options));
     await watch({ from, prefix: "a/b" });
     await run(client.put("a/1", "1"));

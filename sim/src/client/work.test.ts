@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { makeCountedWorld, type Work } from "./testing/counted-world.js";
+import { makeCountedSimulation, type Work } from "./testing/counted-simulation.js";
 
-type World = Awaited<ReturnType<typeof makeCountedWorld>>;
+type Simulation = Awaited<ReturnType<typeof makeCountedSimulation>>;
 /** A number: at most so many. In brackets: exactly so many, by design. */
 type Bound = number | readonly [number];
 
@@ -24,16 +24,16 @@ const KEYS = Array.from({ length: 256 }, (_, i) => `key-${String(i).padStart(3, 
 const VALUE = "v".repeat(100);
 const BORDERS = Array.from({ length: 23 }, (_, i) => KEYS[Math.floor(((i + 1) * KEYS.length) / 24)] ?? "");
 
-const putAll = ({ client }: World) => Promise.all(KEYS.map((key) => client.put(key, VALUE)));
+const putAll = ({ client }: Simulation) => Promise.all(KEYS.map((key) => client.put(key, VALUE)));
 
 /** The only case with heartbeats and with the batches that the others leave for later. */
-async function putForASecond({ client, time }: World): Promise<void> {
+async function putForASecond({ client, time }: Simulation): Promise<void> {
   for (const key of KEYS.slice(0, 100)) {
     await Promise.all([client.put(key, VALUE), new Promise<void>((resolve) => time.plan(10, resolve))]);
   }
 }
 
-const CASES: readonly [keyof typeof BOUNDS, (world: World) => Promise<unknown>, borders?: string[]][] = [
+const CASES: readonly [keyof typeof BOUNDS, (sim: Simulation) => Promise<unknown>, splitKeys?: string[]][] = [
   ["1 put", ({ client }) => client.put("key-000", VALUE)],
   ["256 puts", putAll],
   ["256 puts, 24 regions", putAll, BORDERS],
@@ -43,13 +43,13 @@ const CASES: readonly [keyof typeof BOUNDS, (world: World) => Promise<unknown>, 
 ];
 
 /** The work of an operation that follows one like it. A tick has just passed, so that no heartbeat falls into a short one. */
-async function steadyWork(operation: (world: World) => Promise<unknown>, borders: string[] = []): Promise<Work> {
-  const world = await makeCountedWorld(borders);
-  const { time } = world;
-  await time.finish(putAll(world));
+async function steadyWork(operation: (sim: Simulation) => Promise<unknown>, splitKeys: string[] = []): Promise<Work> {
+  const sim = await makeCountedSimulation(splitKeys);
+  const { time } = sim;
+  await time.finish(putAll(sim));
   await time.advance(20 * TICK_MS + 10 - (time.nowMs % TICK_MS));
-  for (let i = 0; i < 2; i++) await world.count(() => operation(world));
-  return world.count(() => operation(world));
+  for (let i = 0; i < 2; i++) await sim.count(() => operation(sim));
+  return sim.count(() => operation(sim));
 }
 
 const row = (name: string, cells: readonly (string | number)[]): string =>
@@ -59,8 +59,8 @@ describe("the work of an operation", () => {
   it("stays within its bounds", async () => {
     const table = [row("measured", COLUMNS)];
     const broken: string[] = [];
-    for (const [name, operation, borders] of CASES) {
-      const work = await steadyWork(operation, borders);
+    for (const [name, operation, splitKeys] of CASES) {
+      const work = await steadyWork(operation, splitKeys);
       const counts = COLUMNS.map((column) => work[column]);
       table.push(row(name, counts));
       for (const [i, column] of COLUMNS.entries()) {

@@ -9,15 +9,15 @@ import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
 import { createSimulatedClient } from "../kubernetes/api-server/simulated-client.js";
 import { createUntil } from "../world/progress.js";
 import { CLUSTER, IMAGES, KUBECTL, MANAGER, NAMESPACE, SYSTEM } from "./names.js";
-import { drawSpec } from "./user.js";
-import { PD, World } from "./world.js";
+import { randomSpec } from "./user.js";
+import { PD, ClusterSimulation } from "./simulation.js";
 
 const TEAM = "team";
 const keyOf = (name: string) => ({ namespace: TEAM, name });
 
 class Simulation {
   readonly trace: string[] = [];
-  readonly world = new World(1, (line) => this.trace.push(line));
+  readonly sim = new ClusterSimulation(1, (line) => this.trace.push(line));
   readonly kv = createClient({ pd: PD }, this.#process("app"));
   /** Transactions, and writes to RheaData objects. */
   writes = 0;
@@ -25,16 +25,16 @@ class Simulation {
   beforeCommit: ((pause: (durationMs: number) => Promise<void>) => Promise<void>) | undefined;
 
   constructor() {
-    const { world } = this;
-    for (const index of [1, 2, 3]) world.machines.add(`node-${index}`, undefined);
-    world.server.create(RESOURCES.namespaces, { metadata: { name: TEAM } }, KUBECTL);
-    world.spec = { ...drawSpec(world, 0, 0), dataGrants: [{ namespace: TEAM, prefix: "team/" }] };
+    const { sim } = this;
+    for (const index of [1, 2, 3]) sim.machines.add(`node-${index}`, undefined);
+    sim.server.create(RESOURCES.namespaces, { metadata: { name: TEAM } }, KUBECTL);
+    sim.spec = { ...randomSpec(sim, 0, 0), dataGrants: [{ namespace: TEAM, prefix: "team/" }] };
     for (const name of ["operator-a", "operator-b"]) this.#startOperator(name);
   }
 
   declare(name: string, spec: object): void {
     const base = { clusterName: CLUSTER.name, clusterNamespace: NAMESPACE, prefix: `team/${name}/` };
-    this.world.server.apply(RESOURCES.rheaData, { metadata: keyOf(name), spec: { ...base, ...spec } }, KUBECTL);
+    this.sim.server.apply(RESOURCES.rheaData, { metadata: keyOf(name), spec: { ...base, ...spec } }, KUBECTL);
   }
 
   status(name: string): RheaDataStatus {
@@ -52,7 +52,7 @@ class Simulation {
   }
 
   remove(name: string): Promise<void> {
-    this.world.server.delete(RESOURCES.rheaData, keyOf(name), KUBECTL);
+    this.sim.server.delete(RESOURCES.rheaData, keyOf(name), KUBECTL);
     return this.until(`${name} is not gone`, () => this.#find(name) === undefined);
   }
 
@@ -63,7 +63,7 @@ class Simulation {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    const { queue, violations } = this.world;
+    const { queue, violations } = this.sim;
     await createUntil(queue, violations)(120_000, what, () =>
       holds() ? "" : this.trace.slice(-5).join("\n") || "no log",
     );
@@ -78,21 +78,21 @@ class Simulation {
   }
 
   async wait(durationMs: number): Promise<void> {
-    await this.world.queue.runUntil(this.world.queue.nowMs + durationMs);
+    await this.sim.queue.runUntil(this.sim.queue.nowMs + durationMs);
   }
 
   #find(name: string) {
-    return this.world.server.find(RESOURCES.rheaData, keyOf(name));
+    return this.sim.server.find(RESOURCES.rheaData, keyOf(name));
   }
 
   #process(name: string, dial?: PdTarget["dial"]) {
-    const { queue, random, network } = this.world;
+    const { queue, random, network } = this.sim;
     const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     return { ...time, net: network.attach(name, "outside", time, dial).net, rng: random };
   }
 
   #startOperator(name: string): void {
-    const { server, queue, random } = this.world;
+    const { server, queue, random } = this.sim;
     let dial = (address: string) => address;
     const env = this.#process(name, (address) => dial(address));
     const optionsOf = (target: PdTarget) => {
@@ -127,7 +127,7 @@ class Simulation {
         fieldManager: MANAGER,
         onCall: ({ isWrite, resource }) => void (this.writes += Number(isWrite && resource === "rheadata")),
       }),
-      logger: this.world.loggerOf(name),
+      logger: this.sim.loggerOf(name),
       identity: name,
       hasKeyspaces: true,
       connectPd: (target) => createAdmin(optionsOf(target), env),
@@ -140,13 +140,13 @@ class Simulation {
 
 describe("RheaData on Kubernetes @slow", function () {
   this.timeout(120_000);
-  let sim: Simulation;
+  let fixture: Simulation;
   const apply = (name: string, spec: object, reason = "Applied") => {
-    sim.declare(name, spec);
-    return sim.reports(name, reason);
+    fixture.declare(name, spec);
+    return fixture.reports(name, reason);
   };
   before(async () => {
-    sim = new Simulation();
+    fixture = new Simulation();
     await apply("first", {});
   });
 
@@ -154,32 +154,38 @@ describe("RheaData on Kubernetes @slow", function () {
     const names = ["corrected", "reported"];
     await apply("corrected", { data: { a: "1" } });
     await apply("reported", { data: { a: "1" }, driftPolicy: "Report" });
-    await sim.wait(1_000);
-    await Promise.all([sim.kv.putAll(names.map((name) => ({ key: `team/${name}/a`, value: "x" }))), sim.wait(2_000)]);
+    await fixture.wait(1_000);
+    await Promise.all([
+      fixture.kv.putAll(names.map((name) => ({ key: `team/${name}/a`, value: "x" }))),
+      fixture.wait(2_000),
+    ]);
     assert.deepEqual(
-      names.map((name) => sim.status(name).lastDrift?.corrected),
+      names.map((name) => fixture.status(name).lastDrift?.corrected),
       [true, false],
     );
-    const { writes } = sim;
-    await sim.wait(25_000);
-    assert.deepEqual([await sim.stored("corrected"), await sim.stored("reported"), sim.writes], ["a=1", "a=x", writes]);
+    const { writes } = fixture;
+    await fixture.wait(25_000);
+    assert.deepEqual(
+      [await fixture.stored("corrected"), await fixture.stored("reported"), fixture.writes],
+      ["a=1", "a=x", writes],
+    );
   });
 
   it("follows a Secret without showing it, and changes nothing while it is missing", async () => {
-    const { server } = sim.world;
+    const { server } = fixture.sim;
     const setSecret = (text: string) =>
       server.apply(RESOURCES.secrets, { metadata: keyOf("db"), data: { password: btoa(text) } }, KUBECTL);
     const sources = [{ secretRef: { name: "db" } }];
     setSecret("hunter1");
     await apply("secret", { sources, data: { a: "1" } });
     setSecret("hunter2");
-    await sim.wait(11_000);
+    await fixture.wait(11_000);
     server.delete(RESOURCES.secrets, keyOf("db"), KUBECTL);
     await apply("secret", { sources }, "SourceMissing");
-    assert.equal(await sim.stored("secret"), "a=1 password=hunter2");
-    const { appliedGeneration, keys, lastDrift } = sim.status("secret");
+    assert.equal(await fixture.stored("secret"), "a=1 password=hunter2");
+    const { appliedGeneration, keys, lastDrift } = fixture.status("secret");
     assert.deepEqual([appliedGeneration, keys, lastDrift], [1, 2, undefined]);
-    const visible = JSON.stringify([sim.trace, sim.status("secret"), server.list(RESOURCES.events)]);
+    const visible = JSON.stringify([fixture.trace, fixture.status("secret"), server.list(RESOURCES.events)]);
     assert.doesNotMatch(visible, new RegExp(`hunter|${btoa("hunter")}`));
   });
 
@@ -187,57 +193,57 @@ describe("RheaData on Kubernetes @slow", function () {
     await apply("early", { data: { a: "1", b: "1" } });
     const late = { prefix: "team/early/", data: { a: "1" }, deletionPolicy: "Delete" };
     assert.match(await apply("late", late, "Blocked"), /RheaData early .* namespace team/);
-    await sim.remove("early");
-    await sim.reports("late", "Applied");
-    await sim.remove("late");
-    assert.equal(await sim.stored("early"), "b=1");
+    await fixture.remove("early");
+    await fixture.reports("late", "Applied");
+    await fixture.remove("late");
+    assert.equal(await fixture.stored("early"), "b=1");
   });
 
   it("writes and deletes only what its namespace is granted", async () => {
-    const { world } = sim;
-    const { spec } = world;
+    const { sim } = fixture;
+    const { spec } = sim;
     const outside = { prefix: "other/", data: { a: "1" }, deletionPolicy: "Delete" };
     const grant = (namespace: string) =>
-      (world.spec = { ...spec, dataGrants: [...spec.dataGrants!, { namespace, prefix: "other/" }] });
+      (sim.spec = { ...spec, dataGrants: [...spec.dataGrants!, { namespace, prefix: "other/" }] });
     grant("another");
     await apply("keyspace", { keyspaceName: "any" }, "NotGranted");
     await apply("outside", outside, "NotGranted");
-    assert.equal(await sim.finish(sim.kv.get("other/a")), undefined);
+    assert.equal(await fixture.finish(fixture.kv.get("other/a")), undefined);
     grant(TEAM);
-    await sim.reports("outside", "Applied");
-    world.spec = spec;
-    await sim.reports("outside", "NotGranted");
-    await sim.remove("outside");
-    assert.equal(String(await sim.finish(sim.kv.get("other/a"))), "1");
+    await fixture.reports("outside", "Applied");
+    sim.spec = spec;
+    await fixture.reports("outside", "NotGranted");
+    await fixture.remove("outside");
+    assert.equal(String(await fixture.finish(fixture.kv.get("other/a"))), "1");
   });
 
   it("writes no record for a deleted object that came with the finalizer but was never granted", async () => {
     const metadata = { ...keyOf("copied"), finalizers: ["rheakv.io/data"] };
     const spec = { clusterName: CLUSTER.name, clusterNamespace: NAMESPACE, prefix: "other/" };
-    sim.world.server.apply(RESOURCES.rheaData, { metadata, spec }, KUBECTL);
-    await sim.reports("copied", "NotGranted");
-    await sim.remove("copied");
-    assert.equal(await sim.finish(sim.kv.get(".rheadata/other/@copied")), undefined);
+    fixture.sim.server.apply(RESOURCES.rheaData, { metadata, spec }, KUBECTL);
+    await fixture.reports("copied", "NotGranted");
+    await fixture.remove("copied");
+    assert.equal(await fixture.finish(fixture.kv.get(".rheadata/other/@copied")), undefined);
   });
 
   it("ignores the late transaction of a deposed operator", async () => {
     await apply("stale", { data: { a: "1" } });
-    const watch = await sim.finish(sim.kv.watch({ key: "team/stale/a" }));
+    const watch = await fixture.finish(fixture.kv.watch({ key: "team/stale/a" }));
     let hasResumed = false;
-    sim.beforeCommit = async (pause) => {
-      sim.declare("stale", { data: { a: "3" } });
+    fixture.beforeCommit = async (pause) => {
+      fixture.declare("stale", { data: { a: "3" } });
       await pause(30_000);
       hasResumed = true;
     };
-    sim.declare("stale", { data: { a: "2" } });
-    await sim.until("the old operator has not resumed", () => hasResumed);
-    await sim.wait(1_000);
+    fixture.declare("stale", { data: { a: "2" } });
+    await fixture.until("the old operator has not resumed", () => hasResumed);
+    await fixture.wait(1_000);
     await apply("stale", { data: { a: "4" } });
     const seen: string[] = [];
     const collect = async () => {
       for await (const { value } of watch) if (seen.push(String(value)) === 2) break;
     };
-    await sim.finish(collect());
+    await fixture.finish(collect());
     assert.deepEqual(seen, ["3", "4"]);
   });
 });

@@ -2,14 +2,14 @@
 import type { Pd } from "@rhea/pd";
 import { PeerRole } from "@rhea/proto";
 import type { RegionDescriptor, RunningStore } from "@rhea/store";
-import type { SeenStore } from "../world/world-checks.js";
+import type { SeenStore } from "../world/invariants.js";
 
 type Leader = NonNullable<Pd["leading"]>;
 /** A store in PD's metadata. */
 export type KnownStore = ReturnType<Leader["cluster"]["stores"]["all"]>[number];
 
 /** A process that has got as far as serving. */
-export interface Serving {
+export interface ServingProcess {
   readonly name: string;
   readonly node: string;
   readonly store?: RunningStore;
@@ -31,7 +31,7 @@ export function hasQuorum({ voters }: Group, counts: (name: string) => boolean):
 }
 
 export class GroundTruth {
-  readonly serving = new Set<Serving>();
+  readonly serving = new Set<ServingProcess>();
   /** The last to take over; it keeps its records when its process ends. */
   leader: Leader | undefined;
   /** PD's members as its leader saw them last. */
@@ -44,16 +44,17 @@ export class GroundTruth {
   readonly #storeNames = new Map<number, string>();
 
   /** Brings everything up to date. */
-  look(): this {
+  refresh(): this {
     for (const { name, store, pd } of this.serving) {
       const leading = pd?.leading;
-      if (leading !== undefined) this.#lookAtLeader(leading);
+      if (leading !== undefined) this.#observeLeader(leading);
       if (store === undefined) continue;
       this.#storeNames.set(store.storeId, name);
       for (const { state, descriptor } of store.engine.regions()) {
         if (state !== "live") continue;
         const known = this.regions.get(descriptor.regionId);
-        if (known === undefined || ageOf(descriptor) > ageOf(known)) this.regions.set(descriptor.regionId, descriptor);
+        if (known === undefined || epochSum(descriptor) > epochSum(known))
+          this.regions.set(descriptor.regionId, descriptor);
       }
     }
     for (const region of this.regions.values())
@@ -112,7 +113,7 @@ export class GroundTruth {
     return [this.pdGroup, ...[...this.regions.values()].map((region) => this.groupOf(region))];
   }
 
-  #lookAtLeader(leading: Leader): void {
+  #observeLeader(leading: Leader): void {
     if (!this.#leaders.has(leading)) this.leader = leading;
     this.#leaders.add(leading);
     if (leading !== this.leader) return;
@@ -129,6 +130,6 @@ function supersedes(a: RegionDescriptor, b: RegionDescriptor): boolean {
   return a.epoch.version > b.epoch.version && (a.end === "" || b.start < a.end) && (b.end === "" || a.start < b.end);
 }
 
-function ageOf({ epoch }: RegionDescriptor): number {
+function epochSum({ epoch }: RegionDescriptor): number {
   return epoch.confVer + epoch.version;
 }

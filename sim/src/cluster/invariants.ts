@@ -4,80 +4,80 @@ import type { Pod } from "@rhea/operator/kube";
 import type { HistoryEntry } from "../kubernetes/api-server/api-server.js";
 import { isSame } from "../kubernetes/api-server/json.js";
 import { mainContainer } from "../kubernetes/nodes/sidecars.js";
-import { checkWorld } from "../world/world-checks.js";
-import { hasQuorum, type Group, type Serving } from "./ground-truth.js";
+import { checkRegionInvariants } from "../world/invariants.js";
+import { hasQuorum, type Group, type ServingProcess } from "./ground-truth.js";
 import { MANAGER, memberOf } from "./names.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 /**
  * What changed less than this ago the operator need not know: heartbeats take 5 s, PD's answers may be 5 s old, caches lag. What it did itself
  * it must know at once.
  */
-const KNOWLEDGE_MS = 45_000;
+const MAX_STALENESS_MS = 45_000;
 /** The same for what PD itself knows: its answers may be 5 s old, and a call takes its time. PD refuses such a removal, and such a drain waits for capacity. */
-const VIEW_MS = 10_000;
+const PD_STALENESS_MS = 10_000;
 
 export class Invariants {
-  readonly #world: World;
+  readonly #sim: ClusterSimulation;
   /** When each member was last seen alive. */
   readonly #aliveMs = new Map<string, number>();
   /** Since when each member has been alive without a break. */
   readonly #sinceMs = new Map<string, number>();
   /** The processes that the operator has stopped, by name, until another one of that name serves. */
-  readonly #stopped = new Map<string, Serving>();
+  readonly #stopped = new Map<string, ServingProcess>();
   /** When each store was last up in PD's metadata, and since when it lists each peer; by id. */
   readonly #upMs = new Map<number, number>();
   readonly #peerSinceMs = new Map<number, number>();
   /** Specs that were replaced, and when. */
   readonly #earlierSpecs: { readonly spec: RheaClusterSpec; readonly untilMs: number }[] = [];
 
-  constructor(world: World) {
-    this.#world = world;
-    world.server.onChange((entry) => {
+  constructor(sim: ClusterSimulation) {
+    this.#sim = sim;
+    sim.server.onChange((entry) => {
       const spec = entry.plural === "rheaclusters" ? (entry.previous?.spec as RheaClusterSpec | undefined) : undefined;
       if (spec !== undefined && !isSame(spec, entry.object.spec))
-        this.#earlierSpecs.push({ spec, untilMs: world.queue.nowMs });
+        this.#earlierSpecs.push({ spec, untilMs: sim.queue.nowMs });
       if (entry.manager === MANAGER) this.#report(this.#checkWrite(entry));
     });
   }
 
   /** What is checked every second. */
   checkState(): void {
-    const world = this.#world;
-    const { groundTruth, spec } = world;
-    this.#look();
-    checkWorld(groundTruth.engines);
+    const sim = this.#sim;
+    const { groundTruth, spec } = sim;
+    this.#refresh();
+    checkRegionInvariants(groundTruth.engines);
     const replacements = [...(groundTruth.leader?.operations.running() ?? [])].filter(
       ({ kind, origin }) => kind === "replace-peer" && origin === "operator",
     );
-    const under = new Set(
+    const replacing = new Set(
       replacements.flatMap(({ steps }) => steps.flatMap((step) => (step.kind === "removePeer" ? step.storeId : []))),
     );
     const allowed = spec.failover?.maxReplacements ?? 3;
-    if (under.size > allowed)
-      world.violation(`${under.size} stores are under replacement, failover.maxReplacements is ${allowed}`);
-    const lost = groundTruth.groups.find((group) => !hasQuorum(group, (name) => world.hasData(name)));
-    if (lost !== undefined) world.violation(`${describe(lost)} has lost the data of a majority for good`);
+    if (replacing.size > allowed)
+      sim.violation(`${replacing.size} stores are under replacement, failover.maxReplacements is ${allowed}`);
+    const lost = groundTruth.groups.find((group) => !hasQuorum(group, (name) => sim.hasData(name)));
+    if (lost !== undefined) sim.violation(`${describe(lost)} has lost the data of a majority for good`);
     const identities = [...groundTruth.serving].flatMap(({ store }) => store?.storeId ?? []);
     // A store on a wiped volume registers again if its tombstone comes before the operator does.
-    const names = groundTruth.allStores.map(({ name }) => name).filter((name) => !world.doomed.has(name));
-    if (new Set(names).size < names.length) world.violation(`a name is registered twice: ${names.join(", ")}`);
-    if (new Set(identities).size < identities.length) world.violation("two processes run with one store's identity");
+    const names = groundTruth.allStores.map(({ name }) => name).filter((name) => !sim.destroyed.has(name));
+    if (new Set(names).size < names.length) sim.violation(`a name is registered twice: ${names.join(", ")}`);
+    if (new Set(identities).size < identities.length) sim.violation("two processes run with one store's identity");
   }
 
   /** Checks a call to PD as it is made. PD refuses most of these itself; the operator must not count on that. */
   checkPdCall(method: string, subject: unknown): void {
-    this.#look();
+    this.#refresh();
     this.#report(this.#checkPdCall(method, subject));
   }
 
-  #report(wrong: string | undefined): void {
-    if (wrong !== undefined) this.#world.violation(`the operator ${wrong}`);
+  #report(problem: string | undefined): void {
+    if (problem !== undefined) this.#sim.violation(`the operator ${problem}`);
   }
 
-  #look(): void {
-    const { groundTruth, queue, machines } = this.#world;
-    const alive = [...groundTruth.look().serving].filter(({ node }) => machines.isReachable(node));
+  #refresh(): void {
+    const { groundTruth, queue, machines } = this.#sim;
+    const alive = [...groundTruth.refresh().serving].filter(({ node }) => machines.isReachable(node));
     for (const serving of alive) {
       this.#aliveMs.set(serving.name, queue.nowMs);
       if (!this.#sinceMs.has(serving.name)) this.#sinceMs.set(serving.name, queue.nowMs);
@@ -88,34 +88,34 @@ export class Invariants {
       if (lifecycle === "up") this.#upMs.set(storeId, queue.nowMs);
     const peerIds = new Set(this.#regions.flatMap(({ peers }) => peers.map(({ peerId }) => peerId)));
     for (const peerId of peerIds) if (!this.#peerSinceMs.has(peerId)) this.#peerSinceMs.set(peerId, queue.nowMs);
-    // A new leader's records may have a peer again that is long removed: that is news too.
+    // A new leader's records may have a peer again that is long removed: that counts as a recent change too.
     if (peerIds.size > 0) for (const id of this.#peerSinceMs.keys()) if (!peerIds.has(id)) this.#peerSinceMs.delete(id);
   }
 
   /** As PD's leader has them. */
   get #regions() {
-    return this.#world.groundTruth.leader?.cluster.regions.scan("", "", Infinity) ?? [];
+    return this.#sim.groundTruth.leader?.cluster.regions.scan("", "", Infinity) ?? [];
   }
 
-  #isNews(atMs = -Infinity): boolean {
-    return this.#world.queue.nowMs - atMs <= VIEW_MS;
+  #isRecent(atMs = -Infinity): boolean {
+    return this.#sim.queue.nowMs - atMs <= PD_STALENESS_MS;
   }
 
   /** Whether the operator may take a member for alive. */
   readonly #seemsAlive = (name: string): boolean =>
-    !this.#stopped.has(name) && this.#world.queue.nowMs - (this.#aliveMs.get(name) ?? -Infinity) <= KNOWLEDGE_MS;
+    !this.#stopped.has(name) && this.#sim.queue.nowMs - (this.#aliveMs.get(name) ?? -Infinity) <= MAX_STALENESS_MS;
 
   /** The specs that the operator may take for the present one. */
   get #specs(): RheaClusterSpec[] {
-    const recent = this.#earlierSpecs.filter(({ untilMs }) => this.#world.queue.nowMs - untilMs <= KNOWLEDGE_MS);
-    return [this.#world.spec, ...recent.map(({ spec }) => spec)];
+    const recent = this.#earlierSpecs.filter(({ untilMs }) => this.#sim.queue.nowMs - untilMs <= MAX_STALENESS_MS);
+    return [this.#sim.spec, ...recent.map(({ spec }) => spec)];
   }
 
   #checkWrite(entry: HistoryEntry): string | undefined {
-    const { groundTruth, forced, machines } = this.#world;
+    const { groundTruth, forced, machines } = this.#sim;
     const { plural, type, object, previous } = entry;
     if (plural === "leases" || plural === "events") return undefined;
-    this.#look();
+    this.#refresh();
     const name = memberOf(object.metadata.name);
     switch (plural) {
       case "rheaclusters":
@@ -139,10 +139,10 @@ export class Invariants {
   }
 
   #checkGrowth(name: string): string | undefined {
-    const world = this.#world;
-    const { groundTruth } = world;
+    const sim = this.#sim;
+    const { groundTruth } = sim;
     if (!name.includes("-store-") || groundTruth.names.includes(name)) return undefined;
-    const present = groundTruth.stores.filter((store) => store.lifecycle === "up" && world.isAlive(store.name)).length;
+    const present = groundTruth.stores.filter((store) => store.lifecycle === "up" && sim.isAlive(store.name)).length;
     const limits = this.#specs.map(
       ({ stores, failover }) =>
         Math.max(stores.replicas, stores.autoscale?.maxReplicas ?? 0) + (failover?.maxReplacements ?? 3),
@@ -151,7 +151,7 @@ export class Invariants {
   }
 
   #checkStart(name: string, pod: Pod): string | undefined {
-    const { everMembers } = this.#world.groundTruth;
+    const { everMembers } = this.#sim.groundTruth;
     const args = mainContainer(pod)?.args ?? [];
     const mayBegin = ["new", "lost"].includes(pod.metadata?.annotations?.["rheakv.io/initial-state"] ?? "");
     const begins = mayBegin && !args.some((arg) => arg.startsWith("--join="));
@@ -159,25 +159,25 @@ export class Invariants {
   }
 
   #checkStop(name: string): string | undefined {
-    const { groundTruth } = this.#world;
+    const { groundTruth } = this.#sim;
     const serving = [...groundTruth.serving].find((each) => each.name === name);
-    if (serving === undefined || !this.#world.isAlive(name)) return undefined;
-    const { nowMs } = this.#world.queue;
+    if (serving === undefined || !this.#sim.isAlive(name)) return undefined;
+    const { nowMs } = this.#sim.queue;
     // Nobody can know that a store has just returned: PD has no heartbeat from it yet.
     const serves = (other: string): boolean =>
       this.#seemsAlive(other) && nowMs - (this.#sinceMs.get(other) ?? nowMs) >= 1_000;
     const without = (other: string): boolean => other !== name && this.#seemsAlive(other);
-    const hurt = groundTruth.groups.find(
+    const affected = groundTruth.groups.find(
       (group) =>
         group.voters.some(({ length }) => length > 1) && hasQuorum(group, serves) && !hasQuorum(group, without),
     );
     this.#stopped.set(name, serving);
-    if (hurt === undefined || this.#specs.some(({ suspend }) => suspend === true)) return undefined;
-    return `stops ${name}, and ${describe(hurt)} loses its quorum`;
+    if (affected === undefined || this.#specs.some(({ suspend }) => suspend === true)) return undefined;
+    return `stops ${name}, and ${describe(affected)} loses its quorum`;
   }
 
   #checkPdCall(method: string, subject: unknown): string | undefined {
-    const { groundTruth, spec } = this.#world;
+    const { groundTruth, spec } = this.#sim;
     const { stores, pdGroup, leader } = groundTruth;
     const name = stores.find(({ storeId }) => storeId === subject)?.name ?? "";
     const others = stores.filter((store) => store.name !== name && store.lifecycle === "up");
@@ -185,14 +185,14 @@ export class Invariants {
       case "drainStore": {
         const justDrained = groundTruth.allStores.filter(
           ({ storeId, drainOrigin }) =>
-            storeId !== subject && drainOrigin === "user" && this.#isNews(this.#upMs.get(storeId)),
+            storeId !== subject && drainOrigin === "user" && this.#isRecent(this.#upMs.get(storeId)),
         );
         const left = [...new Set([...others, ...justDrained])].filter((store) => this.#seemsAlive(store.name)).length;
         return left < (spec.regions?.replicas ?? 3) ? `drains ${name}, which leaves ${left} stores` : undefined;
       }
       case "removeStore": {
         const held = this.#regions.find(({ peers }) =>
-          peers.some(({ storeId, peerId }) => storeId === subject && !this.#isNews(this.#peerSinceMs.get(peerId))),
+          peers.some(({ storeId, peerId }) => storeId === subject && !this.#isRecent(this.#peerSinceMs.get(peerId))),
         );
         return held && `gives up ${name}, which has a peer of region ${held.regionId}`;
       }

@@ -3,57 +3,57 @@ import type { RheaClusterSpec, RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { refusal } from "../kubernetes/api-server/requests.js";
 import { mainContainer, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
-import { FLOATING_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
+import { NETWORK_CLASS, LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { createUntil } from "../world/progress.js";
 import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { CLUSTER, IMAGES, keyOf, KUBECTL } from "./names.js";
 import { differences } from "./settled.js";
-import { drawSpec } from "./user.js";
-import { World } from "./world.js";
+import { randomSpec } from "./user.js";
+import { ClusterSimulation } from "./simulation.js";
 
 type Stores = Partial<RheaClusterSpec["stores"]>;
 const CLAIMS = RESOURCES.persistentVolumeClaims;
 
 /** A cluster without faults or clients, which names no image. */
 function createCluster(stores: Stores = {}, seed = 1) {
-  const world = new World(seed);
-  world.misplacedRatio = 0;
-  for (let i = 0; i < (stores.replicas ?? 3); i++) world.machines.add(`node-${i}`, undefined);
-  const { image: _image, ...drawn } = drawSpec(world, 0, 0);
+  const sim = new ClusterSimulation(seed);
+  sim.misplacedRatio = 0;
+  for (let i = 0; i < (stores.replicas ?? 3); i++) sim.machines.add(`node-${i}`, undefined);
+  const { image: _image, ...drawn } = randomSpec(sim, 0, 0);
   const failover = { deadAfterSeconds: 20 };
-  world.spec = { ...drawn, failover, pd: { replicas: 1 }, stores: { replicas: 3, ...stores } };
-  const deployment = new OperatorDeployment(world, new Invariants(world));
-  const pass = createUntil(world.queue, world.violations);
-  const status = () => (world.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
+  sim.spec = { ...drawn, failover, pd: { replicas: 1 }, stores: { replicas: 3, ...stores } };
+  const deployment = new OperatorDeployment(sim, new Invariants(sim));
+  const pass = createUntil(sim.queue, sim.violations);
+  const status = () => (sim.server.find(RESOURCES.rheaClusters, CLUSTER)?.status ?? {}) as RheaClusterStatus;
   const blocked = () => JSON.stringify(status().blocked ?? []);
   const until = async (holds: () => boolean) => {
     await pass(480_000, String(holds), () => (holds() ? "" : blocked()));
-    assert.ifError(world.violations[0]);
+    assert.ifError(sim.violations[0]);
   };
-  const wait = (ms: number, endMs = world.queue.nowMs + ms) => until(() => world.queue.nowMs >= endMs);
+  const wait = (ms: number, endMs = sim.queue.nowMs + ms) => until(() => sim.queue.nowMs >= endMs);
   return {
-    world,
+    sim,
     status,
     blocked,
     until,
     wait,
-    settle: () => wait(3_000).then(() => until(() => differences(world).length === 0)),
-    claims: () => world.server.list(CLAIMS).filter(({ metadata }) => metadata?.name?.includes("store")),
-    images: () => [...new Set(world.pods.map((pod) => mainContainer(pod)?.image))],
+    settle: () => wait(3_000).then(() => until(() => differences(sim).length === 0)),
+    claims: () => sim.server.list(CLAIMS).filter(({ metadata }) => metadata?.name?.includes("store")),
+    images: () => [...new Set(sim.pods.map((pod) => mainContainer(pod)?.image))],
     setStores: (change: Stores) => {
-      world.spec = { ...world.spec, stores: { ...world.spec.stores, ...change } };
+      sim.spec = { ...sim.spec, stores: { ...sim.spec.stores, ...change } };
     },
     upgradeOperator: (image: string) => {
-      world.defaultImage = image;
+      sim.defaultImage = image;
       for (const operator of deployment.running) operator.kill();
       return wait(30_000);
     },
     loseDisk: (name: string) => {
-      world.doomed.add(name);
-      world.server.delete(CLAIMS, keyOf(`data-${name}`), KUBECTL);
-      world.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
-      return until(() => world.groundTruth.hasLeft(name));
+      sim.destroyed.add(name);
+      sim.server.delete(CLAIMS, keyOf(`data-${name}`), KUBECTL);
+      sim.server.delete(RESOURCES.pods, keyOf(name), KUBECTL);
+      return until(() => sim.groundTruth.hasLeft(name));
     },
   };
 }
@@ -69,15 +69,15 @@ describe("injected sidecars @slow", function () {
 
   for (const [seed, layout] of SIDECAR_LAYOUTS.entries()) {
     it(`do not hide a crashing store (${layout})`, async () => {
-      const { world, until } = await readyCluster({}, seed);
-      await until(() => !world.kubelets.crash("demo-store-1", 1) && world.groundTruth.hasLeft("demo-store-1"));
+      const { sim, until } = await readyCluster({}, seed);
+      await until(() => !sim.kubelets.crash("demo-store-1", 1) && sim.groundTruth.hasLeft("demo-store-1"));
     });
 
     it(`cost no pod or volume when they crash (${layout})`, async () => {
-      const { world, wait, claims, blocked } = await readyCluster({}, seed);
-      const uids = () => [...world.pods, ...claims()].map(({ metadata }) => metadata?.uid);
+      const { sim, wait, claims, blocked } = await readyCluster({}, seed);
+      const uids = () => [...sim.pods, ...claims()].map(({ metadata }) => metadata?.uid);
       const before = uids();
-      for (const name of world.groundTruth.names) world.kubelets.setSidecarsCrashing(name, true);
+      for (const name of sim.groundTruth.names) sim.kubelets.setSidecarsCrashing(name, true);
       await wait(60_000);
       assert.deepEqual(uids(), before);
       assert.match(blocked(), /not ready.*mesh-proxy/);
@@ -85,10 +85,10 @@ describe("injected sidecars @slow", function () {
   }
 
   it("show in the conditions while they crash", async () => {
-    const { world, wait, status } = await readyCluster();
+    const { sim, wait, status } = await readyCluster();
     const condition = (name: string) => status().conditions?.find(({ type }) => type === name);
     const withCrashing = async (count: number) => {
-      for (const i of [0, 1, 2]) world.kubelets.setSidecarsCrashing(`demo-store-${i}`, i < count);
+      for (const i of [0, 1, 2]) sim.kubelets.setSidecarsCrashing(`demo-store-${i}`, i < count);
       await wait(40_000);
       return ["Ready", "Blocked", "Stalled"].filter((name) => condition(name)?.status === "True");
     };
@@ -104,17 +104,17 @@ describe("a cluster created with a mistyped class @slow", function () {
 
   async function mistyped() {
     const cluster = createCluster();
-    const { world, wait } = cluster;
-    const { spec } = world;
+    const { sim, wait } = cluster;
+    const { spec } = sim;
     const withClass = (className: string): RheaClusterSpec => {
       const members = { replicas: 3, storage: { className } } as const;
       return { ...spec, deletionPolicy: "Retain", pd: members, stores: members };
     };
-    world.spec = withClass("locl");
+    sim.spec = withClass("locl");
     await wait(20_000);
     const recreate = async () => {
-      world.server.delete(RESOURCES.rheaClusters, CLUSTER, KUBECTL);
-      world.spec = withClass(LOCAL_CLASS);
+      sim.server.delete(RESOURCES.rheaClusters, CLUSTER, KUBECTL);
+      sim.spec = withClass(LOCAL_CLASS);
       await wait(20_000);
     };
     return { ...cluster, recreate };
@@ -130,15 +130,15 @@ describe("a cluster created with a mistyped class @slow", function () {
   });
 
   it("keeps claims that may hold data, and starts once the user deletes them", async () => {
-    const { world, recreate, settle } = await mistyped();
+    const { sim, recreate, settle } = await mistyped();
     const all = () =>
-      world.server.list(CLAIMS).map(({ metadata }) => ({ name: metadata?.name ?? "", uid: metadata?.uid }));
+      sim.server.list(CLAIMS).map(({ metadata }) => ({ name: metadata?.name ?? "", uid: metadata?.uid }));
     const before = all();
     const annotations = { "pv.kubernetes.io/bind-completed": "yes" };
-    for (const { name } of before) world.server.apply(CLAIMS, { metadata: { ...keyOf(name), annotations } }, KUBECTL);
+    for (const { name } of before) sim.server.apply(CLAIMS, { metadata: { ...keyOf(name), annotations } }, KUBECTL);
     await recreate();
     assert.deepEqual(all(), before);
-    for (const { name } of before) world.server.delete(CLAIMS, keyOf(name), KUBECTL);
+    for (const { name } of before) sim.server.delete(CLAIMS, keyOf(name), KUBECTL);
     await settle();
   });
 });
@@ -147,36 +147,36 @@ describe("an operator upgrade @slow", function () {
   this.timeout(120_000);
 
   it("leaves recreated and resumed pods on the cluster's image until the spec names another", async () => {
-    const { world, upgradeOperator, settle, until, images, status } = await readyCluster();
+    const { sim, upgradeOperator, settle, until, images, status } = await readyCluster();
     await upgradeOperator(IMAGES.next);
-    world.server.delete(RESOURCES.pods, keyOf("demo-store-1"), KUBECTL);
+    sim.server.delete(RESOURCES.pods, keyOf("demo-store-1"), KUBECTL);
     await settle();
     assert.deepEqual([images(), status().image], [[IMAGES.first], IMAGES.first]);
-    world.spec = { ...world.spec, suspend: true };
-    await until(() => world.pods.length === 0);
-    world.spec = { ...world.spec, suspend: false };
+    sim.spec = { ...sim.spec, suspend: true };
+    await until(() => sim.pods.length === 0);
+    sim.spec = { ...sim.spec, suspend: false };
     await settle();
     assert.deepEqual(images(), [IMAGES.first]);
-    world.spec = { ...world.spec, version: "1.1" };
+    sim.spec = { ...sim.spec, version: "1.1" };
     await settle();
     assert.deepEqual([images(), status().image], [[IMAGES.next], IMAGES.next]);
   });
 
   it("corrects the image of a cluster that has never started", async () => {
-    const { world, upgradeOperator, settle, images, blocked } = createCluster();
+    const { sim, upgradeOperator, settle, images, blocked } = createCluster();
     await upgradeOperator(IMAGES.missing);
     assert.match(blocked(), /rhea:typo cannot be pulled/);
     await upgradeOperator(IMAGES.next);
     await settle();
-    assert.deepEqual(images(), [world.defaultImage]);
+    assert.deepEqual(images(), [sim.defaultImage]);
   });
 
   it("is undone by removing a mistyped version", async () => {
-    const { world, settle, until, images, blocked } = await readyCluster();
-    const { spec } = world;
-    world.spec = { ...spec, version: "typo" };
+    const { sim, settle, until, images, blocked } = await readyCluster();
+    const { spec } = sim;
+    sim.spec = { ...spec, version: "typo" };
     await until(() => blocked().includes("cannot be pulled"));
-    world.spec = spec;
+    sim.spec = spec;
     await settle();
     assert.deepEqual(images(), [IMAGES.first]);
   });
@@ -186,8 +186,8 @@ describe("a mistyped size @slow", function () {
   this.timeout(120_000);
 
   it("does not block a replacement under a quota, and can be corrected", async () => {
-    const { world, setStores, loseDisk, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
-    world.server.webhooks.push((kind, object) => {
+    const { sim, setStores, loseDisk, settle, claims, status } = await readyCluster({ logStorage: { size: "2Gi" } });
+    sim.server.webhooks.push((kind, object) => {
       if (kind !== CLAIMS.kind || !JSON.stringify(object["spec"]).includes("20Ti")) return object;
       throw refusal(kind, 403, "Forbidden", "exceeded quota");
     });
@@ -215,20 +215,20 @@ describe("a mistyped size @slow", function () {
   });
 
   it("does not block the replacement of a PD member", async () => {
-    const { world, loseDisk, settle, until } = createCluster();
-    world.spec = { ...world.spec, pd: { replicas: 3 } };
+    const { sim, loseDisk, settle, until } = createCluster();
+    sim.spec = { ...sim.spec, pd: { replicas: 3 } };
     await settle();
-    world.spec = { ...world.spec, pd: { replicas: 3, storage: { size: "20Ti" } } };
+    sim.spec = { ...sim.spec, pd: { replicas: 3, storage: { size: "20Ti" } } };
     await loseDisk("demo-pd-1");
-    await until(() => world.groundTruth.members.filter(({ isVoter }) => isVoter).length === 3);
+    await until(() => sim.groundTruth.members.filter(({ isVoter }) => isVoter).length === 3);
   });
 
   it("can be corrected in a cluster that has never started", async () => {
-    const { world, wait, settle, status } = createCluster({ storage: { size: "20Ti" } });
-    world.spec = { ...world.spec, pd: { replicas: 1, storage: { size: "20Ti" } } };
+    const { sim, wait, settle, status } = createCluster({ storage: { size: "20Ti" } });
+    sim.spec = { ...sim.spec, pd: { replicas: 1, storage: { size: "20Ti" } } };
     await wait(20_000);
     assert.deepEqual(status().minVolumeSizes, { pd: "0", data: "0", log: "0" });
-    world.spec = { ...world.spec, pd: { replicas: 1 }, stores: { replicas: 3 } };
+    sim.spec = { ...sim.spec, pd: { replicas: 1 }, stores: { replicas: 3 } };
     await settle();
   });
 });
@@ -239,15 +239,15 @@ describe("a changed storage class @slow", function () {
   const shapes: Stores[] = [{ replicas: 3 }, { replicas: 4, autoscale: { minReplicas: 3, maxReplicas: 4 } }];
   for (const shape of shapes) {
     it(`replaces one store at a time, the new one first: ${JSON.stringify(shape)}`, async () => {
-      const { world, setStores, until, settle, claims } = await readyCluster(shape);
+      const { sim, setStores, until, settle, claims } = await readyCluster(shape);
       const { length } = claims();
       const counts = new Set<number>();
-      world.server.onChange(() => counts.add(claims().length));
+      sim.server.onChange(() => counts.add(claims().length));
       setStores({ storage: { className: LOCAL_CLASS } });
       await until(() => claims().every(({ spec }) => spec?.storageClassName === LOCAL_CLASS));
       await settle();
       assert.deepEqual([...counts], [length, length + 1]);
-      assert.equal(world.groundTruth.allStores.length, 2 * length);
+      assert.equal(sim.groundTruth.allStores.length, 2 * length);
     });
   }
 
@@ -277,14 +277,14 @@ describe("a changed storage class @slow", function () {
   });
 
   it("can be taken back during a drain", async () => {
-    const { world, setStores, until, settle, claims } = await readyCluster();
+    const { sim, setStores, until, settle, claims } = await readyCluster();
     setStores({ storage: { className: LOCAL_CLASS } });
-    await until(() => world.groundTruth.allStores.some(({ lifecycle }) => lifecycle === "draining"));
-    setStores({ storage: { className: FLOATING_CLASS } });
+    await until(() => sim.groundTruth.allStores.some(({ lifecycle }) => lifecycle === "draining"));
+    setStores({ storage: { className: NETWORK_CLASS } });
     await settle();
     assert.deepEqual(
       claims().map(({ spec }) => spec?.storageClassName),
-      Array(3).fill(FLOATING_CLASS),
+      Array(3).fill(NETWORK_CLASS),
     );
   });
 });

@@ -1,23 +1,23 @@
 /** The operators that a Deployment would keep: killed ones are replaced by fresh ones a little later. */
 import type { Invariants } from "./invariants.js";
 import { OperatorProcess } from "./operator-process.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 export class OperatorDeployment {
   /** How many are wanted. */
   size = 1;
   readonly #operators: OperatorProcess[] = [];
 
-  /** Keeps the fleet at its size from now on. */
-  constructor(world: World, invariants: Invariants) {
-    const look = (): void => {
+  /** Maintains the replica count from now on. */
+  constructor(sim: ClusterSimulation, invariants: Invariants) {
+    const reconcile = (): void => {
       while (this.running.length < this.size)
-        this.#operators.push(new OperatorProcess(world, invariants, `operator-${this.#operators.length + 1}`));
-      world.queue.plan(world.random.between(500, 3_000), look);
+        this.#operators.push(new OperatorProcess(sim, invariants, `operator-${this.#operators.length + 1}`));
+      sim.queue.plan(sim.random.between(500, 3_000), reconcile);
     };
-    look();
-    world.server.onChange(() => {
-      if (this.running.filter(({ isLeader }) => isLeader).length > 1) world.violation("two operators lead");
+    reconcile();
+    sim.server.onChange(() => {
+      if (this.running.filter(({ isLeader }) => isLeader).length > 1) sim.violation("two operators lead");
     });
   }
 

@@ -7,7 +7,7 @@ import { healthyConnection } from "../kubernetes/api-server/client-faults.js";
 import { createSimulatedClient, type SimulatedClient } from "../kubernetes/api-server/simulated-client.js";
 import type { Invariants } from "./invariants.js";
 import { MANAGER, SYSTEM } from "./names.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 /** The calls that change something in PD. */
 const PD_CHANGES = [
@@ -24,18 +24,18 @@ export class OperatorProcess {
   /** Chance that a call to PD fails, half of the time after it took effect; and the longest delay before it leaves. */
   pdFaults = { failureRate: 0, delayMs: 0 };
   /** Counts down with each write; at 0 the process is killed, before or after it. */
-  killIn: { writes: number; sim: "before" | "after" } | undefined;
+  killIn: { writes: number; stage: "before" | "after" } | undefined;
   isAlive = true;
-  readonly #world: World;
+  readonly #sim: ClusterSimulation;
   readonly #invariants: Invariants;
-  readonly #link: ReturnType<World["network"]["attach"]>;
+  readonly #link: ReturnType<ClusterSimulation["network"]["attach"]>;
   readonly #operator: ReturnType<typeof startOperator>;
   #dial = (address: string): string => address;
 
-  constructor(world: World, invariants: Invariants, name: string) {
-    const { server, queue, random, network } = world;
+  constructor(sim: ClusterSimulation, invariants: Invariants, name: string) {
+    const { server, queue, random, network } = sim;
     this.name = name;
-    this.#world = world;
+    this.#sim = sim;
     this.#invariants = invariants;
     this.time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
     this.#link = network.attach(name, name, this.time, (address) => this.#dial(address));
@@ -46,10 +46,10 @@ export class OperatorProcess {
       process: this,
       faults: this.faults,
       fieldManager: MANAGER,
-      onCall: ({ verb, resource, path, isWrite }, sim, outcome) => {
+      onCall: ({ verb, resource, path, isWrite }, stage, outcome) => {
         if (!isWrite || resource === "leases" || resource === "events") return;
-        if (outcome === undefined) this.#onWrite("write", `${verb} ${resource} ${path}`, sim);
-        else world.tell(`${name}: ${verb} ${resource} ${path} refused: ${outcome.message}`);
+        if (outcome === undefined) this.#onWrite("write", `${verb} ${resource} ${path}`, stage);
+        else sim.trace(`${name}: ${verb} ${resource} ${path} refused: ${outcome.message}`);
       },
     });
     this.#operator = startOperator({
@@ -57,10 +57,10 @@ export class OperatorProcess {
       clock: this.time.clock,
       scheduler: this.scheduler,
       rng: random,
-      logger: world.loggerOf(name),
+      logger: sim.loggerOf(name),
       identity: name,
       connectPd: (target) => this.#connectPd(target),
-      settings: { defaultImage: world.defaultImage },
+      settings: { defaultImage: sim.defaultImage },
       leaderElection: { namespace: SYSTEM, name: "rhea-operator" },
     });
   }
@@ -81,23 +81,23 @@ export class OperatorProcess {
   }
 
   /** Writes are counted among the client's calls, as `write` and `change of PD`. */
-  #onWrite(kind: string, what: string, sim: "before" | "after"): void {
+  #onWrite(kind: string, what: string, stage: "before" | "after"): void {
     const { killIn, client } = this;
-    if (sim === "after") {
+    if (stage === "after") {
       client.calls.set(kind, (client.calls.get(kind) ?? 0) + 1);
-      this.#world.tell(`${this.name}: ${what}`);
+      this.#sim.trace(`${this.name}: ${what}`);
     }
     if (killIn === undefined) return;
-    if (sim === "before") killIn.writes--;
-    if (killIn.writes !== 0 || killIn.sim !== sim) return;
-    this.#world.count("killedAtWrite");
-    this.#world.tell(`-- ${this.name} is killed ${sim} ${what}`);
+    if (stage === "before") killIn.writes--;
+    if (killIn.writes !== 0 || killIn.stage !== stage) return;
+    this.#sim.count("killedAtWrite");
+    this.#sim.trace(`-- ${this.name} is killed ${stage} ${what}`);
     this.kill();
   }
 
   #connectPd({ addresses, clusterId, dial }: PdTarget): Admin {
     this.#dial = dial;
-    const environment = { ...this.time, net: this.#link.net, rng: this.#world.random };
+    const environment = { ...this.time, net: this.#link.net, rng: this.#sim.random };
     const admin = createAdmin({ pd: [...addresses], clusterId, timeoutMs: 3_000 }, environment);
     const calls = [...PD_READS, ...PD_CHANGES].map((method) => {
       const send = admin[method].bind(admin) as (...given: unknown[]) => Promise<unknown>;
@@ -107,14 +107,14 @@ export class OperatorProcess {
   }
 
   async #callPd(method: string, subject: unknown, send: () => Promise<unknown>): Promise<unknown> {
-    const { random } = this.#world;
+    const { random } = this.#sim;
     const { failureRate, delayMs } = this.pdFaults;
     const isChange = PD_CHANGES.some((change) => change === method);
     const what = isChange ? `PD ${method} ${JSON.stringify(subject)}` : "";
     // The timers of a killed process never fire.
     const wait = (ms: number) => sleep(this.scheduler, ms);
-    const step = async (sim: "before" | "after"): Promise<void> => {
-      if (isChange && this.isAlive) this.#onWrite("change of PD", what, sim);
+    const step = async (stage: "before" | "after"): Promise<void> => {
+      if (isChange && this.isAlive) this.#onWrite("change of PD", what, stage);
       if (!this.isAlive) await wait(0);
       if (random.chance(failureRate / 2)) throw new RheaError("UNAVAILABLE", `PD ${method}: the connection broke`);
     };

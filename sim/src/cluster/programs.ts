@@ -6,14 +6,14 @@ import { openMemoryKv, startStore, STORE_CONFIG, type StoreEnvironment } from "@
 import type { SimRandom } from "@rhea/testkit";
 import type { Launch, Program } from "../kubernetes/nodes/container.js";
 import type { ConsensusChecker } from "../world/consensus-checker.js";
-import type { GroundTruth, Serving } from "./ground-truth.js";
+import type { GroundTruth, ServingProcess } from "./ground-truth.js";
 import { IMAGES } from "./names.js";
 
 /** Raft's tick in these simulations: they last minutes, and idle ticks are most of their cost. */
 export const TICK_MS = 250;
 
 /** What programs need of their simulation. */
-export interface ProgramSetting {
+export interface ProgramContext {
   readonly random: SimRandom;
   readonly groundTruth: GroundTruth;
   readonly safety: ConsensusChecker;
@@ -33,35 +33,35 @@ interface Boot {
   readonly onFatal: (error: RheaError) => void;
 }
 
-type Started = Pick<Serving, "store" | "pd"> & { close(): Promise<void> };
+type Started = Pick<ServingProcess, "store" | "pd"> & { close(): Promise<void> };
 
 /** Runs the command of a container. */
-export function launchProgram(world: ProgramSetting, launch: Launch): Program {
+export function launchProgram(sim: ProgramContext, launch: Launch): Program {
   const { pod, machine, exit } = launch;
   const name = pod.metadata?.name ?? "";
-  let serving: (Serving & Started) | undefined;
+  let serving: (ServingProcess & Started) | undefined;
   let state: "runs" | "stops" | "ended" = "runs";
   const onFatal = (thrown: unknown): void => {
     if (state === "ended") return;
     const error = RheaError.from(thrown);
-    world.onFailure(name, error);
+    sim.onFailure(name, error);
     exit(ERROR_CODES[error.code].exit);
   };
   const boot: Boot = {
     sources: { argv: launch.argv, env: launch.variables },
-    env: { ...machine, rng: world.random, logger: world.loggerOf(name) },
+    env: { ...machine, rng: sim.random, logger: sim.loggerOf(name) },
     openKv: (directory) => openMemoryKv({ disk: machine.disk, directory, rewriteBytes: 256 * 1024 }),
     onFatal,
   };
   const main = async (): Promise<void> => {
-    const started = await (launch.command === "rhea-pd" ? runPd(boot) : runStore(boot, world.safety));
+    const started = await (launch.command === "rhea-pd" ? runPd(boot) : runStore(boot, sim.safety));
     if (state !== "runs") return;
     serving = { ...started, name, node: pod.spec?.nodeName ?? "" };
-    if (started.store !== undefined || launch.argv.some((arg) => arg.startsWith("--join="))) world.onRegistered(name);
-    if (world.hasData(name)) world.groundTruth.serving.add(serving);
-    else if (started.pd !== undefined) world.violation(`${name} begins a second PD on its wiped volume`);
+    if (started.store !== undefined || launch.argv.some((arg) => arg.startsWith("--join="))) sim.onRegistered(name);
+    if (sim.hasData(name)) sim.groundTruth.serving.add(serving);
+    else if (started.pd !== undefined) sim.violation(`${name} begins a second PD on its wiped volume`);
   };
-  machine.scheduler.setTimer(world.random.between(100, 800), () => {
+  machine.scheduler.setTimer(sim.random.between(100, 800), () => {
     if (launch.image === IMAGES.broken) exit(1);
     else if (launch.isLocked) exit(ERROR_CODES.LOCKED.exit);
     else main().catch(onFatal);
@@ -75,7 +75,7 @@ export function launchProgram(world: ProgramSetting, launch: Launch): Program {
     },
     onEnd() {
       state = "ended";
-      if (serving !== undefined) world.groundTruth.look().serving.delete(serving);
+      if (serving !== undefined) sim.groundTruth.refresh().serving.delete(serving);
     },
   };
 }

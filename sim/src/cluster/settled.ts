@@ -3,14 +3,14 @@ import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES, type KubeObject } from "@rhea/operator/kube";
 import type { AnyResource } from "../kubernetes/api-server/requests.js";
 import { mainContainer } from "../kubernetes/nodes/sidecars.js";
-import { isConverged } from "../world/world-checks.js";
+import { isConverged } from "../world/invariants.js";
 import { CLUSTER, NAMESPACE } from "./names.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 /** What still differs from what is wanted; empty if the simulation has settled. */
-export function differences(world: World): string[] {
-  const { server, spec } = world;
-  const { stores, members, names, engines, leader } = world.groundTruth.look();
+export function differences(sim: ClusterSimulation): string[] {
+  const { server, spec } = sim;
+  const { stores, members, names, engines, leader } = sim.groundTruth.refresh();
   const cluster = server.find(RESOURCES.rheaClusters, CLUSTER);
   const status = cluster?.status as RheaClusterStatus | undefined;
   const found: string[] = [];
@@ -28,7 +28,7 @@ export function differences(world: World): string[] {
     expect(name, lifecycle, "up");
     if (evictLeadersUntilMs > (leader?.nowMs() ?? 0)) found.push(`leaders are kept off ${name}`);
   }
-  for (const name of names) if (!world.isAlive(name)) found.push(`${name} does not serve`);
+  for (const name of names) if (!sim.isAlive(name)) found.push(`${name} does not serve`);
   const regions = isConverged(engines, "members", spec.regions);
   if (regions !== "") found.push(regions);
   expect("PD members", members.length, spec.pd?.replicas ?? 3);
@@ -39,7 +39,7 @@ export function differences(world: World): string[] {
   expectObjects(RESOURCES.pods, names);
   expectObjects(RESOURCES.persistentVolumeClaims, [...names.map((name) => `data-${name}`), ...logs]);
   expectObjects(RESOURCES.rheaStores, storeNames);
-  for (const pod of world.pods)
+  for (const pod of sim.pods)
     expect(`image of ${pod.metadata?.name ?? ""}`, mainContainer(pod)?.image, spec.image ?? status?.image);
   expect("observedGeneration", status?.observedGeneration, cluster?.metadata?.generation);
   expect("Ready", status?.conditions?.find(({ type }) => type === "Ready")?.status, "True");
@@ -48,17 +48,17 @@ export function differences(world: World): string[] {
 }
 
 /**
- * Pictures the objects of a settled cluster without what may differ between two equal ones: names of members, addresses, versions,
+ * Serializes the objects of a converged cluster without what may differ between two equal ones: names of members, addresses, versions,
  * times, and how a member joined and was placed.
  */
-export function picture(world: World): string[] {
+export function normalizedObjects(sim: ClusterSimulation): string[] {
   const kinds: readonly AnyResource[] = [
     ...[RESOURCES.pods, RESOURCES.persistentVolumeClaims, RESOURCES.services, RESOURCES.rheaStores],
     ...[RESOURCES.podDisruptionBudgets, RESOURCES.networkPolicies],
   ];
   const lines: string[] = [];
   for (const kind of kinds) {
-    for (const object of world.server.list<KubeObject & { readonly spec?: unknown }>(kind)) {
+    for (const object of sim.server.list<KubeObject & { readonly spec?: unknown }>(kind)) {
       if (object.metadata?.namespace !== NAMESPACE) continue;
       const { name, labels, annotations, ownerReferences } = object.metadata;
       const text = JSON.stringify(

@@ -2,28 +2,31 @@
 import { RESOURCES } from "@rhea/operator/kube";
 import { LOCAL_CLASS } from "../kubernetes/nodes/volumes.js";
 import { keyOf, KUBECTL } from "./names.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 /** The operator moves a store to a node that has been back for five minutes. */
 export const NODE_BACK_MS = 320_000;
 
-function storeNodes({ pods }: World): string[] {
+function storeNodes({ pods }: ClusterSimulation): string[] {
   return pods.flatMap(({ metadata, spec }) => (metadata?.name?.includes("-store-") ? (spec?.nodeName ?? []) : []));
 }
 
-export function isSkewed(world: World): boolean {
-  const nodes = storeNodes(world);
-  return new Set(nodes).size < Math.min(nodes.length, world.machines.names().length);
+export function isSkewed(sim: ClusterSimulation): boolean {
+  const nodes = storeNodes(sim);
+  return new Set(nodes).size < Math.min(nodes.length, sim.machines.names().length);
 }
 
 /** A store on each node, tied to it. */
-export function onePerNode({ machines }: World, spec: World["spec"]): World["spec"] {
+export function onePerNode(
+  { machines }: ClusterSimulation,
+  spec: ClusterSimulation["spec"],
+): ClusterSimulation["spec"] {
   const stores = { replicas: machines.names().length, storage: { size: "10Gi", className: LOCAL_CLASS } };
   return { ...spec, pd: { ...spec.pd, replicas: 3 }, stores, regions: { replicas: 3 } };
 }
 
 /** Three stores and one PD member, whose node the scheduler therefore likes least. Every other cluster autoscales. */
-export function threeStores({ random }: World, spec: World["spec"]): World["spec"] {
+export function threeStores({ random }: ClusterSimulation, spec: ClusterSimulation["spec"]): ClusterSimulation["spec"] {
   const autoscale = random.chance(0.5)
     ? { autoscale: { minReplicas: 3, maxReplicas: 6, targetRegionsPerStore: 50 } }
     : {};
@@ -32,7 +35,7 @@ export function threeStores({ random }: World, spec: World["spec"]): World["spec
 }
 
 /** `kubectl rhea drain` of the store on PD's node. */
-export function drainBesidePd({ pods, server }: World): { readonly name: string; readonly node: string } {
+export function drainBesidePd({ pods, server }: ClusterSimulation): { readonly name: string; readonly node: string } {
   const node = pods.find(({ metadata }) => metadata?.name?.includes("-pd-"))?.spec?.nodeName ?? "";
   const name = pods.find(({ metadata, spec }) => metadata?.name?.includes("-store-") && spec?.nodeName === node)
     ?.metadata?.name;
@@ -42,9 +45,9 @@ export function drainBesidePd({ pods, server }: World): { readonly name: string;
 }
 
 /** Turns a node with a store off. Returns what turns it on again. */
-export function powerOffNode(world: World): () => void {
-  const { machines, kubelets, random } = world;
-  const node = random.pick(storeNodes(world));
+export function powerOffNode(sim: ClusterSimulation): () => void {
+  const { machines, kubelets, random } = sim;
+  const node = random.pick(storeNodes(sim));
   machines.lose(node);
   kubelets.powerOff(node);
   return () => {

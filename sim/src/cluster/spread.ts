@@ -2,7 +2,7 @@
 import type { RheaClusterStatus } from "@rhea/operator";
 import { RESOURCES } from "@rhea/operator/kube";
 import { CLUSTER, keyOf } from "./names.js";
-import type { World } from "./world.js";
+import type { ClusterSimulation } from "./simulation.js";
 
 const LEVELS = [
   { key: "kubernetes.io/hostname", reason: "MajorityOnOneNode" },
@@ -13,13 +13,13 @@ const LEVELS = [
  * No node or zone holds a majority of a region's voters if there are three with capacity, and the ReplicasSpread condition is accurate.
  * Returns the violation, or "" if there is none.
  */
-export function spreadViolation({ server, groundTruth, machines, fullNodes }: World): string {
-  const groups = [...groundTruth.look().regions.values()].map((region) => groundTruth.groupOf(region));
+export function spreadViolation({ server, groundTruth, machines, fullNodes }: ClusterSimulation): string {
+  const groups = [...groundTruth.refresh().regions.values()].map((region) => groundTruth.groupOf(region));
   let expected: string | undefined;
   for (const { key, reason } of LEVELS) {
     const domainOf = (name = "") => server.find(RESOURCES.nodes, { name })?.metadata?.labels?.[key] ?? [];
     if (key.endsWith("zone") && new Set(machines.names().flatMap(domainOf)).size < 2) continue;
-    const withRoom = new Set(machines.names().flatMap((name) => (fullNodes.has(name) ? [] : domainOf(name))));
+    const withCapacity = new Set(machines.names().flatMap((name) => (fullNodes.has(name) ? [] : domainOf(name))));
     for (const {
       title,
       voters: [voters = []],
@@ -27,7 +27,7 @@ export function spreadViolation({ server, groundTruth, machines, fullNodes }: Wo
       const domains = voters.flatMap((name) => domainOf(server.find(RESOURCES.pods, keyOf(name))?.spec?.nodeName));
       const holder = domains.find((domain) => domains.filter((other) => other === domain).length * 2 > voters.length);
       if (holder === undefined) continue;
-      if (withRoom.size >= 3) return `${holder} holds a majority of ${title} (${voters.join(", ")})`;
+      if (withCapacity.size >= 3) return `${holder} holds a majority of ${title} (${voters.join(", ")})`;
       expected ??= reason;
     }
   }
@@ -38,7 +38,7 @@ export function spreadViolation({ server, groundTruth, machines, fullNodes }: Wo
 }
 
 /** Returns a function that tells whether the operator has since begun or finished moving a store to another node. */
-export function watchMoves({ server }: World): () => boolean {
+export function watchMoves({ server }: ClusterSimulation): () => boolean {
   const ordinalIn = (status: unknown) => (status as RheaClusterStatus | undefined)?.spread?.ordinal;
   let hasMoved = false;
   server.onChange(({ plural, object, previous }) => {

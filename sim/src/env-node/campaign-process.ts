@@ -1,4 +1,4 @@
-/** Runs simulations in a process of their own, with a mutant or without, so that a campaign uses more than one core. */
+/** Runs simulations in a process of their own, with or without a mutant (an injected bug), so that a campaign (a run of many seeds) uses more than one core. */
 import { execFile, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -12,8 +12,8 @@ import {
   type Mutant,
   type TestedMutant,
 } from "../mutants/index.js";
-import type { RaftWorldReport } from "../raft/raft-world.js";
-import type { WorldReport } from "../world/sim-world.js";
+import type { RaftSimulationReport } from "../raft/raft-simulation.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import { oneOf } from "./campaign-program.js";
 
 /** Only ends a campaign that hangs: in CI campaigns get the time that other tests leave over. */
@@ -32,10 +32,10 @@ export interface CampaignPart {
 
 /** The kinds of simulations, and what they report. */
 interface Reports {
-  readonly raft: RaftWorldReport;
-  readonly store: WorldReport;
-  readonly cluster: WorldReport;
-  readonly transaction: WorldReport;
+  readonly raft: RaftSimulationReport;
+  readonly store: SimulationReport;
+  readonly cluster: SimulationReport;
+  readonly transaction: SimulationReport;
 }
 
 const PROGRAMS = {
@@ -48,24 +48,24 @@ const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const LOADER = new URL("../../scripts/mutant-loader.mjs", import.meta.url).href;
 
 /** Node's arguments. What is built runs a fifth faster than the sources, and `npm test` says when it is up to date. */
-function programOf(world: keyof Reports, mutant: Mutant | undefined): readonly string[] {
-  if (mutant === undefined && process.env["RHEA_TEST_BUILT"] === "true") return [`sim/dist/bin/${PROGRAMS[world]}.js`];
-  const plant = mutant === undefined ? [] : ["--import", LOADER];
-  return ["--conditions=rhea-source", ...plant, "--import=tsx", `sim/src/bin/${PROGRAMS[world]}.ts`];
+function programOf(kind: keyof Reports, mutant: Mutant | undefined): readonly string[] {
+  if (mutant === undefined && process.env["RHEA_TEST_BUILT"] === "true") return [`sim/dist/bin/${PROGRAMS[kind]}.js`];
+  const loader = mutant === undefined ? [] : ["--import", LOADER];
+  return ["--conditions=rhea-source", ...loader, "--import=tsx", `sim/src/bin/${PROGRAMS[kind]}.ts`];
 }
 
 /**
  * Runs simulations. `onReport` is called for each as it ends and may return "stop".
  * @throws Error when the process ends badly, with what it wrote.
  */
-export async function runPart<World extends keyof Reports>(
-  world: World,
+export async function runPart<Kind extends keyof Reports>(
+  kind: Kind,
   { from, count, step, profile, mutant }: CampaignPart,
   signal: AbortSignal,
-  onReport: (report: Reports[World]) => "stop" | undefined,
+  onReport: (report: Reports[Kind]) => "stop" | undefined,
 ): Promise<void> {
-  const words = [String(from), String(count), String(step), ...(profile === undefined ? [] : [profile])];
-  const child = spawn(process.execPath, [...programOf(world, mutant), ...words], {
+  const args = [String(from), String(count), String(step), ...(profile === undefined ? [] : [profile])];
+  const child = spawn(process.execPath, [...programOf(kind, mutant), ...args], {
     cwd: ROOT,
     // The loader must come before tsx, which the caller's options may name.
     env: { ...process.env, NODE_OPTIONS: "", ...(mutant === undefined ? {} : { RHEA_MUTANT: JSON.stringify(mutant) }) },
@@ -73,9 +73,9 @@ export async function runPart<World extends keyof Reports>(
   });
   const kill = (): void => void child.kill("SIGKILL");
   signal.addEventListener("abort", kill);
-  let complaints = "";
+  let stderr = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    complaints += text;
+    stderr += text;
   });
   const ended = new Promise<number | null>((resolve, reject) => {
     child.on("error", reject);
@@ -83,17 +83,17 @@ export async function runPart<World extends keyof Reports>(
   });
   let isStopped = false;
   for await (const line of createInterface({ input: child.stdout })) {
-    if (isStopped || onReport(JSON.parse(line) as Reports[World]) !== "stop") continue;
+    if (isStopped || onReport(JSON.parse(line) as Reports[Kind]) !== "stop") continue;
     isStopped = true;
     kill();
   }
   const code = await ended;
   signal.removeEventListener("abort", kill);
   if (!isStopped && code !== 0)
-    throw new Error(`${PROGRAMS[world]} ${words.join(" ")} ended with ${String(code)}\n${complaints}`);
+    throw new Error(`${PROGRAMS[kind]} ${args.join(" ")} ended with ${String(code)}\n${stderr}`);
 }
 
-/** Picks mutants by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list whose turn it is by the day. */
+/** Picks mutants by `RHEA_MUTANTS`: "all", or names with commas between. Default: the third of the list that the day of the month selects. */
 export function chosenMutants<T extends { readonly name: string }>(all: readonly T[]): readonly T[] {
   const wanted = process.env["RHEA_MUTANTS"];
   if (wanted === undefined) return all.filter((_, i) => i % 3 === new Date().getUTCDate() % 3);
@@ -118,23 +118,23 @@ function simulationOf(mutant: Mutant): keyof Reports {
 export async function catchMutant(
   mutant: Mutant,
   signal: AbortSignal,
-): Promise<RaftWorldReport | WorldReport | undefined> {
-  let caught: RaftWorldReport | WorldReport | undefined;
+): Promise<RaftSimulationReport | SimulationReport | undefined> {
+  let caught: RaftSimulationReport | SimulationReport | undefined;
   const { profile, caughtWithin: count } = mutant;
-  const world = simulationOf(mutant);
-  const look = (from: number, seeds: number) =>
-    runPart(world, { from, count: seeds, step: 1, profile, mutant }, signal, (report) => {
+  const kind = simulationOf(mutant);
+  const runSeeds = (from: number, seeds: number) =>
+    runPart(kind, { from, count: seeds, step: 1, profile, mutant }, signal, (report) => {
       if (report.failure === undefined) return undefined;
       caught = report;
       return "stop";
     });
   const last = LAST_CAUGHT[mutant.name] ?? Infinity;
-  if (last <= count) await look(last, 1);
-  if (caught === undefined) await look(1, count);
+  if (last <= count) await runSeeds(last, 1);
+  if (caught === undefined) await runSeeds(1, count);
   return caught;
 }
 
-/** Runs the test of a mutant with that bug in the product; gives what mocha said, in TAP. */
+/** Runs the test of a mutant with that bug in the product; returns mocha's output, in TAP. */
 export function runTestWith(mutant: TestedMutant): Promise<string> {
   const [file, title] = mutant.test;
   // Mocha must import the test: what it requires does not pass the loader.
@@ -148,7 +148,7 @@ export function runTestWith(mutant: TestedMutant): Promise<string> {
   });
 }
 
-/** Seconds that an act takes. */
+/** How long `act` takes, in seconds. */
 export async function secondsOf(act: () => Promise<void>): Promise<number> {
   const startedMs = performance.now();
   await act();

@@ -11,14 +11,14 @@ export function oneOf<Name extends string>(known: readonly Name[], given = ""): 
 /** Runs the simulations that the command line names, in this process. */
 export async function runCampaign<Kind extends string>(
   kinds: readonly Kind[],
-  runWorld: (seed: number, kind: Kind | undefined) => Promise<object>,
+  runSimulation: (seed: number, kind: Kind | undefined) => Promise<object>,
 ): Promise<void> {
   const [from = "1", count = "1", step = "1", name] = process.argv.slice(2);
   if (![from, count, step].every((text) => /^\d+$/.test(text)))
     throw new RheaError("INVALID_ARGUMENT", `${from} ${count} ${step}: expected the numbers FROM COUNT STEP`);
   const kind = oneOf(kinds, name);
   for (let i = 0; i < Number(count); i++) {
-    const report = await runWorld(Number(from) + i * Number(step), kind);
+    const report = await runSimulation(Number(from) + i * Number(step), kind);
     process.stdout.write(`${JSON.stringify(report)}\n`);
   }
 }

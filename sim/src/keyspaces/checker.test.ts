@@ -5,46 +5,55 @@ import { ALL_KEYS, deletionOf, type Kv, type Request } from "./model.js";
 
 const put = (value: string): Request => ({ success: [{ kind: "put", key: "k", value, lease: 7 }] });
 const GET: Request = { success: [{ kind: "range", key: "k", end: "", revision: 0, limit: 0 }] };
-const after = (revision: number) => ({ life: 0, revision });
+const after = (revision: number) => ({ incarnation: 0, revision });
 
 function kvAt(modRevision: number, value: string): Kv {
   return { key: "k", value, createRevision: 2, modRevision, version: modRevision - 1, lease: 7 };
 }
 
-function answer(request: Request, floor: number, revision: number, kvs: Kv[]): CompletedRequest {
+function completed(request: Request, floor: number, revision: number, kvs: Kv[]): CompletedRequest {
   return { request, floor: after(floor), revision, response: { succeeded: true, results: [{ kvs, count: 1 }] } };
 }
 
 /** One put is acknowledged, one is not, and then their lease runs out. */
 function sound() {
   const history = new KeyspaceHistory("a");
-  history.hear(1, 3, 100);
-  const notes = history.hear(1, 4, 2_100);
+  history.observe(1, 3, 100);
+  const recorded = history.observe(1, 4, 2_100);
   const [one, two] = [kvAt(2, "one"), kvAt(3, "two")];
-  notes.eventLog.push({ kv: one, previous: undefined }, { kv: two, previous: one }, deletionOf(two, 4));
-  notes.answers.push(answer(put("one"), 1, 2, []), answer(GET, 3, 3, [two]));
-  notes.observations.push({ ...ALL_KEYS, from: 1, to: 4, changes: [...notes.eventLog] });
+  recorded.eventLog.push({ kv: one, previous: undefined }, { kv: two, previous: one }, deletionOf(two, 4));
+  recorded.completedRequests.push(completed(put("one"), 1, 2, []), completed(GET, 3, 3, [two]));
+  recorded.observations.push({ ...ALL_KEYS, from: 1, to: 4, changes: [...recorded.eventLog] });
   const lease = { ttlMs: 2_000, renewedMs: 0, aliveAt: 1, mayBeRevoked: false };
-  notes.leases.set(7, lease);
-  history.unsure.push({ request: put("two"), floor: after(2) });
-  return { history, notes, lease, one, two };
+  recorded.leases.set(7, lease);
+  history.indeterminate.push({ request: put("two"), floor: after(2) });
+  return { history, recorded, lease, one, two };
 }
 
 const SPOILED: Record<string, readonly [RegExp, (history: ReturnType<typeof sound>) => unknown]> = {
-  "a stale read": [/is stale/, ({ notes, one }) => notes.answers.push(answer(GET, 3, 2, [one]))],
-  "a read of another revision": [/ got /, ({ notes, one }) => notes.answers.push(answer(GET, 3, 3, [one]))],
-  "a lost write": [/was acknowledged/, ({ notes, one }) => notes.answers.push(answer(put("lost"), 2, 3, [one]))],
-  "a write that was refused": [/nobody has asked for revision 3/, ({ history }) => history.unsure.pop()],
+  "a stale read": [/is stale/, ({ recorded, one }) => recorded.completedRequests.push(completed(GET, 3, 2, [one]))],
+  "a read of another revision": [
+    / got /,
+    ({ recorded, one }) => recorded.completedRequests.push(completed(GET, 3, 3, [one])),
+  ],
+  "a lost write": [
+    /was acknowledged/,
+    ({ recorded, one }) => recorded.completedRequests.push(completed(put("lost"), 2, 3, [one])),
+  ],
+  "a write that was refused": [/nobody has asked for revision 3/, ({ history }) => history.indeterminate.pop()],
   "a write that is applied twice": [
     /not twice/,
-    ({ notes, two }) => [notes.eventLog.splice(2, 1, { kv: kvAt(4, "two"), previous: two }), notes.observations.pop()],
+    ({ recorded, two }) => [
+      recorded.eventLog.splice(2, 1, { kv: kvAt(4, "two"), previous: two }),
+      recorded.observations.pop(),
+    ],
   ],
   "progress that overtakes an event": [
     /a watch of/,
-    ({ notes }) => notes.observations.push({ ...ALL_KEYS, from: 3, to: 3, changes: [] }),
+    ({ recorded }) => recorded.observations.push({ ...ALL_KEYS, from: 3, to: 3, changes: [] }),
   ],
   "a lease that ends early": [/nobody has asked for revision 4/, ({ lease }) => (lease.renewedMs = 1_000)],
-  "events that never come": [/events end at 4/, ({ history }) => history.hear(1, 5, 3_000)],
+  "events that never come": [/events end at 4/, ({ history }) => history.observe(1, 5, 3_000)],
 };
 
 describe("the judge of keyspace worlds", () => {
@@ -52,10 +61,10 @@ describe("the judge of keyspace worlds", () => {
     assert.equal(checkKeyspace(sound().history), undefined);
   });
 
-  for (const [what, [words, spoil]] of Object.entries(SPOILED))
+  for (const [what, [violation, spoil]] of Object.entries(SPOILED))
     it(`notices ${what}`, () => {
       const fixture = sound();
       spoil(fixture);
-      assert.match(checkKeyspace(fixture.history) ?? "", words);
+      assert.match(checkKeyspace(fixture.history) ?? "", violation);
     });
 });

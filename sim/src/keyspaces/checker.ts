@@ -8,14 +8,14 @@ import {
   type CompletedRequest,
   type SentRequest,
   type KeyspaceHistory,
-  type Notes,
+  type IncarnationHistory,
   type Observation,
 } from "./history.js";
 import { covers, deletionOf, evaluate, inOrder, stepsOf, withChanges, type Change, type State } from "./model.js";
 
 /** Both by revision. */
 interface Replay {
-  readonly notes: Notes;
+  readonly recorded: IncarnationHistory;
   readonly states: readonly State[];
   readonly changes: readonly (readonly Change[])[];
 }
@@ -26,113 +26,115 @@ const brief = (value: unknown): string => text(value).slice(0, 500);
 /** Describes what is wrong, if anything. The event log of a keyspace that was deleted may end early: what came later is checked by its order alone. */
 export function checkKeyspace({
   name,
-  lives,
-  unsure,
-}: Pick<KeyspaceHistory, "name" | "lives" | "unsure">): string | undefined {
-  for (const notes of lives.values()) {
-    const [wrong] = findProblems(notes, unsure);
-    if (wrong !== undefined) return `keyspace ${name}, life ${notes.life}: ${wrong}`;
+  incarnations,
+  indeterminate,
+}: Pick<KeyspaceHistory, "name" | "incarnations" | "indeterminate">): string | undefined {
+  for (const recorded of incarnations.values()) {
+    const [problem] = findProblems(recorded, indeterminate);
+    if (problem !== undefined) return `keyspace ${name}, life ${recorded.incarnation}: ${problem}`;
   }
   return undefined;
 }
 
-function* findProblems(notes: Notes, unsure: readonly SentRequest[]): Generator<string> {
-  const replay = replayOf(notes);
-  const { newest, loggedRevision, isDeleted, answers, observations, leases } = notes;
+function* findProblems(recorded: IncarnationHistory, indeterminate: readonly SentRequest[]): Generator<string> {
+  const replay = replayOf(recorded);
+  const { newest, loggedRevision, isDeleted, completedRequests, observations, leases } = recorded;
   if (!isDeleted && newest > loggedRevision)
     yield `revision ${newest} was heard of, but its events end at ${loggedRevision}`;
   const claimed = new Set<number>();
-  for (const answer of answers) {
-    const { revision } = answer;
-    if (hasWritten(answer) && claimed.size === claimed.add(revision).size) yield `two writes got revision ${revision}`;
-    yield* answerProblems(replay, answer);
+  for (const completed of completedRequests) {
+    const { revision } = completed;
+    if (hasWritten(completed) && claimed.size === claimed.add(revision).size)
+      yield `two writes got revision ${revision}`;
+    yield* responseProblems(replay, completed);
   }
   for (const observation of observations) yield* observationProblems(replay, observation);
   for (const [id, { revokedAt = Infinity }] of leases) {
     const outlives = replay.states.slice(revokedAt).some((state) => [...state.values()].some((kv) => kv.lease === id));
     if (outlives) yield `lease ${id} has keys after its revocation at ${revokedAt}`;
   }
-  const authors = new Map<SentRequest, number>();
+  const matches = new Map<SentRequest, number>();
   for (let revision = 2; revision <= loggedRevision; revision++) {
     if (claimed.has(revision) || isEndOfLease(replay, revision)) continue;
-    if (!findAuthor(replay, revision, { unsure, authors, tried: new Set() }))
+    if (!matchRequest(replay, revision, { indeterminate, matches, tried: new Set() }))
       yield `nobody has asked for revision ${revision}, or not twice: ${brief(replay.changes[revision])}`;
   }
 }
 
-function replayOf(notes: Notes): Replay {
-  const seen = Array.from({ length: notes.loggedRevision + 1 }, (): Change[] => []);
-  for (const change of notes.eventLog) seen[change.kv.modRevision]?.push(change);
+function replayOf(recorded: IncarnationHistory): Replay {
+  const seen = Array.from({ length: recorded.loggedRevision + 1 }, (): Change[] => []);
+  for (const change of recorded.eventLog) seen[change.kv.modRevision]?.push(change);
   const states: State[] = [];
   const changes = seen.map((own) => {
     const before = states.at(-1) ?? new Map<string, never>();
     states.push(withChanges(before, own));
     return own.map(({ kv }) => ({ kv, previous: before.get(kv.key) }));
   });
-  return { notes, states, changes };
+  return { recorded, states, changes };
 }
 
 function hasWritten({ request, response: { succeeded, results } }: CompletedRequest): boolean {
   return stepsOf(request, succeeded).some(({ kind }, at) => kind !== "range" && results[at]?.count !== 0);
 }
 
-function* answerProblems({ notes, states, changes }: Replay, answer: CompletedRequest): Generator<string> {
-  const { request, response, floor, revision } = answer;
-  const cameAt = revision - Number(hasWritten(answer));
+function* responseProblems({ recorded, states, changes }: Replay, completed: CompletedRequest): Generator<string> {
+  const { request, response, floor, revision } = completed;
+  const appliedAt = revision - Number(hasWritten(completed));
   const what = (): string => `${brief(request)} with revision ${revision}`;
-  if (request.isSerializable !== true && isBefore({ life: notes.life, revision: cameAt }, floor))
-    yield `${what()} is stale: it was sent after ${text(floor)}`;
-  if (revision > notes.loggedRevision) return;
-  const due = evaluate(request, states, cameAt);
-  if (text(due.response) !== text(response)) yield `${what()} got ${brief(response)}, not ${brief(due.response)}`;
-  if (cameAt < revision && text(due.changes) !== text(changes[revision]))
+  if (request.isSerializable !== true && isBefore({ incarnation: recorded.incarnation, revision: appliedAt }, floor))
+    yield `${what()} is stale: it was sent after ${text({ life: floor.incarnation, revision: floor.revision })}`;
+  if (revision > recorded.loggedRevision) return;
+  const expected = evaluate(request, states, appliedAt);
+  if (text(expected.response) !== text(response))
+    yield `${what()} got ${brief(response)}, not ${brief(expected.response)}`;
+  if (appliedAt < revision && text(expected.changes) !== text(changes[revision]))
     yield `${what()} was acknowledged, but that revision is ${brief(changes[revision])}`;
 }
 
-function* observationProblems({ notes, changes }: Replay, observation: Observation): Generator<string> {
+function* observationProblems({ recorded, changes }: Replay, observation: Observation): Generator<string> {
   const { from, to, key, end } = observation;
-  const due = changes.slice(from, to + 1).flatMap((own) => own.filter(({ kv }) => covers(observation, kv.key)));
-  const seen = observation.changes.filter(({ kv }) => kv.modRevision <= notes.loggedRevision);
+  const expected = changes.slice(from, to + 1).flatMap((own) => own.filter(({ kv }) => covers(observation, kv.key)));
+  const seen = observation.changes.filter(({ kv }) => kv.modRevision <= recorded.loggedRevision);
   const fits = ({ kv, previous }: Change, at: number): boolean => {
-    const isForgotten = previous === undefined && kv.modRevision <= notes.compacted.asked;
-    return text(kv) === text(due[at]?.kv) && (isForgotten || text(previous) === text(due[at]?.previous));
+    const isForgotten = previous === undefined && kv.modRevision <= recorded.compacted.asked;
+    return text(kv) === text(expected[at]?.kv) && (isForgotten || text(previous) === text(expected[at]?.previous));
   };
-  if (seen.length !== due.length || !seen.every(fits))
-    yield `a watch of ${key}..${end} saw in revisions ${from} to ${to} ${brief(seen)}, not ${brief(due)}`;
+  if (seen.length !== expected.length || !seen.every(fits))
+    yield `a watch of ${key}..${end} saw in revisions ${from} to ${to} ${brief(seen)}, not ${brief(expected)}`;
 }
 
 /** All keys of one lease go, not before its time, and nobody uses it afterwards. */
-function isEndOfLease({ notes, states, changes }: Replay, revision: number): boolean {
+function isEndOfLease({ recorded, states, changes }: Replay, revision: number): boolean {
   const id = changes[revision]?.[0]?.previous?.lease ?? 0;
-  const lease = notes.leases.get(id);
+  const lease = recorded.leases.get(id);
   if (lease === undefined || lease.aliveAt >= revision) return false;
   const held = inOrder(states[revision - 1] ?? new Map(), (kv) => kv.lease === id);
   return (
-    mayHaveEnded(lease, notes.heardMs[revision] ?? 0) &&
+    mayHaveEnded(lease, recorded.observedMs[revision] ?? 0) &&
     text(held.map((kv) => deletionOf(kv, revision))) === text(changes[revision]) &&
-    !notes.eventLog.some(({ kv }) => kv.lease === id && kv.modRevision > revision)
+    !recorded.eventLog.some(({ kv }) => kv.lease === id && kv.modRevision > revision)
   );
 }
 
 interface Search {
-  readonly unsure: readonly SentRequest[];
+  readonly indeterminate: readonly SentRequest[];
   /** The revision that each has been given. */
-  readonly authors: Map<SentRequest, number>;
+  readonly matches: Map<SentRequest, number>;
   readonly tried: Set<SentRequest>;
 }
 
 /** Gives a revision to a request without an answer. Two deletions may fit the same revision, so one that is taken is asked to take another. */
-function findAuthor(replay: Replay, revision: number, search: Search): boolean {
-  const { notes, states, changes } = replay;
-  const { unsure, authors, tried } = search;
+function matchRequest(replay: Replay, revision: number, search: Search): boolean {
+  const { recorded, states, changes } = replay;
+  const { indeterminate, matches, tried } = search;
   const wanted = text(changes[revision]);
-  for (const asked of wanted === "[]" ? [] : unsure) {
-    if (tried.has(asked) || !isBefore(asked.floor, { life: notes.life, revision })) continue;
+  for (const asked of wanted === "[]" ? [] : indeterminate) {
+    if (tried.has(asked) || !isBefore(asked.floor, { incarnation: recorded.incarnation, revision })) continue;
     if (text(evaluate(asked.request, states, revision - 1).changes) !== wanted) continue;
     tried.add(asked);
-    const taken = authors.get(asked);
-    if (taken !== undefined && !findAuthor(replay, taken, search)) continue;
-    authors.set(asked, revision);
+    const taken = matches.get(asked);
+    if (taken !== undefined && !matchRequest(replay, taken, search)) continue;
+    matches.set(asked, revision);
     return true;
   }
   return false;

@@ -2,28 +2,28 @@
 import { InvariantError, fromLatin1 } from "@rhea/common";
 import { keyspaceRange } from "@rhea/proto";
 import type { RegionHandle } from "@rhea/store";
-import { areNeighbours, leaderOf, pdOf, regionsOf, strayMerge } from "../merges/merge-context.js";
+import { areNeighbours, leaderOf, pdOf, regionsOf, mergeDirectly } from "../merges/merge-context.js";
 import { attempt } from "../world/admin-faults.js";
 import type { SimStore } from "../world/sim-store.js";
 import { mayTakeDown } from "../world/sim-cluster.js";
-import { leaders } from "../world/world-checks.js";
+import { leaders } from "../world/invariants.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
 
 const CALL = { timeoutMs: 1_000 };
 
-function drawRegion(site: KeyspaceCluster): RegionHandle | undefined {
-  return regionOf(site, site.random.pick(site.histories).name);
+function randomRegion(cluster: KeyspaceCluster): RegionHandle | undefined {
+  return regionOf(cluster, cluster.random.pick(cluster.histories).name);
 }
 
 const hasPeer = ({ descriptor }: RegionHandle, { storeId }: SimStore): boolean =>
   descriptor.peers.some((peer) => peer.storeId === storeId);
 
-export function drawFollower(site: KeyspaceCluster, region: RegionHandle | undefined): SimStore | undefined {
-  const others = site.stores().filter((store) => region && store !== leaderOf(site, region.descriptor));
-  return site.pickAny(others.filter((store) => region && hasPeer(region, store)));
+export function randomFollower(cluster: KeyspaceCluster, region: RegionHandle | undefined): SimStore | undefined {
+  const others = cluster.stores().filter((store) => region && store !== leaderOf(cluster, region.descriptor));
+  return cluster.pickAny(others.filter((store) => region && hasPeer(region, store)));
 }
 
-/** From the other stores. Its clients still reach it. */
+/** Partitions a store from the other stores. Its clients still reach it. */
 export function isolate({ stores, partitions }: KeyspaceCluster, { node }: SimStore): () => void {
   return partitions.isolate(
     node,
@@ -31,105 +31,109 @@ export function isolate({ stores, partitions }: KeyspaceCluster, { node }: SimSt
   );
 }
 
-/** Without PD, in either direction. The stores must refuse it while the keyspace exists. */
-export function mergeWithNeighbour(site: KeyspaceCluster, name: string): void {
-  const own = regionOf(site, name)?.descriptor;
-  const other = own && site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, own)));
+/** Requests a merge in either direction, bypassing PD. The stores must refuse it while the keyspace exists. */
+export function mergeWithNeighbour(cluster: KeyspaceCluster, name: string): void {
+  const own = regionOf(cluster, name)?.descriptor;
+  const other = own && cluster.pickAny(regionsOf(cluster).filter((region) => areNeighbours(region, own)));
   if (own === undefined || other === undefined) return;
-  const pair = site.random.chance(0.5) ? { source: own, target: other } : { source: other, target: own };
-  if (strayMerge(site, pair)) site.count("strayMerge");
+  const pair = cluster.random.chance(0.5) ? { source: own, target: other } : { source: other, target: own };
+  if (mergeDirectly(cluster, pair)) cluster.count("strayMerge");
 }
 
-/** As at SIGTERM. Resolves when it has stopped; never, if it dies before. */
-export async function restartInOrder(site: KeyspaceCluster): Promise<void> {
-  const region = drawRegion(site);
-  const leader = region && site.random.chance(0.7) ? leaderOf(site, region.descriptor) : undefined;
-  const store = leader ?? site.random.pick(site.stores());
-  const { running, life } = store;
-  if (running === undefined || !mayTakeDown(site)) return;
+/** Restarts a store gracefully, as on SIGTERM. Resolves when it has stopped; never, if it dies before. */
+export async function restartGracefully(cluster: KeyspaceCluster): Promise<void> {
+  const region = randomRegion(cluster);
+  const leader = region && cluster.random.chance(0.7) ? leaderOf(cluster, region.descriptor) : undefined;
+  const store = leader ?? cluster.random.pick(cluster.stores());
+  const { running, incarnation } = store;
+  if (running === undefined || !mayTakeDown(cluster)) return;
   store.running = undefined;
   await running.close();
-  if (store.life !== life) return;
+  if (store.incarnation !== incarnation) return;
   store.kill();
   store.startLater(10, 300);
-  site.count("orderlyRestart");
+  cluster.count("orderlyRestart");
 }
 
 export const KEYSPACE_FAULTS = {
-  transfer(site) {
-    const region = drawRegion(site);
-    const storeId = drawFollower(site, region)?.storeId;
+  transfer(cluster) {
+    const region = randomRegion(cluster);
+    const storeId = randomFollower(cluster, region)?.storeId;
     if (region === undefined || storeId === undefined) return;
     const { regionId } = region;
-    attempt(site, "transfer", site.admin.addOperation({ kind: "transfer-leader", regionId, storeId }, CALL));
+    attempt(cluster, "transfer", cluster.admin.addOperation({ kind: "transfer-leader", regionId, storeId }, CALL));
   },
-  move(site) {
-    const region = drawRegion(site);
-    const storeId = site.pickAny(site.stores().filter((store) => region && !hasPeer(region, store)))?.storeId;
+  move(cluster) {
+    const region = randomRegion(cluster);
+    const storeId = cluster.pickAny(cluster.stores().filter((store) => region && !hasPeer(region, store)))?.storeId;
     if (region === undefined || storeId === undefined) return;
-    const [{ regionId }, fromStoreId] = [region, site.random.pick(region.descriptor.peers).storeId];
-    attempt(site, "move", site.admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
+    const [{ regionId }, fromStoreId] = [region, cluster.random.pick(region.descriptor.peers).storeId];
+    attempt(
+      cluster,
+      "move",
+      cluster.admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL),
+    );
   },
-  orderlyRestart: (site) => void restartInOrder(site).catch(site.onViolation),
-  cutLeader(site) {
-    const region = drawRegion(site);
-    const leader = region && leaderOf(site, region.descriptor);
+  orderlyRestart: (cluster) => void restartGracefully(cluster).catch(cluster.onViolation),
+  cutLeader(cluster) {
+    const region = randomRegion(cluster);
+    const leader = region && leaderOf(cluster, region.descriptor);
     if (leader === undefined) return;
-    site.later(300, 2_000, isolate(site, leader));
-    site.count("cutLeader");
+    cluster.later(300, 2_000, isolate(cluster, leader));
+    cluster.count("cutLeader");
   },
-  cutFollower(site) {
-    const follower = drawFollower(site, drawRegion(site));
+  cutFollower(cluster) {
+    const follower = randomFollower(cluster, randomRegion(cluster));
     if (follower === undefined) return;
-    site.later(500, 2_500, isolate(site, follower));
-    site.count("cutFollower");
+    cluster.later(500, 2_500, isolate(cluster, follower));
+    cluster.count("cutFollower");
   },
-  powerFailure(site) {
-    if (!mayTakeDown(site)) return;
-    for (const store of site.stores()) {
+  powerFailure(cluster) {
+    if (!mayTakeDown(cluster)) return;
+    for (const store of cluster.stores()) {
       store.crash();
       store.startLater(10, 300);
     }
-    site.count("powerFailure");
+    cluster.count("powerFailure");
   },
-  strayMerge: (site) => mergeWithNeighbour(site, site.random.pick(site.histories).name),
+  strayMerge: (cluster) => mergeWithNeighbour(cluster, cluster.random.pick(cluster.histories).name),
   /** Inside a keyspace that stays, which must be refused, or in the gap behind one. */
-  straySplit(site) {
-    const { random, histories, stores, count } = site;
-    const { name, isReborn } = random.pick(histories);
-    const isInside = !isReborn && random.chance(0.7);
+  straySplit(cluster) {
+    const { random, histories, stores, count } = cluster;
+    const { name, isRecreated } = random.pick(histories);
+    const isInside = !isRecreated && random.chance(0.7);
     const key = `${keyspaceRange(name)[isInside ? "start" : "end"]}${random.pick(["l", "n"])}`;
     const region = leaders(stores()).findLast(({ descriptor }) => descriptor.start < key);
     const peers = region?.descriptor.peers ?? [];
-    const id = pdOf(site)?.ids.take(1 + peers.length);
+    const id = pdOf(cluster)?.ids.take(1 + peers.length);
     if (region === undefined || id === undefined) return;
     const peerIds = peers.map((_, i) => id + 1 + i);
     region.split(fromLatin1(key), id, peerIds).then(
-      () => (isInside ? site.onViolation(new InvariantError(`keyspace ${name} was split`)) : count("gapSplit")),
+      () => (isInside ? cluster.onViolation(new InvariantError(`keyspace ${name} was split`)) : count("gapSplit")),
       () => count("straySplitRefused"),
     );
   },
-  compare(site) {
-    const regionId = drawRegion(site)?.regionId;
+  compare(cluster) {
+    const regionId = randomRegion(cluster)?.regionId;
     if (regionId === undefined) return;
-    site.admin.compareRegion(regionId, { timeoutMs: 3_000 }).then(
-      // A replica that differs is found by `checkWorld`.
-      ({ verdict }) => site.count(verdict === "equal" ? "compared" : "compareRefused"),
-      () => site.count("compareRefused"),
+    cluster.admin.compareRegion(regionId, { timeoutMs: 3_000 }).then(
+      // A replica that differs is found by `checkRegionInvariants`.
+      ({ verdict }) => cluster.count(verdict === "equal" ? "compared" : "compareRefused"),
+      () => cluster.count("compareRefused"),
     );
   },
-} satisfies Record<string, (site: KeyspaceCluster) => void>;
+} satisfies Record<string, (cluster: KeyspaceCluster) => void>;
 
 /** Called between two events, when a replica is in the midst of an entry. */
-export function injectMidApply(site: KeyspaceCluster, store: SimStore): void {
-  const { random, count } = site;
-  if (!mayTakeDown(site)) return;
+export function injectMidApply(cluster: KeyspaceCluster, store: SimStore): void {
+  const { random, count } = cluster;
+  if (!mayTakeDown(cluster)) return;
   const [region] = store.engine?.internals() ?? [];
   // As any other region may at this moment: the engine gets a batch, and that is all it has at the next start.
   region?.context.overlay.flush().then(
     () => {
-      if (!mayTakeDown(site)) return;
-      site.later(0, 0, () => (random.chance(0.5) ? store.crash() : store.kill()));
+      if (!mayTakeDown(cluster)) return;
+      cluster.later(0, 0, () => (random.chance(0.5) ? store.crash() : store.kill()));
       store.startLater(10, 300);
       count("crashHalfway");
     },

@@ -1,16 +1,16 @@
 /** The history of requests, responses and watch events under one keyspace name. */
 import type { Change, Keys, Request, Response } from "./model.js";
 
-/** A moment in the order of a name's history: which of its keyspaces, from 0, and which revision of that. */
-export interface Mark {
-  readonly life: number;
+/** A position in a keyspace name's history: the incarnation (from 0, incremented when it is recreated) and a revision of it. */
+export interface HistoryPosition {
+  readonly incarnation: number;
   readonly revision: number;
 }
 
 export interface SentRequest {
   readonly request: Request;
   /** The latest revision that any client had observed when it was sent. */
-  readonly floor: Mark;
+  readonly floor: HistoryPosition;
 }
 
 export interface CompletedRequest extends SentRequest {
@@ -25,7 +25,7 @@ export interface Observation extends Keys {
   readonly changes: readonly Change[];
 }
 
-export interface LeaseNotes {
+export interface LeaseRecord {
   readonly ttlMs: number;
   /** When the last grant or renewal that succeeded was sent, and the revision of its answer. */
   renewedMs: number;
@@ -35,26 +35,26 @@ export interface LeaseNotes {
   revokedAt?: number;
 }
 
-/** The recorded history of one keyspace. */
-export class Notes {
-  readonly life: number;
+/** The recorded history of one keyspace, from its creation to its deletion. */
+export class IncarnationHistory {
+  readonly incarnation: number;
   /** By revision: when any client first observed it, or a later one. */
-  readonly heardMs: number[] = [];
+  readonly observedMs: number[] = [];
   /** The complete event log, recorded by a watcher that compaction never overtakes. */
   readonly eventLog: Change[] = [];
-  readonly answers: CompletedRequest[] = [];
+  readonly completedRequests: CompletedRequest[] = [];
   readonly observations: Observation[] = [];
-  readonly leases = new Map<number, LeaseNotes>();
+  readonly leases = new Map<number, LeaseRecord>();
   /** The highest compaction that was sent, and that was acknowledged. */
-  readonly compacted = { asked: 0, sure: 0 };
+  readonly compacted = { asked: 0, acknowledged: 0 };
   isDeleted = false;
 
-  constructor(life: number) {
-    this.life = life;
+  constructor(incarnation: number) {
+    this.incarnation = incarnation;
   }
 
   get newest(): number {
-    return this.heardMs.length - 1;
+    return this.observedMs.length - 1;
   }
 
   get loggedRevision(): number {
@@ -65,41 +65,42 @@ export class Notes {
 export class KeyspaceHistory {
   readonly name: string;
   /** By id, oldest first. */
-  readonly lives = new Map<number, Notes>();
+  readonly incarnations = new Map<number, IncarnationHistory>();
   /** Requests that may have been applied, once, at any time after they were sent. */
-  readonly unsure: SentRequest[] = [];
+  readonly indeterminate: SentRequest[] = [];
   /** From when its deletion was asked for until its next creation was acknowledged. */
   readonly absence = { fromMs: Infinity, toMs: Infinity };
   /** Its first keyspace will be deleted and followed by another. */
-  readonly isReborn: boolean;
+  readonly isRecreated: boolean;
 
-  constructor(name: string, isReborn = false) {
+  constructor(name: string, isRecreated = false) {
     this.name = name;
-    this.isReborn = isReborn;
+    this.isRecreated = isRecreated;
   }
 
-  get latest(): Notes {
-    return [...this.lives.values()].at(-1) ?? new Notes(0);
+  get latest(): IncarnationHistory {
+    return [...this.incarnations.values()].at(-1) ?? new IncarnationHistory(0);
   }
 
-  get floor(): Mark {
-    const { life, newest, isDeleted } = this.latest;
-    return isDeleted ? { life: life + 1, revision: 0 } : { life, revision: newest };
+  get floor(): HistoryPosition {
+    const { incarnation, newest, isDeleted } = this.latest;
+    return isDeleted ? { incarnation: incarnation + 1, revision: 0 } : { incarnation, revision: newest };
   }
 
-  /** Takes in a header. Whichever replica it is from, its revision is committed. */
-  hear(id: number, revision: number, nowMs: number): Notes {
-    const notes = this.lives.get(id) ?? new Notes(this.lives.size);
-    this.lives.set(id, notes);
-    while (notes.newest < revision) notes.heardMs.push(nowMs);
-    return notes;
+  /** Records a response header. Whichever replica it is from, its revision is committed. */
+  observe(id: number, revision: number, nowMs: number): IncarnationHistory {
+    const recorded = this.incarnations.get(id) ?? new IncarnationHistory(this.incarnations.size);
+    this.incarnations.set(id, recorded);
+    while (recorded.newest < revision) recorded.observedMs.push(nowMs);
+    return recorded;
   }
 }
 
-export const isBefore = (a: Mark, b: Mark): boolean => (a.life === b.life ? a.revision < b.revision : a.life < b.life);
+export const isBefore = (a: HistoryPosition, b: HistoryPosition): boolean =>
+  a.incarnation === b.incarnation ? a.revision < b.revision : a.incarnation < b.incarnation;
 
 /** Stores' clocks drift, and are ahead while they work. */
 const LEASE_RATIO = 0.95;
 
-export const mayHaveEnded = ({ mayBeRevoked, renewedMs, ttlMs }: LeaseNotes, atMs: number): boolean =>
+export const mayHaveEnded = ({ mayBeRevoked, renewedMs, ttlMs }: LeaseRecord, atMs: number): boolean =>
   mayBeRevoked || atMs >= renewedMs + LEASE_RATIO * ttlMs;

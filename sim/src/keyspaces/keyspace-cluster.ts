@@ -4,12 +4,12 @@ import { keyspaceAt } from "@rhea/proto";
 import type { RegionHandle } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
 import type { Incarnation } from "../world/sim-process.js";
-import type { SimStore, StoreSetting } from "../world/sim-store.js";
+import type { SimStore, SimStoreOptions } from "../world/sim-store.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import type { SimContext } from "../world/context.js";
-import { leaders } from "../world/world-checks.js";
+import { leaders } from "../world/invariants.js";
 import { KeyspaceHistory } from "./history.js";
-import { Port } from "./ports.js";
+import { SimEtcdPort } from "./etcd-port.js";
 
 /** Longer than a tenant's time slice, so that even a short entry sometimes needs two. */
 const PREEMPTION = { ms: 10, everyReads: 10 } as const;
@@ -18,13 +18,13 @@ const RAFT = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes:
 const FLAGS = { "etcd.address": "0.0.0.0:2379", "kept.ms": 1_000, "sessions.idle-ms": 60_000 };
 const NAMES = ["a", "a-b", "c"];
 
-/** `gentle`: only what must fail no write. `healed`: clients are patient, and watchers stay. */
+/** `gentle`: only graceful operations, which must fail no write. `healed`: clients use long timeouts, and watchers stay connected. */
 type Phase = "gentle" | "chaos" | "healed";
 
 export interface KeyspaceCluster extends SmallCluster {
   readonly histories: readonly KeyspaceHistory[];
   /** The etcd endpoints of all incarnations of all stores. */
-  readonly ports: readonly Port[];
+  readonly ports: readonly SimEtcdPort[];
   /** The clients'. */
   readonly scheduler: Scheduler;
   phase: Phase;
@@ -34,18 +34,18 @@ export interface KeyspaceCluster extends SmallCluster {
 export async function startKeyspaceCluster(sim: SimContext, readMs: number): Promise<KeyspaceCluster> {
   const { queue, random } = sim;
   const names = NAMES.slice(0, random.between(2, 3));
-  const reborn = random.pick(names);
-  const ports: Port[] = [];
-  const overrides: StoreSetting["overrides"] = (store, life) => ({
-    env: readMs === 0 ? life.env : { ...life.env, clock: busyClock(store, life, readMs) },
+  const recreated = random.pick(names);
+  const ports: SimEtcdPort[] = [];
+  const overrides: SimStoreOptions["overrides"] = (store, incarnation) => ({
+    env: readMs === 0 ? incarnation.env : { ...incarnation.env, clock: busyClock(store, incarnation, readMs) },
     openEtcdPort(address, authenticator) {
-      const port = new Port(store.node, life, authenticator, names);
+      const port = new SimEtcdPort(store.node, incarnation, authenticator, names);
       ports.push(port);
       return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
     },
   });
   const [storeCount, compareMs] = [random.between(4, 5), random.pick([0, 2_000])];
-  const site = await startSmallCluster(sim, {
+  const cluster = await startSmallCluster(sim, {
     storeCount,
     compareMs,
     raft: RAFT,
@@ -54,8 +54,8 @@ export async function startKeyspaceCluster(sim: SimContext, readMs: number): Pro
     limitMs: 30_000,
   });
   const { scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-  const histories = names.map((name) => new KeyspaceHistory(name, name === reborn));
-  return { ...site, histories, ports, scheduler, phase: "gentle" };
+  const histories = names.map((name) => new KeyspaceHistory(name, name === recreated));
+  return { ...cluster, histories, ports, scheduler, phase: "gentle" };
 }
 
 /** A clock that advances within an event-loop iteration, so that time slices end. The store then pauses until virtual time has caught up. */
@@ -81,5 +81,5 @@ export function regionOf({ stores }: SmallCluster, name: string): RegionHandle |
 }
 
 /** One that a client can connect to. */
-export const drawPort = ({ ports, pickAny }: KeyspaceCluster): Port | undefined =>
+export const randomPort = ({ ports, pickAny }: KeyspaceCluster): SimEtcdPort | undefined =>
   pickAny(ports.filter(({ isOpen }) => isOpen));

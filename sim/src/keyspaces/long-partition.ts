@@ -4,27 +4,27 @@ import { toBytes } from "@rhea/proto";
 import { CompactionRequest, PutRequest, WatchRequest, WatchResponse } from "@rhea/proto/etcd";
 import { leaderOf } from "../merges/merge-context.js";
 import { regionOf, type KeyspaceCluster } from "./keyspace-cluster.js";
-import { CODE, type Port } from "./ports.js";
+import { CODE, type SimEtcdPort } from "./etcd-port.js";
 
 const KEY = fromLatin1("quiet");
 /** For a bookmark to arrive. */
 const SETTLE_MS = 1_500;
 
 /** Begins in a healed cluster, and leaves one. */
-export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
-  const { queue, random, until, partitions, admin } = site;
-  const { name } = random.pick(site.histories);
-  const region = regionOf(site, name);
-  const leader = region && random.chance(0.7) ? leaderOf(site, region.descriptor) : undefined;
-  const { node } = leader ?? random.pick(site.stores());
-  const ports = site.ports.filter(({ isOpen }) => isOpen);
+export async function runLongPartition(cluster: KeyspaceCluster): Promise<void> {
+  const { queue, random, until, partitions, admin } = cluster;
+  const { name } = random.pick(cluster.histories);
+  const region = regionOf(cluster, name);
+  const leader = region && random.chance(0.7) ? leaderOf(cluster, region.descriptor) : undefined;
+  const { node } = leader ?? random.pick(cluster.stores());
+  const ports = cluster.ports.filter(({ isOpen }) => isOpen);
   const others = ports.filter((port) => port.node !== node);
   const write = (method: string, request: Uint8Array) =>
     until(`${method} fails`, () => failureOf(random.pick(others), name, method, request));
-  const reachable = others.flatMap((port) => [false, true].map((isStrict) => watch(site, port, name, isStrict)));
+  const reachable = others.flatMap((port) => [false, true].map((isStrict) => watch(cluster, port, name, isStrict)));
   const all = [
     ...reachable,
-    ...ports.filter((port) => port.node === node).map((port) => watch(site, port, name, false)),
+    ...ports.filter((port) => port.node === node).map((port) => watch(cluster, port, name, false)),
   ];
   const awaitResponses = (what: string, watches: typeof all, count: number) =>
     until(what, () => watches.find(({ responses }) => responses < count)?.node ?? "");
@@ -39,7 +39,7 @@ export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
   const outwards = others.map((other): [string, string] => [node, other.node]);
   const inwards = others.map((other): [string, string] => [other.node, node]);
   const heal = partitions.block(random.pick([outwards, inwards, [...outwards, ...inwards]]));
-  site.count("longCut");
+  cluster.count("longCut");
   await write("KV/Put", toBytes(PutRequest, { key: KEY }));
   await awaitResponses(`a watch is silent while ${node} is cut off`, reachable, 2);
   heal();
@@ -48,19 +48,19 @@ export async function playLongPartition(site: KeyspaceCluster): Promise<void> {
 }
 
 /** Empty if it was done, also by an earlier try. */
-function failureOf(port: Port, keyspace: string, method: string, request: Uint8Array): Promise<string> {
+function failureOf(port: SimEtcdPort, keyspace: string, method: string, request: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
-    const line = port.call(keyspace, method, {
+    const rpc = port.call(keyspace, method, {
       onMessage: () => undefined,
       onEnd: ({ code, message }) => resolve(code === CODE.outOfRange ? "" : message),
     });
-    line.send(request);
+    rpc.send(request);
   });
 }
 
-function watch({ onViolation }: KeyspaceCluster, port: Port, keyspace: string, requiresLeader: boolean) {
+function watch({ onViolation }: KeyspaceCluster, port: SimEtcdPort, keyspace: string, requiresLeader: boolean) {
   const fail = (how: string) => onViolation(new InvariantError(`a watch of ${keyspace} at ${port.node} ends: ${how}`));
-  const line = port.call(keyspace, "Watch/Watch", {
+  const rpc = port.call(keyspace, "Watch/Watch", {
     requiresLeader,
     onMessage(bytes) {
       if (WatchResponse.decode(bytes).canceled) fail("it is compacted");
@@ -68,7 +68,7 @@ function watch({ onViolation }: KeyspaceCluster, port: Port, keyspace: string, r
     },
     onEnd: ({ code, message }) => code === CODE.ok || fail(message),
   });
-  const seen = { node: port.node, responses: 0, close: () => line.cancel({ code: CODE.ok, message: "" }) };
-  line.send(toBytes(WatchRequest, { createRequest: { key: KEY } }));
+  const seen = { node: port.node, responses: 0, close: () => rpc.cancel({ code: CODE.ok, message: "" }) };
+  rpc.send(toBytes(WatchRequest, { createRequest: { key: KEY } }));
   return seen;
 }

@@ -10,7 +10,7 @@ const FROM = "r";
 const LAST = "last";
 
 export class NativeClient {
-  readonly #site: KeyspaceCluster;
+  readonly #cluster: KeyspaceCluster;
   readonly #client: RheaClient;
   /** In each keyspace's range: the key that its record has among the keyspaces' rows. */
   readonly #keys: readonly string[];
@@ -18,19 +18,19 @@ export class NativeClient {
   readonly #watched = new Map<string, string>();
   #isClosed = false;
 
-  constructor(site: KeyspaceCluster) {
-    const { queue, random, net, pd, histories } = site;
+  constructor(cluster: KeyspaceCluster) {
+    const { queue, random, net, pd, histories } = cluster;
     const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-    this.#site = site;
+    this.#cluster = cluster;
     this.#keys = histories.map(({ name }) => `${keyspaceRange(name).start}m`);
     const env = { ...time, net: net.processNet("native", time).net, rng: random };
     this.#client = createClient({ pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
-    this.#watch().catch((error: unknown) => this.#isClosed || site.onViolation(RheaError.from(error)));
+    this.#watch().catch((error: unknown) => this.#isClosed || cluster.onViolation(RheaError.from(error)));
   }
 
   /** Writes one of its keys, and then deletes all from below the keyspaces on. */
-  disturb(): void {
-    const { random, count } = this.#site;
+  putAndDeleteRange(): void {
+    const { random, count } = this.#cluster;
     this.#client
       .put(fromLatin1(random.pick(this.#keys)), "native")
       .then(() => this.#client.deleteRange(FROM, undefined))
@@ -40,7 +40,7 @@ export class NativeClient {
       );
   }
 
-  /** Writes its keys until its watch has shown them. Says what is missing. */
+  /** Writes its keys until its watch has shown them. Returns the unmet condition, or "" on success. */
   async finish(): Promise<string> {
     const unseen = this.#keys.filter((key) => this.#watched.get(key) !== LAST);
     for (const key of unseen) await this.#client.put(fromLatin1(key), LAST);
@@ -56,7 +56,7 @@ export class NativeClient {
   async #watch(): Promise<void> {
     const open = () => this.#client.watch({ prefix: "" }).catch(() => undefined);
     let watch = await open();
-    for (; watch === undefined && !this.#isClosed; watch = await open()) await sleep(this.#site.scheduler, 100);
+    for (; watch === undefined && !this.#isClosed; watch = await open()) await sleep(this.#cluster.scheduler, 100);
     for await (const { key, value } of watch ?? []) {
       const name = toLatin1(key);
       if (name < FROM) continue;
@@ -67,6 +67,6 @@ export class NativeClient {
 
   #requireOwn(key: string): void {
     if (this.#keys.includes(key)) return;
-    this.#site.onViolation(new InvariantError(`a native client sees the key ${JSON.stringify(key)}`));
+    this.#cluster.onViolation(new InvariantError(`a native client sees the key ${JSON.stringify(key)}`));
   }
 }

@@ -23,8 +23,8 @@ const padded = (value: string): Buffer => Buffer.from(value.padEnd(Number(value.
 
 export function kvOf({ key, value, createRevision, modRevision, version, lease }: KeyValue): Kv {
   const blank = value.indexOf(32);
-  const [name, words] = [Buffer.from(key).toString(), Buffer.from(blank < 0 ? value : value.subarray(0, blank))];
-  return { key: name, value: words.toString(), createRevision, modRevision, version, lease: Number(lease) };
+  const [name, unpadded] = [Buffer.from(key).toString(), Buffer.from(blank < 0 ? value : value.subarray(0, blank))];
+  return { key: name, value: unpadded.toString(), createRevision, modRevision, version, lease: Number(lease) };
 }
 
 function operationOf(step: Step, serializable = false): RequestOpInit {
@@ -44,30 +44,32 @@ function resultOf({ responseRange, responseDeleteRange, responsePut }: Partial<R
 interface Encoded {
   readonly method: string;
   readonly bytes: Uint8Array;
-  readonly read: (answer: Uint8Array) => Response;
+  readonly read: (response: Uint8Array) => Response;
 }
 
-function alone(method: string, bytes: Uint8Array, read: (answer: Uint8Array) => Partial<ResponseOp>): Encoded {
-  return { method, bytes, read: (answer) => ({ succeeded: true, results: [resultOf(read(answer))] }) };
+function singleOp(method: string, bytes: Uint8Array, read: (response: Uint8Array) => Partial<ResponseOp>): Encoded {
+  return { method, bytes, read: (response) => ({ succeeded: true, results: [resultOf(read(response))] }) };
 }
 
 export function encode({ guard, success, failure = [], isSerializable }: Request): Encoded {
   const operations = success.map((step) => operationOf(step, isSerializable));
   const { requestRange, requestPut, requestDeleteRange } = (!guard && operations.length === 1 && operations[0]) || {};
   if (requestRange)
-    return alone("KV/Range", toBytes(RangeRequest, requestRange), (b) => ({ responseRange: RangeResponse.decode(b) }));
+    return singleOp("KV/Range", toBytes(RangeRequest, requestRange), (b) => ({
+      responseRange: RangeResponse.decode(b),
+    }));
   if (requestPut)
-    return alone("KV/Put", toBytes(PutRequest, requestPut), (b) => ({ responsePut: PutResponse.decode(b) }));
+    return singleOp("KV/Put", toBytes(PutRequest, requestPut), (b) => ({ responsePut: PutResponse.decode(b) }));
   if (requestDeleteRange) {
     const bytes = toBytes(DeleteRangeRequest, requestDeleteRange);
-    return alone("KV/DeleteRange", bytes, (b) => ({ responseDeleteRange: DeleteRangeResponse.decode(b) }));
+    return singleOp("KV/DeleteRange", bytes, (b) => ({ responseDeleteRange: DeleteRangeResponse.decode(b) }));
   }
   const compare = guard ? [{ ...guard, key: Buffer.from(guard.key), target: CompareTarget.MOD }] : [];
   return {
     method: "KV/Txn",
     bytes: toBytes(TxnRequest, { compare, success: operations, failure: failure.map((step) => operationOf(step)) }),
-    read(answer) {
-      const { succeeded, responses } = TxnResponse.decode(answer);
+    read(response) {
+      const { succeeded, responses } = TxnResponse.decode(response);
       return { succeeded, results: responses.map(resultOf) };
     },
   };

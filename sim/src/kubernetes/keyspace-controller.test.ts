@@ -45,8 +45,12 @@ describe("an operator without the CRDs of RheaKeyspace, RheaData and RheaBackup"
     await time.advance(70_000);
     assert.ok(server.find(RESOURCES.services, { ...key, name: "demo-pd" }));
     assert.equal(operator.readinessProblem(), undefined);
-    const advice = said.filter((line) => line.includes("CRD is not installed: kubectl apply"));
-    assert.deepEqual(advice.map((line) => line.split(" ")[0]).sort(), ["RheaBackups", "RheaDatas", "RheaKeyspaces"]);
+    const advice = said.filter((stream) => stream.includes("CRD is not installed: kubectl apply"));
+    assert.deepEqual(advice.map((stream) => stream.split(" ")[0]).sort(), [
+      "RheaBackups",
+      "RheaDatas",
+      "RheaKeyspaces",
+    ]);
 
     hasCrd = true;
     server.create(RESOURCES.rheaKeyspaces, { metadata: key, spec: { clusterName: "demo" } }, user);

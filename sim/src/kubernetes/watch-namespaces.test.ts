@@ -79,21 +79,21 @@ describe("an operator with several namespaces", () => {
   for (const namespaces of [[], ["team", "db", "unreadable"]]) {
     it(`follows a keyspace's cluster in another namespace, watching ${namespaces.join() || "all"}`, async () => {
       const forbidden = ["unreadable"];
-      const world = start(namespaces, forbidden);
-      await world.reports("spec.etcd.allowedNamespaces");
-      world.server.delete(RESOURCES.rheaClusters, CLUSTER, USER);
-      await world.reports("ClusterNotFound");
+      const sim = start(namespaces, forbidden);
+      await sim.reports("spec.etcd.allowedNamespaces");
+      sim.server.delete(RESOURCES.rheaClusters, CLUSTER, USER);
+      await sim.reports("ClusterNotFound");
       forbidden.push("db"); // the operator's Role is deleted with the namespace
-      await world.deleteKeyspace();
-      await world.close();
+      await sim.deleteKeyspace();
+      await sim.close();
     });
   }
 
   it("reports that it does not watch the cluster's namespace", async () => {
-    const world = start(["team"], ["db"]);
-    await world.reports("ClusterNotWatched");
-    await world.deleteKeyspace();
-    await world.close();
+    const sim = start(["team"], ["db"]);
+    await sim.reports("ClusterNotWatched");
+    await sim.deleteKeyspace();
+    await sim.close();
   });
 
   it("does not take a cluster for deleted before its cache has synced", async () => {

@@ -1,7 +1,7 @@
 /** `WORLD=n` runs that simulation alone. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { runLockWorld } from "./lock-world.js";
+import { runLockSimulation } from "./lock-simulation.js";
 
 const SEEDS = 8;
 /** A campaign in which one of these never happens tests less than it says. */
@@ -12,9 +12,13 @@ describe("lock worlds", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
   it(`world ${given ?? 1} replays exactly`, async () => {
-    const report = await runLockWorld(Number(given ?? 1));
+    const report = await runLockSimulation(Number(given ?? 1));
     assert.equal(report.failure, undefined);
-    assert.deepEqual(await runLockWorld(report.seed), report, "the world depends on something that is not its seed");
+    assert.deepEqual(
+      await runLockSimulation(report.seed),
+      report,
+      "the world depends on something that is not its seed",
+    );
   });
 
   if (given !== undefined) return;
@@ -22,7 +26,7 @@ describe("lock worlds", function () {
   it("never have two holders or a token that does not rise, and all get their turn in the end", async () => {
     const seen = new Set<string>();
     for (let seed = 2; seed <= SEEDS; seed++) {
-      const { failure, faults } = await runLockWorld(seed);
+      const { failure, faults } = await runLockSimulation(seed);
       assert.equal(
         failure,
         undefined,

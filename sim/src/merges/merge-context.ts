@@ -4,13 +4,13 @@ import { Command, CommandKind, EntryPayload, StepKind, type OperationStepInit } 
 import { descriptorToProto, type RegionDescriptor } from "@rhea/store";
 import type { Entry, SimStore } from "../world/sim-store.js";
 import type { SmallCluster } from "../world/small-cluster.js";
-import { leaders } from "../world/world-checks.js";
+import { leaders } from "../world/invariants.js";
 
 /** `asked`: PD has accepted it. The others: a first store is about to apply that command. */
-export const MOMENTS = ["asked", "reserved", "prepared", "committed"] as const;
-export type Moment = (typeof MOMENTS)[number] | "takenBack";
+export const MERGE_PHASES = ["asked", "reserved", "prepared", "committed"] as const;
+export type MergePhase = (typeof MERGE_PHASES)[number] | "takenBack";
 
-const KINDS: Partial<Record<number, Moment>> = {
+const KINDS: Partial<Record<number, MergePhase>> = {
   [CommandKind.CMD_MERGE_RESERVE]: "reserved",
   [CommandKind.CMD_MERGE_PREPARE]: "prepared",
   [CommandKind.CMD_MERGE_COMMIT]: "committed",
@@ -20,25 +20,25 @@ const KINDS: Partial<Record<number, Moment>> = {
 const POLL_MS = 20;
 
 /** Observes merge commands as stores apply them. */
-export class Moments {
+export class MergeObserver {
   /** `node/region`, where a store has applied a commit from its log. */
   readonly commits = new Set<string>();
-  listener: ((moment: Moment, store: SimStore) => void) | undefined;
+  listener: ((phase: MergePhase, store: SimStore) => void) | undefined;
 
   readonly onEntries = (store: SimStore, regionId: number, entries: readonly Entry[]): void => {
     for (const { type, data } of entries) {
       if (type !== "normal" || data.length === 0) continue;
       for (const bytes of EntryPayload.decode(data.subarray(1)).commands) {
-        const moment = KINDS[Command.decode(bytes).kind];
-        if (moment === "committed") this.commits.add(`${store.node}/${regionId}`);
-        if (moment !== undefined) this.listener?.(moment, store);
+        const phase = KINDS[Command.decode(bytes).kind];
+        if (phase === "committed") this.commits.add(`${store.node}/${regionId}`);
+        if (phase !== undefined) this.listener?.(phase, store);
       }
     }
   };
 }
 
 export interface MergeContext extends SmallCluster {
-  readonly moments: Moments;
+  readonly observer: MergeObserver;
 }
 
 /** Two neighbours, as they were when the scenario began. */
@@ -59,19 +59,19 @@ export function leaderOf({ stores }: SmallCluster, { regionId }: RegionDescripto
 }
 
 /** The region as its leader has it now, or as it was. */
-export function asItIs(site: SmallCluster, region: RegionDescriptor): RegionDescriptor {
-  return leaderOf(site, region)?.engine?.region(region.regionId)?.descriptor ?? region;
+export function currentDescriptor(cluster: SmallCluster, region: RegionDescriptor): RegionDescriptor {
+  return leaderOf(cluster, region)?.engine?.region(region.regionId)?.descriptor ?? region;
 }
 
 export const pdOf = ({ members }: SmallCluster): Pd["leading"] => members[0]?.leading;
 
-/** Advances virtual time until it is so, `limitMs` at most. Says whether it is. */
+/** Advances virtual time until the condition holds, for at most `limitMs`. Returns whether it does. */
 export async function waitFor(
   { queue, violations }: SmallCluster,
   limitMs: number,
-  isSo: () => boolean,
+  condition: () => boolean,
 ): Promise<boolean> {
-  for (const endMs = queue.nowMs + limitMs; !isSo();) {
+  for (const endMs = queue.nowMs + limitMs; !condition();) {
     if (queue.nowMs >= endMs || violations.length > 0) return false;
     await queue.runUntil(queue.nowMs + POLL_MS);
   }
@@ -85,9 +85,13 @@ export function hasMerged(store: SimStore | undefined, { source, target }: Pair)
 }
 
 /** Asks PD until it accepts; `onAccepted` runs then. False if it did not within two seconds. */
-export async function ask(site: SmallCluster, call: () => Promise<unknown>, onAccepted?: () => void): Promise<boolean> {
+export async function retryUntilAccepted(
+  cluster: SmallCluster,
+  call: () => Promise<unknown>,
+  onAccepted?: () => void,
+): Promise<boolean> {
   let state = "refused" as "asking" | "refused" | "accepted";
-  return waitFor(site, 2_000, () => {
+  return waitFor(cluster, 2_000, () => {
     if (state !== "refused") return state === "accepted";
     state = "asking";
     call().then(
@@ -95,34 +99,37 @@ export async function ask(site: SmallCluster, call: () => Promise<unknown>, onAc
         state = "accepted";
         onAccepted?.();
       },
-      () => site.later(100, 100, () => (state = "refused")),
+      () => cluster.later(100, 100, () => (state = "refused")),
     );
     return false;
   });
 }
 
-/** Has PD make a border at the key. Says whether it is there. */
-export async function splitAt(site: SmallCluster, splitKey: string): Promise<boolean> {
-  const isDone = () => regionsOf(site).some(({ start }) => start === splitKey);
-  const holder = () => regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 0;
-  await ask(site, () => site.admin.addOperation({ kind: "split", regionId: holder(), splitKey }));
-  return waitFor(site, 2_000, isDone);
+/** Has PD split at the key. Says whether it is there. */
+export async function splitAt(cluster: SmallCluster, splitKey: string): Promise<boolean> {
+  const isDone = () => regionsOf(cluster).some(({ start }) => start === splitKey);
+  const holder = () => regionsOf(cluster).findLast(({ start }) => start < splitKey)?.regionId ?? 0;
+  await retryUntilAccepted(cluster, () => cluster.admin.addOperation({ kind: "split", regionId: holder(), splitKey }));
+  return waitFor(cluster, 2_000, isDone);
 }
 
 /** A step that PD's present leader knows nothing of, as one of an earlier leader that comes late. It has the right epoch: the stores are on their own. */
-export function sendStray(site: SmallCluster, region: RegionDescriptor, step: OperationStepInit): boolean {
-  const [pd, leader] = [pdOf(site), leaderOf(site, region)];
+export function sendStepDirectly(cluster: SmallCluster, region: RegionDescriptor, step: OperationStepInit): boolean {
+  const [pd, leader] = [pdOf(cluster), leaderOf(cluster, region)];
   const operationId = pd?.ids.take(1);
   if (pd === undefined || leader === undefined || operationId === undefined) return false;
   pd.sessions.sendStep(leader.storeId, {
     ...step,
     operationId,
     regionId: region.regionId,
-    epoch: asItIs(site, region).epoch,
+    epoch: currentDescriptor(cluster, region).epoch,
   });
   return true;
 }
 
-export function strayMerge(site: SmallCluster, { source, target }: Pair): boolean {
-  return sendStray(site, target, { kind: StepKind.MERGE, source: descriptorToProto(asItIs(site, source)) });
+export function mergeDirectly(cluster: SmallCluster, { source, target }: Pair): boolean {
+  return sendStepDirectly(cluster, target, {
+    kind: StepKind.MERGE,
+    source: descriptorToProto(currentDescriptor(cluster, source)),
+  });
 }

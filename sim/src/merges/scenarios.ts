@@ -6,38 +6,38 @@ import type { SimStore } from "../world/sim-store.js";
 import { WHOLE_CLUSTER_FAULTS } from "../world/cluster-faults.js";
 import {
   areNeighbours,
-  ask,
-  asItIs,
+  retryUntilAccepted,
+  currentDescriptor,
   hasMerged,
   leaderOf,
-  MOMENTS,
+  MERGE_PHASES,
   pdOf,
   regionsOf,
-  sendStray,
-  strayMerge,
+  sendStepDirectly,
+  mergeDirectly,
   waitFor,
 } from "./merge-context.js";
-import type { MergeContext, Moment, Pair } from "./merge-context.js";
+import type { MergeContext, MergePhase, Pair } from "./merge-context.js";
 
 /** A short log: a replica that is unreachable for a second needs a snapshot. */
 export const LOG_ENTRIES = 8;
 
 /** Says whether it was done. */
-type InjectFault = (site: MergeContext, pair: Pair) => boolean;
+type InjectFault = (cluster: MergeContext, pair: Pair) => boolean;
 
-/** One of the two that has a leader: a source that was taken in has none. */
-const either = (site: MergeContext, { source, target }: Pair) =>
-  site.pickAny([source, target].filter((region) => leaderOf(site, region))) ?? target;
+/** One of the two that has a leader: a source that was merged away has none. */
+const either = (cluster: MergeContext, { source, target }: Pair) =>
+  cluster.pickAny([source, target].filter((region) => leaderOf(cluster, region))) ?? target;
 
-function holders(site: MergeContext, region: RegionDescriptor): SimStore[] {
-  const { peers } = asItIs(site, region);
-  return site.stores().filter((store) => peers.some(({ storeId }) => storeId === store.storeId));
+function holders(cluster: MergeContext, region: RegionDescriptor): SimStore[] {
+  const { peers } = currentDescriptor(cluster, region);
+  return cluster.stores().filter((store) => peers.some(({ storeId }) => storeId === store.storeId));
 }
 
 /** A store that leads neither region. */
-function bystander(site: MergeContext, { source, target }: Pair): SimStore | undefined {
-  const leading = [leaderOf(site, source), leaderOf(site, target)];
-  return site.pickAny(holders(site, target).filter((store) => !leading.includes(store)));
+function followerStore(cluster: MergeContext, { source, target }: Pair): SimStore | undefined {
+  const leading = [leaderOf(cluster, source), leaderOf(cluster, target)];
+  return cluster.pickAny(holders(cluster, target).filter((store) => !leading.includes(store)));
 }
 
 function isolate(
@@ -62,58 +62,60 @@ function restart(stores: readonly (SimStore | undefined)[], how: "kill" | "crash
   return stores.some((store) => store !== undefined);
 }
 
-function straySplit(site: MergeContext, region: RegionDescriptor): boolean {
-  const { start, peers } = asItIs(site, region);
-  const first = pdOf(site)?.ids.take(1 + peers.length);
+function splitDirectly(cluster: MergeContext, region: RegionDescriptor): boolean {
+  const { start, peers } = currentDescriptor(cluster, region);
+  const first = pdOf(cluster)?.ids.take(1 + peers.length);
   if (first === undefined) return false;
   const childPeerIds = peers.map((_, i) => first + 1 + i);
   const splitKey = Buffer.from(start === "" ? "a" : `${start}0`);
-  return sendStray(site, region, { kind: StepKind.SPLIT, splitKey, childRegionId: first, childPeerIds });
+  return sendStepDirectly(cluster, region, { kind: StepKind.SPLIT, splitKey, childRegionId: first, childPeerIds });
 }
 
-function strayOnFollower(site: MergeContext, region: RegionDescriptor, kind: StepKind): boolean {
-  const leader = leaderOf(site, region)?.storeId;
-  const peer = site.pickAny(asItIs(site, region).peers.filter(({ storeId }) => storeId !== leader));
-  return peer !== undefined && sendStray(site, region, { kind, peer });
+function sendFollowerStep(cluster: MergeContext, region: RegionDescriptor, kind: StepKind): boolean {
+  const leader = leaderOf(cluster, region)?.storeId;
+  const peer = cluster.pickAny(currentDescriptor(cluster, region).peers.filter(({ storeId }) => storeId !== leader));
+  return peer !== undefined && sendStepDirectly(cluster, region, { kind, peer });
 }
 
 const INJECTORS = {
-  restart: (site, pair) =>
+  restart: (cluster, pair) =>
     restart(
-      [site.random.chance(0.7) ? leaderOf(site, either(site, pair)) : bystander(site, pair)],
-      site.random.pick(["kill", "crash"]),
+      [cluster.random.chance(0.7) ? leaderOf(cluster, either(cluster, pair)) : followerStore(cluster, pair)],
+      cluster.random.pick(["kill", "crash"]),
     ),
-  powerLoss: (site) => restart(site.stores(), "crash"),
-  leaderChange: (site, pair) =>
-    site.random.chance(0.6)
-      ? isolate(site, leaderOf(site, either(site, pair)), 300, 1_500)
-      : strayOnFollower(site, either(site, pair), StepKind.TRANSFER_LEADER),
+  powerLoss: (cluster) => restart(cluster.stores(), "crash"),
+  leaderChange: (cluster, pair) =>
+    cluster.random.chance(0.6)
+      ? isolate(cluster, leaderOf(cluster, either(cluster, pair)), 300, 1_500)
+      : sendFollowerStep(cluster, either(cluster, pair), StepKind.TRANSFER_LEADER),
   /** The other way round, or with a third region at either end. */
-  secondMerge(site, pair) {
-    const one = either(site, pair);
-    const other = site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, asItIs(site, one))));
+  secondMerge(cluster, pair) {
+    const one = either(cluster, pair);
+    const other = cluster.pickAny(
+      regionsOf(cluster).filter((region) => areNeighbours(region, currentDescriptor(cluster, one))),
+    );
     if (other === undefined) return false;
     const isSame = (a: RegionDescriptor, b: RegionDescriptor) =>
       a.regionId === pair.source.regionId && b.regionId === pair.target.regionId;
-    const isForward = isSame(other, one) || (!isSame(one, other) && site.random.chance(0.5));
-    return strayMerge(site, isForward ? { source: one, target: other } : { source: other, target: one });
+    const isForward = isSame(other, one) || (!isSame(one, other) && cluster.random.chance(0.5));
+    return mergeDirectly(cluster, isForward ? { source: one, target: other } : { source: other, target: one });
   },
-  split: (site, pair) => straySplit(site, either(site, pair)),
-  peerRemoved: (site, pair) => strayOnFollower(site, either(site, pair), StepKind.REMOVE_PEER),
-  /** For so long that a merge that waits for it is taken back, and the logs advance without it. */
-  followerAway: (site, pair) => isolate(site, bystander(site, pair), 3_500, 4_500),
-  pdDown(site) {
-    WHOLE_CLUSTER_FAULTS.pdDown(site);
+  split: (cluster, pair) => splitDirectly(cluster, either(cluster, pair)),
+  peerRemoved: (cluster, pair) => sendFollowerStep(cluster, either(cluster, pair), StepKind.REMOVE_PEER),
+  /** For so long that a merge that waits for it is rolled back, and the logs advance without it. */
+  followerAway: (cluster, pair) => isolate(cluster, followerStore(cluster, pair), 3_500, 4_500),
+  pdDown(cluster) {
+    WHOLE_CLUSTER_FAULTS.pdDown(cluster);
     return true;
   },
-  verify(site, pair) {
+  verify(cluster, pair) {
     for (const { regionId } of [pair.source, pair.target]) {
-      site.admin.compareRegion(regionId, { timeoutMs: 5_000 }).then(
+      cluster.admin.compareRegion(regionId, { timeoutMs: 5_000 }).then(
         ({ verdict }) => {
-          if (verdict === "equal") site.count("verified");
-          else site.onViolation(new InvariantError(`region ${regionId}: verify says ${verdict} during a merge`));
+          if (verdict === "equal") cluster.count("verified");
+          else cluster.onViolation(new InvariantError(`region ${regionId}: verify says ${verdict} during a merge`));
         },
-        () => site.count("verifyRefused"),
+        () => cluster.count("verifyRefused"),
       );
     }
     return true;
@@ -122,86 +124,91 @@ const INJECTORS = {
 
 export interface Scenario {
   readonly fault: keyof typeof INJECTORS;
-  readonly moment: Moment;
+  readonly phase: MergePhase;
 }
 
-/** Every fault at every moment. */
-export const SCENARIOS: readonly Scenario[] = MOMENTS.flatMap((moment) =>
-  (Object.keys(INJECTORS) as Scenario["fault"][]).map((fault) => ({ fault, moment })),
+/** Every fault in every phase. */
+export const SCENARIOS: readonly Scenario[] = MERGE_PHASES.flatMap((phase) =>
+  (Object.keys(INJECTORS) as Scenario["fault"][]).map((fault) => ({ fault, phase })),
 );
 
 /** As a report counts it. */
-export const nameOf = ({ fault, moment }: Scenario): string => `${fault} when ${moment}`;
+export const nameOf = ({ fault, phase }: Scenario): string => `${fault} when ${phase}`;
 
-/** Has PD merge two neighbours, injects the fault at its moment, and waits a while for the outcome. */
-export async function play(site: MergeContext, pair: Pair, scenario: Scenario): Promise<void> {
-  const { moments, random, queue, admin, count } = site;
+/** Has PD merge two neighbours, injects the fault in its phase, and waits a while for the outcome. */
+export async function runScenario(cluster: MergeContext, pair: Pair, scenario: Scenario): Promise<void> {
+  const { observer, random, queue, admin, count } = cluster;
   const { source, target } = pair;
-  const seen = new Set<Moment>();
-  const onMoment = (moment: Moment): void => {
-    if (seen.has(moment)) return;
-    seen.add(moment);
-    count(moment);
-    // Merges are taken back too seldom for scenarios of their own.
+  const seen = new Set<MergePhase>();
+  const onPhase = (phase: MergePhase): void => {
+    if (seen.has(phase)) return;
+    seen.add(phase);
+    count(phase);
+    // Merges are rolled back too seldom for scenarios of their own.
     const now =
-      moment === "takenBack" ? ({ fault: random.pick(["restart", "powerLoss"] as const), moment } as const) : scenario;
-    if (moment !== now.moment) return;
+      phase === "takenBack" ? ({ fault: random.pick(["restart", "powerLoss"] as const), phase } as const) : scenario;
+    if (phase !== now.phase) return;
     // Not from within the store. Without a delay, nothing of the command is on disk or in flight.
     queue.plan(now.fault === "followerAway" || random.chance(0.4) ? 0 : random.fraction() ** 2 * 20, () => {
-      if (INJECTORS[now.fault](site, pair)) count(nameOf(now));
+      if (INJECTORS[now.fault](cluster, pair)) count(nameOf(now));
     });
   };
-  moments.commits.clear();
-  moments.listener = onMoment;
-  const isAsked = await ask(
-    site,
+  observer.commits.clear();
+  observer.listener = onPhase;
+  const isAccepted = await retryUntilAccepted(
+    cluster,
     () => admin.merge(source.regionId, { into: target.regionId }),
-    () => onMoment("asked"),
+    () => onPhase("asked"),
   );
   const isOver = () =>
-    pdOf(site)?.operations.of(target.regionId)?.kind !== "merge" && site.stores().every(({ engine }) => engine);
-  if (isAsked) await waitFor(site, 100, () => false);
-  if (isAsked) await waitFor(site, 8_000, isOver);
-  if (scenario.fault === "followerAway" && hasMerged(leaderOf(site, target), pair)) await awaitReturn(site, pair);
-  moments.listener = undefined;
+    pdOf(cluster)?.operations.of(target.regionId)?.kind !== "merge" && cluster.stores().every(({ engine }) => engine);
+  if (isAccepted) await waitFor(cluster, 100, () => false);
+  if (isAccepted) await waitFor(cluster, 8_000, isOver);
+  if (scenario.fault === "followerAway" && hasMerged(leaderOf(cluster, target), pair)) await awaitReturn(cluster, pair);
+  observer.listener = undefined;
 }
 
-/** Sometimes the merged region proceeds to a second merge, or splits at the old border, before the store that was unreachable has learned of the first. */
-async function awaitReturn(site: MergeContext, pair: Pair): Promise<void> {
-  const { random, moments, count } = site;
-  const away = holders(site, pair.target).find(
-    (store) => store.engine?.region(pair.source.regionId) !== undefined && !site.partitions.isClear,
+/** Sometimes the merged region proceeds to a second merge, or splits at the old boundary, before the store that was unreachable has learned of the first. */
+async function awaitReturn(cluster: MergeContext, pair: Pair): Promise<void> {
+  const { random, observer, count } = cluster;
+  const partitioned = holders(cluster, pair.target).find(
+    (store) => store.engine?.region(pair.source.regionId) !== undefined && !cluster.partitions.isClear,
   );
-  if (away === undefined) return;
-  const merged = asItIs(site, pair.target);
-  const third = site.pickAny(regionsOf(site).filter((region) => areNeighbours(region, merged)));
+  if (partitioned === undefined) return;
+  const merged = currentDescriptor(cluster, pair.target);
+  const third = cluster.pickAny(regionsOf(cluster).filter((region) => areNeighbours(region, merged)));
   for (let i = 0; i < 2 * LOG_ENTRIES; i++) {
-    const noop = leaderOf(site, merged)?.engine?.region(merged.regionId)?.execute({ kind: CommandKind.CMD_NOOP });
+    const noop = leaderOf(cluster, merged)?.engine?.region(merged.regionId)?.execute({ kind: CommandKind.CMD_NOOP });
     noop?.catch(() => undefined); // it only makes the log longer
-    await waitFor(site, 1, () => false);
+    await waitFor(cluster, 1, () => false);
   }
-  await waitFor(site, 400, () => false); // a log is cut only below what is on disk
-  for (const { engine } of site.stores())
+  await waitFor(cluster, 400, () => false); // a log is compacted only below what is on disk
+  for (const { engine } of cluster.stores())
     engine?.host
       .group(merged.regionId)
       ?.snapshot()
       .catch(() => undefined);
-  const dice = random.int(5);
-  if (dice === 0 && third !== undefined)
-    strayMerge(
-      site,
+  const roll = random.int(5);
+  if (roll === 0 && third !== undefined)
+    mergeDirectly(
+      cluster,
       random.pick([
         { source: merged, target: third },
         { source: third, target: merged },
       ]),
     );
-  else if (dice === 1) straySplit(site, merged);
-  else if (dice === 2)
-    sendStray(site, merged, {
+  else if (roll === 1) splitDirectly(cluster, merged);
+  else if (roll === 2)
+    sendStepDirectly(cluster, merged, {
       kind: StepKind.REMOVE_PEER,
-      peer: merged.peers.find(({ storeId }) => storeId === away.storeId) ?? null,
+      peer: merged.peers.find(({ storeId }) => storeId === partitioned.storeId) ?? null,
     });
-  await waitFor(site, 5_000, () => site.partitions.isClear && away.engine?.region(pair.source.regionId) === undefined);
-  await waitFor(site, 500, () => hasMerged(away, pair));
-  if (hasMerged(away, pair) && !moments.commits.has(`${away.node}/${merged.regionId}`)) count("snapshot over both");
+  await waitFor(
+    cluster,
+    5_000,
+    () => cluster.partitions.isClear && partitioned.engine?.region(pair.source.regionId) === undefined,
+  );
+  await waitFor(cluster, 500, () => hasMerged(partitioned, pair));
+  if (hasMerged(partitioned, pair) && !observer.commits.has(`${partitioned.node}/${merged.regionId}`))
+    count("snapshot over both");
 }

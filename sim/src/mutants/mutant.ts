@@ -1,5 +1,5 @@
 /** A bug to plant in the product, as changes of its text: see `sim/scripts/mutant-loader.mjs`. */
-import type { ClusterScenario } from "../cluster/run-cluster-world.js";
+import type { ClusterScenario } from "../cluster/run-cluster-simulation.js";
 import type { Profile } from "../raft/profiles.js";
 import type { Focus } from "../world/focus.js";
 

@@ -86,7 +86,7 @@ export const TESTED_MUTANTS: readonly TestedMutant[] = [
   {
     name: "waitsForSilentLeader",
     file: "client/src/sending/leader-search.ts",
-    find: "waitedMs < SILENCE_MS",
+    find: "waitedMs < UNRESPONSIVE_MS",
     replace: "true",
     breaks: "a client waits for a silent leader though another one leads",
     test: ["sim/src/client/sender.test.ts", "finds the next leader soon"],

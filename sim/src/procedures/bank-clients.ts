@@ -24,7 +24,7 @@ interface Move {
   readonly keys: readonly [string, string];
   readonly amount: number;
   /** A number: it was acknowledged, after that many earlier moves of its first account. */
-  fate: number | "refused" | "unknown";
+  outcome: number | "refused" | "unknown";
 }
 
 interface Account {
@@ -58,7 +58,7 @@ export class BankClients {
   }
 
   get completed(): number {
-    return this.#moves.filter(({ fate }) => typeof fate === "number").length;
+    return this.#moves.filter(({ outcome }) => typeof outcome === "number").length;
   }
 
   start(): void {
@@ -78,10 +78,10 @@ export class BankClients {
   /** Reads all accounts, and reports what is wrong with them as a violation. */
   async audit(): Promise<void> {
     const rows = (await this.#bankClients[0]?.client.scan()) ?? [];
-    const wrong = this.#judge(
+    const problem = this.#check(
       new Map(rows.map(({ key, value }) => [String(key), JSON.parse(String(value)) as Account])),
     );
-    if (wrong !== undefined) this.#sim.onViolation(new InvariantError(wrong));
+    if (problem !== undefined) this.#sim.onViolation(new InvariantError(problem));
   }
 
   async close(): Promise<void> {
@@ -92,26 +92,26 @@ export class BankClients {
     const { random, count } = this.#sim;
     const [bank, from] = [random.pick(BANKS), random.pick(ACCOUNTS)];
     const keys = [bank + from, bank + random.pick(ACCOUNTS.filter((one) => one !== from))] as const;
-    const move: Move = { keys, amount: random.pick([1, 5, 15]), fate: "unknown" };
+    const move: Move = { keys, amount: random.pick([1, 5, 15]), outcome: "unknown" };
     const args = JSON.stringify({ id: this.#moves.push(move) - 1, amount: move.amount });
     try {
-      move.fate = Number(await client.execute({ name: "move", version: 1, keys, args }));
+      move.outcome = Number(await client.execute({ name: "move", version: 1, keys, args }));
     } catch (error) {
       if (!(error instanceof RheaError)) throw error;
       count(error.code);
-      if (error.code === "PROCEDURE_FAILED" || error.details.maybeApplied === false) move.fate = "refused";
+      if (error.code === "PROCEDURE_FAILED" || error.details.maybeApplied === false) move.outcome = "refused";
     }
   }
 
-  #judge(accounts: ReadonlyMap<string, Account>): string | undefined {
+  #check(accounts: ReadonlyMap<string, Account>): string | undefined {
     const balances = new Map<string, number>();
-    for (const [id, { keys, amount, fate }] of this.#moves.entries()) {
+    for (const [id, { keys, amount, outcome }] of this.#moves.entries()) {
       const [from = [], to = []] = keys.map((key) => accounts.get(key)?.moves);
       const times = [from, to].map((moves) => moves.filter((one) => one === id).length).join();
       const isApplied = times === "1,1";
-      const isAsTold = fate === "unknown" || (fate === "refused" ? !isApplied : from[fate] === id);
-      if (!isAsTold || !(isApplied || times === "0,0"))
-        return `move ${id} (${fate}) is ${times} times in ${keys.join()}`;
+      const matchesOutcome = outcome === "unknown" || (outcome === "refused" ? !isApplied : from[outcome] === id);
+      if (!matchesOutcome || !(isApplied || times === "0,0"))
+        return `move ${id} (${outcome}) is ${times} times in ${keys.join()}`;
       if (isApplied)
         for (const [i, key] of keys.entries())
           balances.set(key, (balances.get(key) ?? OPENING) + (i === 0 ? -amount : amount));

@@ -1,6 +1,6 @@
 /** `BANK_SEEDS=100-199` runs other simulations. */
 import assert from "node:assert/strict";
-import { runBankWorld } from "./bank-world.js";
+import { runBankSimulation } from "./bank-simulation.js";
 
 const [FIRST = 1, LAST = FIRST] = (process.env["BANK_SEEDS"] ?? "1-4").split("-").map(Number);
 const SOMETIMES = ["PROCEDURE_FAILED", "PROCEDURE_NOT_FOUND", "kill", "split", "transfer", "clientCut"];
@@ -11,7 +11,7 @@ describe("bank worlds", () => {
     const seen = new Set<string>();
     let moves = 0;
     for (let seed = FIRST; seed <= LAST; seed++) {
-      const { failure, faults, completed } = await runBankWorld(seed);
+      const { failure, faults, completed } = await runBankSimulation(seed);
       assert.equal(failure, undefined, `BANK_SEEDS=${seed}: ${failure ?? ""}`);
       for (const name of Object.keys(faults)) seen.add(name);
       moves += completed;

@@ -2,11 +2,11 @@
 import type { RaftProcess } from "./raft-process.js";
 import type { RaftContext } from "./raft-context.js";
 
-export interface DiskFaultSetting extends RaftContext {
-  /** Whether all is well but for this, so that what is left can repair it. */
-  readonly isWell: () => boolean;
-  /** Whether a running store has spoken with another's present incarnation. */
-  readonly hasMet: (store: RaftProcess, other: RaftProcess) => boolean;
+export interface DiskFaultContext extends RaftContext {
+  /** Whether the cluster is otherwise healthy, so that the remaining replicas can repair the damage. */
+  readonly isHealthy: () => boolean;
+  /** Whether a running store has completed a handshake with another's present incarnation. */
+  readonly hasHandshake: (store: RaftProcess, other: RaftProcess) => boolean;
 }
 
 /** Frames written after a flipped byte at least: the newest two may be cut silently, as a crash tears them. */
@@ -15,9 +15,9 @@ const FRAMES_AFTER_FLIP = 4;
 const STALE_DISK_MS = 500;
 
 /** Damages the disk of a store that runs, and restarts it. */
-export type DiskFault = (setting: DiskFaultSetting, store: RaftProcess) => void;
+export type DiskFault = (context: DiskFaultContext, store: RaftProcess) => void;
 
-export function flipBit({ random, count }: DiskFaultSetting, store: RaftProcess): void {
+export function flipBit({ random, count }: DiskFaultContext, store: RaftProcess): void {
   const syncs = store.log?.stats().syncs ?? 0;
   const safe = store.syncedSizes.findLast((size) => size.syncs + FRAMES_AFTER_FLIP <= syncs);
   if (safe === undefined || safe.bytes < 8 || store.disk.sizeOf(safe.path) < safe.bytes) return;
@@ -28,7 +28,7 @@ export function flipBit({ random, count }: DiskFaultSetting, store: RaftProcess)
   store.startLater(20, 300);
 }
 
-export function loseDisk({ count }: DiskFaultSetting, store: RaftProcess): void {
+export function loseDisk({ count }: DiskFaultContext, store: RaftProcess): void {
   store.isDamaged = true;
   store.crash();
   store.disk.wipe();
@@ -38,11 +38,11 @@ export function loseDisk({ count }: DiskFaultSetting, store: RaftProcess): void 
 
 /**
  * An image is taken, two more incarnations go by, then the image comes back. PD refuses it; where it starts all the same (PD cannot be asked),
- * the other stores must: they have met the newer incarnation.
+ * the other stores must: they have seen the newer incarnation.
  */
-export function bringBackOldImage(setting: DiskFaultSetting, store: RaftProcess): void {
-  const { queue, random, later, count } = setting;
-  const bringBack = store.disk.image();
+export function rollBackDisk(context: DiskFaultContext, store: RaftProcess): void {
+  const { queue, random, later, count } = context;
+  const restore = store.disk.image();
   const isFree = (): boolean => store.host !== undefined && !store.isDamaged && !store.isLost;
   const restart = (): void => {
     if (!isFree()) return;
@@ -51,21 +51,21 @@ export function bringBackOldImage(setting: DiskFaultSetting, store: RaftProcess)
   };
   later(100, 600, () => {
     if (!isFree()) return;
-    // One incarnation or two that the image does not know; each speaks with everybody.
+    // One incarnation or two that the image does not know; each connects to all stores.
     restart();
     if (random.chance(0.5)) queue.plan(100, restart);
     queue.plan(200, () => {
       for (const node of store.host?.groups() ?? []) node.campaign();
     });
     later(250, 450, () => {
-      if (!isFree() || !setting.isWell()) return;
-      const others = setting.stores().filter((other) => other !== store);
-      const isKnown = others.every((other) => other.isUp && setting.hasMet(other, store));
+      if (!isFree() || !context.isHealthy()) return;
+      const others = context.stores().filter((other) => other !== store);
+      const isKnown = others.every((other) => other.isUp && context.hasHandshake(other, store));
       store.isDamaged = true;
       store.hasStaleDisk = isKnown && random.chance(0.7);
       count(store.hasStaleDisk ? "outlaw" : "oldImage");
       store.crash();
-      bringBack();
+      restore();
       store.startLater(5, 100);
       if (store.hasStaleDisk) queue.plan(STALE_DISK_MS, () => retireStale(store));
     });

@@ -59,9 +59,9 @@ function checkKey(operations: readonly ListOperation[], final: readonly string[]
     } else {
       const items = outcome.kind === "ok" ? (outcome.result ?? []) : [];
       length = items.length;
-      const wrong = items.findIndex((item, i) => final[i] !== item);
-      if (wrong >= 0)
-        return `a read has ${items[wrong] ?? ""} at ${wrong + 1}, the list has ${final[wrong] ?? "nothing"}`;
+      const problem = items.findIndex((item, i) => final[i] !== item);
+      if (problem >= 0)
+        return `a read has ${items[problem] ?? ""} at ${problem + 1}, the list has ${final[problem] ?? "nothing"}`;
       if (length < floor) return `a stale read: it has ${length} items, ${floor} were seen before it began`;
     }
     if ((youngest[length] ?? 0) > returnedAt) return `an item of the first ${length} was seen before it was appended`;

@@ -16,57 +16,57 @@ export interface GroupLogModel {
 /** Groups by id. */
 export type LogModel = Map<number, GroupLogModel>;
 
-/** Returns the last index of a shadow's log. */
-export function lastIndexOf(shadow: GroupLogModel): number {
-  return shadow.truncatedIndex + shadow.terms.length;
+/** Returns the last index of a group's modelled log. */
+export function lastIndexOf(model: GroupLogModel): number {
+  return model.truncatedIndex + model.terms.length;
 }
 
-/** Does to a table what a record does to a log. */
+/** Applies a log record to the model. */
 export function applyRecord(table: LogModel, record: LogRecord): void {
-  const shadow = table.get(record.groupId) ?? fresh();
-  table.set(record.groupId, shadow);
+  const model = table.get(record.groupId) ?? fresh();
+  table.set(record.groupId, model);
   switch (record.kind) {
     case "created":
-      Object.assign(shadow, fresh(), { peerId: record.peerId, truncatedIndex: record.index });
+      Object.assign(model, fresh(), { peerId: record.peerId, truncatedIndex: record.index });
       break;
     case "entries": {
       const first = record.entries[0];
       if (first === undefined) break;
-      shadow.terms.length = first.index - shadow.truncatedIndex - 1;
-      for (const entry of record.entries) shadow.terms.push(entry.term);
+      model.terms.length = first.index - model.truncatedIndex - 1;
+      for (const entry of record.entries) model.terms.push(entry.term);
       break;
     }
     case "hardState":
-      shadow.term = record.hardState.term;
-      shadow.vote = record.hardState.vote;
+      model.term = record.hardState.term;
+      model.vote = record.hardState.vote;
       break;
     case "truncate":
-      if (record.index <= shadow.truncatedIndex) break;
-      shadow.terms.splice(0, record.index - shadow.truncatedIndex);
-      shadow.truncatedIndex = record.index;
+      if (record.index <= model.truncatedIndex) break;
+      model.terms.splice(0, record.index - model.truncatedIndex);
+      model.truncatedIndex = record.index;
       break;
     case "install":
-      shadow.truncatedIndex = record.index;
-      shadow.terms = [];
-      shadow.isInstalling = true;
+      model.truncatedIndex = record.index;
+      model.terms = [];
+      model.isInstalling = true;
       break;
     case "installed":
-      shadow.isInstalling = false;
+      model.isInstalling = false;
       break;
     case "destroyed":
-      Object.assign(shadow, fresh(), { state: "destroyed", peerId: record.peerId });
+      Object.assign(model, fresh(), { state: "destroyed", peerId: record.peerId });
       break;
     case "condemned":
-      shadow.state = "condemned";
+      model.state = "condemned";
       break;
   }
 }
 
 export function copyTable(table: LogModel): LogModel {
-  return new Map([...table].map(([groupId, shadow]) => [groupId, { ...shadow, terms: [...shadow.terms] }]));
+  return new Map([...table].map(([groupId, model]) => [groupId, { ...model, terms: [...model.terms] }]));
 }
 
-/** Reads a table off an open log. */
+/** Builds a model from an open log. */
 export function readTable(log: RaftLog): LogModel {
   const table: LogModel = new Map();
   for (const group of log.groups()) {
@@ -80,34 +80,33 @@ export function readTable(log: RaftLog): LogModel {
   return table;
 }
 
-/** Says how a recovered log differs from a table; undefined if it does not. With `mayMarkCorrupt` it may have given groups up. */
+/** Says how a recovered log differs from the model; undefined if it does not. With `mayMarkCorrupt` it may have marked groups corrupt (`condemned` in the log's API). */
 export function differenceOf(table: LogModel, log: RaftLog, mayMarkCorrupt: boolean): string | undefined {
   for (const group of log.groups()) {
     if (mayMarkCorrupt && group.lifecycle.state === "condemned") continue;
-    const shadow = table.get(group.groupId);
-    if (shadow === undefined) return `group ${group.groupId} was never written`;
-    const what = differenceOfGroup(shadow, group);
+    const model = table.get(group.groupId);
+    if (model === undefined) return `group ${group.groupId} was never written`;
+    const what = differenceOfGroup(model, group);
     if (what !== undefined) return `group ${group.groupId}: ${what}`;
   }
   for (const [groupId] of table) if (log.group(groupId) === undefined) return `group ${groupId} is gone`;
   return undefined;
 }
 
-function differenceOfGroup(shadow: GroupLogModel, group: GroupLog): string | undefined {
+function differenceOfGroup(model: GroupLogModel, group: GroupLog): string | undefined {
   const { lifecycle, hardState, truncatedIndex, lastIndex, pendingInstall } = group;
-  if (lifecycle.state !== shadow.state) return `it is ${lifecycle.state}, not ${shadow.state}`;
-  if (lifecycle.peerId !== shadow.peerId) return `it is peer ${lifecycle.peerId}, not ${shadow.peerId}`;
-  if (shadow.state !== "live") return undefined;
+  if (lifecycle.state !== model.state) return `it is ${lifecycle.state}, not ${model.state}`;
+  if (lifecycle.peerId !== model.peerId) return `it is peer ${lifecycle.peerId}, not ${model.peerId}`;
+  if (model.state !== "live") return undefined;
   const { term, vote } = hardState;
-  if (term !== shadow.term || vote !== shadow.vote)
-    return `term ${term}, vote ${vote}, not ${shadow.term}, ${shadow.vote}`;
-  if (truncatedIndex !== shadow.truncatedIndex || lastIndex !== lastIndexOf(shadow))
-    return `entries (${truncatedIndex}, ${lastIndex}], not (${shadow.truncatedIndex}, ${lastIndexOf(shadow)}]`;
-  for (const [i, expected] of shadow.terms.entries()) {
+  if (term !== model.term || vote !== model.vote) return `term ${term}, vote ${vote}, not ${model.term}, ${model.vote}`;
+  if (truncatedIndex !== model.truncatedIndex || lastIndex !== lastIndexOf(model))
+    return `entries (${truncatedIndex}, ${lastIndex}], not (${model.truncatedIndex}, ${lastIndexOf(model)}]`;
+  for (const [i, expected] of model.terms.entries()) {
     const found = group.term(truncatedIndex + 1 + i);
     if (found !== expected) return `entry ${truncatedIndex + 1 + i} has term ${found}, not ${expected}`;
   }
-  if ((pendingInstall !== undefined) !== shadow.isInstalling) return "the pending install differs";
+  if ((pendingInstall !== undefined) !== model.isInstalling) return "the pending install differs";
   return undefined;
 }
 

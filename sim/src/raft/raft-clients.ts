@@ -27,13 +27,13 @@ export class RaftClients {
   completed = 0;
   /** Clients that wait for an answer. */
   waiting = 0;
-  readonly #setting: RaftContext & Workload;
+  readonly #context: RaftContext & Workload;
   #isStopped = false;
   #serial = 0;
 
-  constructor(setting: RaftContext & Workload) {
-    this.#setting = setting;
-    this.history = createHistory(createProcessTime(setting.queue, setting.random, { rate: 1, wallOffsetMs: 0 }).clock);
+  constructor(context: RaftContext & Workload) {
+    this.#context = context;
+    this.history = createHistory(createProcessTime(context.queue, context.random, { rate: 1, wallOffsetMs: 0 }).clock);
   }
 
   get operations(): number {
@@ -41,7 +41,7 @@ export class RaftClients {
   }
 
   start(): void {
-    for (let i = 1; i <= this.#setting.clients; i++) this.#run(`c${i}`);
+    for (let i = 1; i <= this.#context.clients; i++) this.#run(`c${i}`);
   }
 
   /** No new operations; those under way end by themselves. */
@@ -50,7 +50,7 @@ export class RaftClients {
   }
 
   /** An entry proposed with this context was applied where it was proposed. */
-  onAnswer(context: unknown): void {
+  onApplied(context: unknown): void {
     this.#finish(context as Call, { result: null });
   }
 
@@ -73,13 +73,13 @@ export class RaftClients {
   #begin(name: string, op: AppendListOp): Call {
     const call: Call = { id: this.history.invoke(name, op), isOver: false, name };
     this.waiting++;
-    this.#setting.queue.plan(TIMEOUT_MS, () => this.#finish(call, "open"));
+    this.#context.queue.plan(TIMEOUT_MS, () => this.#finish(call, "open"));
     return call;
   }
 
   #append(name: string, groupId: number, key: string): void {
-    const leaders = this.#setting.stores().filter((store) => store.leads(groupId));
-    const at = this.#setting.pickAny(leaders);
+    const leaders = this.#context.stores().filter((store) => store.leads(groupId));
+    const at = this.#context.pickAny(leaders);
     const item = `${name}.${++this.#serial}`;
     const call = this.#begin(name, { kind: "append", key: `${groupId}/${key}`, item });
     const node = at?.host?.group(groupId);
@@ -97,10 +97,10 @@ export class RaftClients {
 
   #read(name: string, groupId: number, key: string): void {
     const call = this.#begin(name, { kind: "read", key: `${groupId}/${key}` });
-    const able = this.#setting.stores().filter((store) => store.machines.has(groupId));
+    const able = this.#context.stores().filter((store) => store.machines.has(groupId));
     const leading = able.filter((store) => store.leads(groupId));
-    const from = leading.length > 0 && this.#setting.random.chance(0.6) ? leading : able;
-    const at = this.#setting.pickAny(from);
+    const from = leading.length > 0 && this.#context.random.chance(0.6) ? leading : able;
+    const at = this.#context.pickAny(from);
     const machine = at?.machines.get(groupId);
     const node = at?.host?.group(groupId);
     if (node === undefined || machine === undefined) {
@@ -112,7 +112,7 @@ export class RaftClients {
         if (at?.machines.get(groupId) === machine) this.#finish(call, { result: [...machine.read(key)] });
       },
       () => {
-        this.#setting.count("readRefused");
+        this.#context.count("readRefused");
         this.#finish(call, "failed");
       },
     );
@@ -120,7 +120,7 @@ export class RaftClients {
 
   /** Sleeps, then makes one call. */
   #run(name: string): void {
-    const { queue, random, groups, pauseMs, keysPerGroup, readRatio } = this.#setting;
+    const { queue, random, groups, pauseMs, keysPerGroup, readRatio } = this.#context;
     queue.plan(random.fraction() * pauseMs, () => {
       if (this.#isStopped) return;
       const groupId = random.pick(groups);

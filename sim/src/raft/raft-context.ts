@@ -4,7 +4,7 @@ import type { RaftProcess } from "./raft-process.js";
 
 export interface RaftContext extends SimContext {
   readonly groups: readonly number[];
-  /** Those of now: a store that is lost gives its place to a new one. */
+  /** The current stores: a store that is lost is replaced by a new one. */
   readonly stores: () => readonly RaftProcess[];
   readonly newPeerId: () => number;
 }

@@ -5,7 +5,7 @@ import type { RaftProcess } from "./raft-process.js";
 import { fingerprint } from "./register-machine.js";
 
 /** Says what is still missing; undefined if nothing. @throws InvariantError when replicas at one index differ. */
-export function whatIsMissing(
+export function convergenceProblem(
   stores: readonly RaftProcess[],
   groups: readonly number[],
   repairer: Repairer,
@@ -23,7 +23,7 @@ export function whatIsMissing(
     if (confState.votersOutgoing.length > 0) return `group ${groupId} is in a joint configuration`;
     if ((repairer.members(groupId)?.index ?? 0) > lastIndex)
       return `group ${groupId}: its leader lacks a configuration`;
-    const prints = new Map<string, number>();
+    const fingerprints = new Map<string, number>();
     for (const { peerId, storeId } of peers) {
       const machine = stores.find((store) => store.storeId === storeId)?.machines.get(groupId);
       if (machine?.state.peerId !== peerId) return `group ${groupId}: peer ${peerId} does not run on store ${storeId}`;
@@ -33,11 +33,11 @@ export function whatIsMissing(
         throw new InvariantError(
           `membership: group ${groupId}: peer ${peerId} was told of another one than its leader has`,
         );
-      prints.set(fingerprint(machine.state), peerId);
+      fingerprints.set(fingerprint(machine.state), peerId);
     }
-    if (prints.size > 1)
+    if (fingerprints.size > 1)
       throw new InvariantError(
-        `convergence: group ${groupId}: peers ${[...prints.values()].join(" and ")} differ at ${lastIndex}`,
+        `convergence: group ${groupId}: peers ${[...fingerprints.values()].join(" and ")} differ at ${lastIndex}`,
       );
   }
   return undefined;

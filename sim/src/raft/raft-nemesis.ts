@@ -3,7 +3,7 @@ import { RheaError } from "@rhea/common";
 import type { PeerInfo, RaftNode } from "@rhea/raft";
 import type { Link } from "@rhea/testkit";
 import type { RangeMs } from "../world/context.js";
-import { bringBackOldImage, flipBit, loseDisk, type DiskFault } from "./disk-faults.js";
+import { rollBackDisk, flipBit, loseDisk, type DiskFault } from "./disk-faults.js";
 import type { Repairer } from "./raft-repairer.js";
 import type { RaftProcess } from "./raft-process.js";
 import type { RaftContext } from "./raft-context.js";
@@ -14,34 +14,34 @@ type RaftFault = keyof typeof FAULTS;
 export type FaultWeights = Readonly<Partial<Record<RaftFault, number>>>;
 
 /** What a nemesis may touch. */
-export interface RaftNemesisSetting extends RaftContext {
+export interface RaftNemesisOptions extends RaftContext {
   readonly repairer: Repairer;
   readonly weights: FaultWeights;
   /** Virtual ms between faults. */
-  readonly restMs: RangeMs;
-  /** Whether a running store has spoken with another's present incarnation. */
-  readonly hasMet: (store: RaftProcess, other: RaftProcess) => boolean;
+  readonly faultIntervalMs: RangeMs;
+  /** Whether a running store has completed a handshake with another's present incarnation. */
+  readonly hasHandshake: (store: RaftProcess, other: RaftProcess) => boolean;
   /** Gives a store another address from its next start on. */
   move(storeId: number): void;
 }
 
-const LOOK_EVERY_MS = 0.3;
-const MAX_LOOKS = 100;
+const POLL_MS = 0.3;
+const MAX_POLLS = 100;
 /** After this long a removal has come through, or its leader is known to be another. */
 const SHRINKING_MS = 600;
 
 /** Picks faults by weight and does them, with the moves that they share. */
 export class RaftNemesis {
-  readonly setting: RaftNemesisSetting;
+  readonly context: RaftNemesisOptions;
   isActive = false;
   /** When a change was last asked for that may leave fewer voters. */
   shrunkAtMs = -Infinity;
   readonly #pairs: [RaftFault, number][];
   readonly #total: number;
 
-  constructor(setting: RaftNemesisSetting) {
-    this.setting = setting;
-    this.#pairs = Object.entries(setting.weights) as [RaftFault, number][];
+  constructor(context: RaftNemesisOptions) {
+    this.context = context;
+    this.#pairs = Object.entries(context.weights) as [RaftFault, number][];
     this.#total = this.#pairs.reduce((sum, [, weight]) => sum + weight, 0);
   }
 
@@ -53,49 +53,49 @@ export class RaftNemesis {
   /** Ends all faults: starts what is down, heals network and disks. */
   stop(): void {
     this.isActive = false;
-    Object.assign(this.setting.net.faults, {
+    Object.assign(this.context.net.faults, {
       lossRatio: 0,
       duplicateRatio: 0,
       reorderRatio: 0,
       tailRatio: 0.01,
       stragglerRatio: 0,
     });
-    this.setting.partitions.healAll();
-    const mend = (): void => {
+    this.context.partitions.healAll();
+    const heal = (): void => {
       for (const store of this.stores()) store.heal();
       // What a planned restart still takes down comes back by its own plan, or by this.
-      this.setting.later(400, 400, () => {
-        if (!this.isActive) mend();
+      this.context.later(400, 400, () => {
+        if (!this.isActive) heal();
       });
     };
-    mend();
+    heal();
   }
 
   /** Takes one store down for a while, with or without power. */
-  strike(store: RaftProcess, how: "kill" | "crash" | "crashNow"): void {
-    const fall = (): void => {
+  takeDown(store: RaftProcess, how: "kill" | "crash" | "crashNow"): void {
+    const stop = (): void => {
       if (how === "kill") store.kill();
       else store.crash();
       store.startLater(20, 700);
     };
-    if (how === "crash" && this.setting.random.chance(0.6)) this.#whenWriting(store, fall);
-    else fall();
+    if (how === "crash" && this.context.random.chance(0.6)) this.#whenWriting(store, stop);
+    else stop();
   }
 
-  /** Cuts one store off for a while. */
-  cutOff(store: RaftProcess, fromMs: number, toMs: number): void {
-    this.setting.later(fromMs, toMs, this.setting.partitions.isolate(store.node, this.nodes()));
+  /** Isolates one store for a while. */
+  isolate(store: RaftProcess, fromMs: number, toMs: number): void {
+    this.context.later(fromMs, toMs, this.context.partitions.isolate(store.node, this.nodes()));
   }
 
-  /** Cuts some stores off from all the others for a while. */
-  divide(side: readonly string[], fromMs: number, toMs: number): void {
+  /** Partitions some stores from all the others for a while. */
+  partition(side: readonly string[], fromMs: number, toMs: number): void {
     const others = this.nodes().filter((node) => !side.includes(node));
-    const lowers = side.map((node) => this.setting.partitions.isolate(node, others));
-    this.setting.later(fromMs, toMs, () => lowers.forEach((lower) => lower()));
+    const heals = side.map((node) => this.context.partitions.isolate(node, others));
+    this.context.later(fromMs, toMs, () => heals.forEach((heal) => heal()));
   }
 
   stores(): readonly RaftProcess[] {
-    return this.setting.stores();
+    return this.context.stores();
   }
 
   nodes(): string[] {
@@ -111,7 +111,7 @@ export class RaftNemesis {
   }
 
   leading(): { readonly store: RaftProcess; readonly node: RaftNode } | undefined {
-    const { random, groups, pickAny } = this.setting;
+    const { random, groups, pickAny } = this.context;
     const groupId = random.pick(groups);
     const found = this.#up().flatMap((store) => {
       const node = store.host?.group(groupId);
@@ -121,12 +121,12 @@ export class RaftNemesis {
   }
 
   victim(): RaftProcess {
-    return this.setting.pickAny(this.#up()) ?? this.setting.random.pick(this.stores());
+    return this.context.pickAny(this.#up()) ?? this.context.random.pick(this.stores());
   }
 
   /** A refused administrative call is not a violation: leaders move, other changes run. */
   attempt(name: string, make: () => Promise<void>): void {
-    const { count } = this.setting;
+    const { count } = this.context;
     const call = (async () => {
       await make();
     })();
@@ -139,27 +139,27 @@ export class RaftNemesis {
     );
   }
 
-  raiseFor(links: readonly Link[], fromMs: number, toMs: number): void {
-    this.setting.later(fromMs, toMs, this.setting.partitions.block(links));
+  blockFor(links: readonly Link[], fromMs: number, toMs: number): void {
+    this.context.later(fromMs, toMs, this.context.partitions.block(links));
   }
 
   freeStore(peers: readonly PeerInfo[]): RaftProcess | undefined {
     const free = this.#up().filter((store) => peers.every(({ storeId }) => storeId !== store.storeId));
-    return this.setting.pickAny(free);
+    return this.context.pickAny(free);
   }
 
   transfer(isCut: boolean): void {
     const at = this.leading();
     const voters = at?.node.listPeers().filter(({ role, peerId }) => role === "voter" && peerId !== at.node.peerId);
     if (at === undefined || voters === undefined || voters.length === 0) return;
-    const target = this.setting.random.pick(voters);
-    if (isCut) this.raiseFor([[at.store.node, `s${target.storeId}`]], 100, 600);
+    const target = this.context.random.pick(voters);
+    if (isCut) this.blockFor([[at.store.node, `s${target.storeId}`]], 100, 600);
     this.attempt("transfer", () => at.node.transferLeadershipTo(target.peerId));
   }
 
   /** Destroys something on one disk: only while all is well otherwise, so that what is left can always repair it. */
   damageDisk(fault: DiskFault): void {
-    if (this.#isWell()) fault({ ...this.setting, isWell: () => this.#isWell() }, this.victim());
+    if (this.#isHealthy()) fault({ ...this.context, isHealthy: () => this.#isHealthy() }, this.victim());
   }
 
   /** Two voters of which one is lost can never be repaired, whichever came first. */
@@ -173,19 +173,19 @@ export class RaftNemesis {
 
   /** Acts when something is in flight to the disk, or after a while. */
   #whenWriting(store: RaftProcess, act: () => void): void {
-    const { queue, random } = this.setting;
-    const { life } = store;
-    let looks = 0;
-    const look = (): void => {
-      if (store.life !== life || store.hasStaleDisk) return;
-      if (looks++ < MAX_LOOKS && (store.log?.stats().oldestPendingMs ?? 0) === 0) queue.plan(LOOK_EVERY_MS, look);
-      else queue.plan(random.fraction() * LOOK_EVERY_MS, act);
+    const { queue, random } = this.context;
+    const { incarnation } = store;
+    let polls = 0;
+    const poll = (): void => {
+      if (store.incarnation !== incarnation || store.hasStaleDisk) return;
+      if (polls++ < MAX_POLLS && (store.log?.stats().oldestPendingMs ?? 0) === 0) queue.plan(POLL_MS, poll);
+      else queue.plan(random.fraction() * POLL_MS, act);
     };
-    look();
+    poll();
   }
 
-  #isWell(): boolean {
-    const { partitions, queue, repairer, groups } = this.setting;
+  #isHealthy(): boolean {
+    const { partitions, queue, repairer, groups } = this.context;
     return (
       partitions.isClear &&
       queue.nowMs - this.shrunkAtMs > SHRINKING_MS &&
@@ -196,33 +196,33 @@ export class RaftNemesis {
   }
 
   #pickFault(): RaftFault {
-    let left = this.setting.random.fraction() * this.#total;
+    let left = this.context.random.fraction() * this.#total;
     for (const [fault, weight] of this.#pairs) if ((left -= weight) < 0) return fault;
     return "crash";
   }
 
   #tick(): void {
     if (!this.isActive) return;
-    FAULTS[this.#pickFault()](this, this.setting);
-    this.setting.later(...this.setting.restMs, () => this.#tick());
+    FAULTS[this.#pickFault()](this, this.context);
+    this.context.later(...this.context.faultIntervalMs, () => this.#tick());
   }
 }
 
 const FAULTS = {
   crash: (n, { count }) => {
     if (!n.mayTakeDown()) return;
-    n.strike(n.victim(), "crash");
+    n.takeDown(n.victim(), "crash");
     count("crash");
   },
   kill: (n, { count }) => {
     if (!n.mayTakeDown()) return;
-    n.strike(n.victim(), "kill");
+    n.takeDown(n.victim(), "kill");
     count("kill");
   },
   killLeader: (n, { random, count }) => {
     const at = n.leading();
     if (at === undefined || !n.mayTakeDown()) return;
-    n.strike(at.store, random.chance(0.5) ? "kill" : "crash");
+    n.takeDown(at.store, random.chance(0.5) ? "kill" : "crash");
     count("killLeader");
   },
   powerFailure: (n, { count }) => {
@@ -245,8 +245,8 @@ const FAULTS = {
   move: (n, { count }) => {
     if (!n.mayTakeDown()) return;
     const store = n.victim();
-    n.setting.move(store.storeId);
-    n.strike(store, "kill");
+    n.context.move(store.storeId);
+    n.takeDown(store, "kill");
     count("addressChange");
   },
   pause: (n, { random, count }) => {
@@ -258,13 +258,13 @@ const FAULTS = {
     count("clockJump");
   },
   isolate: (n, { count }) => {
-    n.cutOff(n.victim(), 50, 600);
+    n.isolate(n.victim(), 50, 600);
     count("partition");
   },
   isolateLeader: (n, { count }) => {
     const at = n.leading();
     if (at === undefined) return;
-    n.cutOff(at.store, 100, 600);
+    n.isolate(at.store, 100, 600);
     count("partition");
   },
   minority: (n, { random, count }) => {
@@ -273,29 +273,29 @@ const FAULTS = {
     const peers = at.node.listPeers().filter(({ peerId }) => peerId !== at.node.peerId);
     if (peers.length < 3) return;
     // A leader that still hears from somebody, and from too few.
-    n.divide([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
+    n.partition([at.store.node, `s${random.pick(peers).storeId}`], 150, 500);
     count("minority");
   },
   learnersOnly: (n, { count }) => {
     const at = n.leading();
     const learners = at?.node.listPeers().filter(({ role }) => role === "learner") ?? [];
     if (at === undefined || learners.length === 0) return;
-    n.divide([at.store.node, ...learners.map(({ storeId }) => `s${storeId}`)], 150, 500);
+    n.partition([at.store.node, ...learners.map(({ storeId }) => `s${storeId}`)], 150, 500);
     count("leaderAloneWithLearners");
   },
   halves: (n, { random, count }) => {
     const side = n.nodes().filter(() => random.chance(0.5));
-    n.divide(side, 50, 500);
+    n.partition(side, 50, 500);
     count("halves");
   },
   oneWay: (n, { random, count }) => {
-    n.raiseFor([[n.victim().node, random.pick(n.stores()).node]], 50, 600);
+    n.blockFor([[n.victim().node, random.pick(n.stores()).node]], 50, 600);
     count("oneWay");
   },
   partial: (n, { random, count }) => {
     const all = n.nodes();
     const links = all.flatMap((a) => all.flatMap((b): Link[] => (a !== b && random.chance(0.3) ? [[a, b]] : [])));
-    n.raiseFor(links, 50, 400);
+    n.blockFor(links, 50, 400);
     count("partialPartition");
   },
   reset: (n, { random, net, count }) => {
@@ -333,14 +333,14 @@ const FAULTS = {
   },
   flipBit: (n) => n.damageDisk(flipBit),
   loseDisk: (n) => n.damageDisk(loseDisk),
-  oldImage: (n) => n.damageDisk(bringBackOldImage),
+  oldImage: (n) => n.damageDisk(rollBackDisk),
   transfer: (n) => n.transfer(false),
   transferCut: (n) => n.transfer(true),
   addLearner: (n) => {
     const at = n.leading();
     const free = at === undefined ? undefined : n.freeStore(at.node.listPeers());
     if (at === undefined || free === undefined) return;
-    const peer: PeerInfo = { peerId: n.setting.newPeerId(), storeId: free.storeId, role: "learner" };
+    const peer: PeerInfo = { peerId: n.context.newPeerId(), storeId: free.storeId, role: "learner" };
     n.attempt("learnerAdded", () => at.node.addPeer(peer));
   },
   promote: (n, { partitions, count }) => {
@@ -369,10 +369,10 @@ const FAULTS = {
     const voters = peers.filter(({ role }) => role === "voter");
     const kept = voters.filter(() => random.chance(0.7));
     const added: PeerInfo[] =
-      free === undefined ? [] : [{ peerId: n.setting.newPeerId(), storeId: free.storeId, role: "voter" }];
+      free === undefined ? [] : [{ peerId: n.context.newPeerId(), storeId: free.storeId, role: "voter" }];
     const next = [...kept, ...added];
     if (next.length < 2 || kept.length === 0 || (kept.length === voters.length && added.length === 0)) return;
     n.shrunkAtMs = queue.nowMs;
     n.attempt("changePeers", () => at.node.changePeers(next));
   },
-} satisfies Record<string, (nemesis: RaftNemesis, setting: RaftNemesisSetting) => void>;
+} satisfies Record<string, (nemesis: RaftNemesis, context: RaftNemesisOptions) => void>;

@@ -6,10 +6,10 @@ import type { ConsensusChecker } from "../world/consensus-checker.js";
 import { FINAL, isPlannedFault, SimProcess, type Incarnation } from "../world/sim-process.js";
 import type { RangeMs, SimContext } from "../world/context.js";
 import { emptyState, loadState, RegisterMachine, removeState, type RegisterState } from "./register-machine.js";
-import { LogAccount } from "./watched-log.js";
+import { DurabilityChecker } from "./durability-checker.js";
 
 /** How the hosts of a simulation are set. */
-export interface ProcessShape {
+export interface ProcessParams {
   readonly limits: Partial<HostLimits>;
   readonly segmentBytes: number;
   readonly cacheBytes: number;
@@ -21,13 +21,13 @@ export interface ProcessShape {
 }
 
 /** What all stores of a simulation share. */
-export interface RaftSetting extends SimContext {
+export interface RaftProcessOptions extends SimContext {
   readonly checker: ConsensusChecker;
-  readonly shape: ProcessShape;
-  /** Groups of the first day, and their members. */
+  readonly params: ProcessParams;
+  /** The initial groups and their members. */
   readonly initialGroups: readonly { readonly groupId: number; readonly peers: readonly PeerInfo[] }[];
   addressOf(storeId: number): string;
-  /** Plays PD at a boot: throws STALE_IDENTITY for an incarnation below the newest seen. */
+  /** Stands in for PD at a boot: throws STALE_IDENTITY for an incarnation below the newest seen. */
   register(storeId: number, incarnation: number): void;
   onLeader(store: RaftProcess, groupId: number, term: number): void;
   /** Entries of `firstTerm` and later were committed there. */
@@ -35,13 +35,13 @@ export interface RaftSetting extends SimContext {
   onMembers(store: RaftProcess, groupId: number, conf: ConfState, peers: readonly PeerInfo[], index: number): void;
   /** A snapshot's install became durable there, and is not carried out yet. */
   onInstall(store: RaftProcess): void;
-  onAnswer(context: unknown): void;
+  onApplied(context: unknown): void;
   onDropped(context: unknown, error: RheaError): void;
 }
 
 /** What one incarnation has opened. */
 interface Running {
-  readonly life: Incarnation;
+  readonly boot: Incarnation;
   readonly host: RaftHost;
   readonly log: RaftLog;
   readonly machines: Map<number, RegisterMachine>;
@@ -49,23 +49,23 @@ interface Running {
 
 export class RaftProcess extends SimProcess<Running> {
   readonly storeId: number;
-  readonly account: LogAccount;
-  /** Groups that may not start here. */
+  readonly durability: DurabilityChecker;
+  /** Groups that are marked corrupt (`condemned` in the log's API), and may not start here. */
   condemned = new Set<number>();
   /** Frames synced by the running process, and the size of its newest segment then; oldest first. */
   syncedSizes: { readonly syncs: number; readonly path: string; readonly bytes: number }[] = [];
-  /** Its disk was damaged, replaced or set back on purpose: it may refuse, but must not lie. */
+  /** Its disk was damaged, replaced or rolled back on purpose: it may fail to start, but must not serve wrong data. */
   isDamaged = false;
   /** Runs from an older image: nobody may listen to it, so that nothing it does counts. */
   hasStaleDisk = false;
-  readonly #setting: RaftSetting;
-  #wasBorn = false;
+  readonly #context: RaftProcessOptions;
+  #hasIdentity = false;
 
-  constructor(setting: RaftSetting, storeId: number) {
-    super(setting, `s${storeId}`, setting.shape.driftRatio);
-    this.#setting = setting;
+  constructor(context: RaftProcessOptions, storeId: number) {
+    super(context, `s${storeId}`, context.params.driftRatio);
+    this.#context = context;
     this.storeId = storeId;
-    this.account = new LogAccount(storeId, setting.checker);
+    this.durability = new DurabilityChecker(storeId, context.checker);
   }
 
   /** Undefined while down or starting. */
@@ -88,19 +88,19 @@ export class RaftProcess extends SimProcess<Running> {
   /** Ends the incarnation of a group's peer here, which the configuration at `membershipIndex` does not have. */
   destroyPeer(groupId: number, membershipIndex: number): void {
     if (this.running === undefined) return;
-    const { life, host, machines } = this.running;
+    const { boot, host, machines } = this.running;
     const view = this.disk.view();
     machines.delete(groupId);
     this.condemned.delete(groupId);
     host
       .destroyGroup(groupId, { confVer: membershipIndex, version: 1 })
       .then(() => removeState(view, groupId))
-      .catch(life.onFatal);
+      .catch(boot.onFatal);
   }
 
-  protected async open(life: Incarnation): Promise<void> {
-    const { disk, clock, logger, net } = life.env;
-    const { segmentBytes, cacheBytes } = this.#setting.shape;
+  protected async open(boot: Incarnation): Promise<void> {
+    const { disk, clock, logger, net } = boot.env;
+    const { segmentBytes, cacheBytes } = this.#context.params;
     const incarnation = await this.#beginIncarnation(disk);
     for (const directory of ["/data", "/snapshots"]) await disk.mkdir(directory);
     const opened = await openLog({
@@ -111,18 +111,18 @@ export class RaftProcess extends SimProcess<Running> {
       segmentBytes,
       cacheBytes,
       incarnation,
-      onFailed: life.onFatal,
+      onFailed: boot.onFatal,
     });
-    if (life.isOver()) return;
-    if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#setting.count("tornTailRecovered");
-    if (!this.hasStaleDisk) this.account.open(opened, this.isDamaged);
+    if (boot.isOver()) return;
+    if (this.disk.files().some((name) => name.endsWith(".cut"))) this.#context.count("tornTailRecovered");
+    if (!this.hasStaleDisk) this.durability.open(opened, this.isDamaged);
     this.condemned = this.#findCorrupt(opened);
-    const running = (this.running = this.#createHost(life, opened, incarnation));
-    this.#noteSize(opened);
+    const running = (this.running = this.#createHost(boot, opened, incarnation));
+    this.#recordSize(opened);
     for (const { groupId, lifecycle } of opened.groups()) {
       if (lifecycle.state !== "live") continue;
       const stored = await loadState(disk, groupId);
-      if (life.isOver()) return;
+      if (boot.isOver()) return;
       // The repairer may have destroyed it meanwhile.
       if (opened.group(groupId)?.lifecycle.state !== "live") continue;
       const state = stored?.peerId === lifecycle.peerId ? stored : this.#initialState(groupId, lifecycle.peerId);
@@ -131,22 +131,22 @@ export class RaftProcess extends SimProcess<Running> {
       } catch (error) {
         if (!this.isDamaged || RheaError.from(error).code !== "CORRUPTION") throw error;
         this.condemned.add(groupId);
-        this.#setting.count("groupCondemned");
+        this.#context.count("groupCondemned");
       }
     }
-    for (const { groupId, peers } of this.#setting.initialGroups) {
+    for (const { groupId, peers } of this.#context.initialGroups) {
       const mine = peers.find((peer) => peer.storeId === this.storeId);
       if (mine === undefined || opened.group(groupId) !== undefined) continue;
       this.#startGroup(running, groupId, this.#initialState(groupId, mine.peerId));
     }
     const server = net.createServer();
     running.host.addServices(server);
-    await server.listen(this.#setting.addressOf(this.storeId));
+    await server.listen(this.#context.addressOf(this.storeId));
     running.host.start();
   }
 
   protected onFailure(error: RheaError): void {
-    const { count, onViolation } = this.#setting;
+    const { count, onViolation } = this.#context;
     if (isPlannedFault(error)) count("failStop");
     else if (this.hasStaleDisk) count("outlawStopped");
     else if (this.isDamaged && FINAL.has(error.code)) {
@@ -155,7 +155,7 @@ export class RaftProcess extends SimProcess<Running> {
     } else onViolation(error);
   }
 
-  #noteSize(opened: RaftLog): void {
+  #recordSize(opened: RaftLog): void {
     const path = this.disk.files().findLast((name) => name.startsWith("/log/") && name.endsWith(".wal"));
     if (path !== undefined) this.syncedSizes.push({ syncs: opened.stats().syncs, path, bytes: this.disk.sizeOf(path) });
     if (this.syncedSizes.length > 64) this.syncedSizes = this.syncedSizes.slice(-48);
@@ -165,12 +165,12 @@ export class RaftProcess extends SimProcess<Running> {
   async #beginIncarnation(view: Disk): Promise<number> {
     await view.mkdir("/id");
     const isThere = (await view.stat("/id/identity")) !== undefined;
-    if (!isThere && this.#wasBorn) throw new RheaError("DISK_LOST", `store ${this.storeId}: its identity is gone`);
+    if (!isThere && this.#hasIdentity) throw new RheaError("DISK_LOST", `store ${this.storeId}: its identity is gone`);
     const before = isThere ? Number((await readWholeFile(view, "/id/identity")).toString()) : 0;
     const incarnation = before + 1;
     await replaceFile(view, "/id", "identity", Buffer.from(String(incarnation)));
-    this.#wasBorn = true;
-    if (!this.hasStaleDisk) this.#setting.register(this.storeId, incarnation);
+    this.#hasIdentity = true;
+    if (!this.hasStaleDisk) this.#context.register(this.storeId, incarnation);
     return incarnation;
   }
 
@@ -183,30 +183,30 @@ export class RaftProcess extends SimProcess<Running> {
           `store ${this.storeId}: group ${groupId} is condemned on a disk that nobody harmed: ${lifecycle.reason}`,
         );
       found.add(groupId);
-      this.#setting.count("groupCondemned");
+      this.#context.count("groupCondemned");
     }
     return found;
   }
 
-  #createHost(life: Incarnation, opened: RaftLog, incarnation: number): Running {
+  #createHost(boot: Incarnation, opened: RaftLog, incarnation: number): Running {
     const onInstall = (): void => {
-      if (!life.isOver()) this.#setting.onInstall(this);
+      if (!boot.isOver()) this.#context.onInstall(this);
     };
     const log = this.hasStaleDisk
       ? opened
-      : this.account.watch(opened, (groupId) => this.host?.group(groupId), onInstall);
+      : this.durability.watch(opened, (groupId) => this.host?.group(groupId), onInstall);
     const host = createRaftHost({
-      ...life.env,
+      ...boot.env,
       log,
       incarnation,
       observer: this.hasStaleDisk ? undefined : this.#observer(opened),
       clusterId: 1,
       storeId: this.storeId,
-      bootNonce: life.env.rng.bytes(16),
+      bootNonce: boot.env.rng.bytes(16),
       featureLevel: 1,
       snapshotDirectory: "/snapshots",
-      limits: this.#setting.shape.limits,
-      resolveStore: (id) => this.#setting.addressOf(id),
+      limits: this.#context.params.limits,
+      resolveStore: (id) => this.#context.addressOf(id),
       // What a sender has applied stands for the membership that it knows.
       describeGroup: (groupId) => ({
         epoch: { confVer: this.machines.get(groupId)?.state.applied ?? 0, version: 1 },
@@ -215,53 +215,54 @@ export class RaftProcess extends SimProcess<Running> {
       }),
       onUnknownPeer: ({ groupId, toPeer }) =>
         this.#startGroup(running, groupId, emptyState(toPeer, confStateOf([]), [])),
-      onFatal: life.onFatal,
+      onFatal: boot.onFatal,
     });
-    const running: Running = { life, host, log, machines: new Map() };
+    const running: Running = { boot, host, log, machines: new Map() };
     return running;
   }
 
   #observer(opened: RaftLog): RaftObserver {
     return {
       onLeader: (groupId, peerId, term) => {
-        this.#setting.checker.onLeader(groupId, peerId, term, (index) => {
+        this.#context.checker.onLeader(groupId, peerId, term, (index) => {
           const group = opened.group(groupId);
           if (group === undefined || index <= group.truncatedIndex) return -1;
           return index > group.lastIndex ? 0 : group.term(index);
         });
-        this.#setting.onLeader(this, groupId, term);
+        this.#context.onLeader(this, groupId, term);
       },
       onCommitted: (groupId, peerId, term, entries) => {
-        this.#setting.checker.onCommitted(groupId, peerId, term, entries);
-        this.#setting.onCommitted(this, groupId, entries[0]?.term ?? 0);
-        this.#noteSize(opened);
+        this.#context.checker.onCommitted(groupId, peerId, term, entries);
+        this.#context.onCommitted(this, groupId, entries[0]?.term ?? 0);
+        this.#recordSize(opened);
       },
     };
   }
 
-  #startGroup({ life, host, machines }: Running, groupId: number, state: RegisterState): void {
-    const { random, shape, checker } = this.#setting;
+  #startGroup({ boot, host, machines }: Running, groupId: number, state: RegisterState): void {
+    const { random, params, checker } = this.#context;
     const { hasStaleDisk } = this;
     const machine = new RegisterMachine(state, {
       groupId,
-      disk: life.env.disk,
-      persistDelayMs: () => random.between(...shape.persistMs),
-      applyDelayMs: () => (shape.slowApplyRatio > 0 && random.chance(shape.slowApplyRatio) ? random.between(1, 20) : 0),
-      later: (delayMs, run) => void life.env.scheduler.setTimer(delayMs, run),
+      disk: boot.env.disk,
+      persistDelayMs: () => random.between(...params.persistMs),
+      applyDelayMs: () =>
+        params.slowApplyRatio > 0 && random.chance(params.slowApplyRatio) ? random.between(1, 20) : 0,
+      later: (delayMs, run) => void boot.env.scheduler.setTimer(delayMs, run),
       onState: (index, hash) => {
         if (!hasStaleDisk) checker.onState(groupId, machine.state.peerId, index, hash);
       },
       onMembers: (conf, peers, index) => {
-        if (!hasStaleDisk) this.#setting.onMembers(this, groupId, conf, peers, index);
+        if (!hasStaleDisk) this.#context.onMembers(this, groupId, conf, peers, index);
       },
-      onAnswer: (context) => this.#setting.onAnswer(context),
-      onDropped: (context, error) => this.#setting.onDropped(context, error),
+      onApplied: (context) => this.#context.onApplied(context),
+      onDropped: (context, error) => this.#context.onDropped(context, error),
       onSnapshotLoaded: () => {
-        this.#setting.count("snapshotLoaded");
-        if (machine.state.confState.votersOutgoing.length > 0) this.#setting.count("snapshotLoadedInJoint");
+        this.#context.count("snapshotLoaded");
+        if (machine.state.confState.votersOutgoing.length > 0) this.#context.count("snapshotLoadedInJoint");
       },
-      onError: life.onFatal,
-      onDiskFailed: life.onFatal,
+      onError: boot.onFatal,
+      onDiskFailed: boot.onFatal,
     });
     const { applied, appliedTerm, confState, peers, peerId } = state;
     host.createGroup({ groupId, peerId, stateMachine: machine, applied, appliedTerm, confState, peers });
@@ -272,7 +273,7 @@ export class RaftProcess extends SimProcess<Running> {
   }
 
   #initialState(groupId: number, peerId: number): RegisterState {
-    const peers = this.#setting.initialGroups.find((group) => group.groupId === groupId)?.peers ?? [];
+    const peers = this.#context.initialGroups.find((group) => group.groupId === groupId)?.peers ?? [];
     const isFirst = peers.some((peer) => peer.peerId === peerId);
     return isFirst ? emptyState(peerId, confStateOf(peers), peers) : emptyState(peerId, confStateOf([]), []);
   }

@@ -14,7 +14,7 @@ export interface KnownMembers {
   readonly peers: readonly PeerInfo[];
 }
 
-export interface RepairerSetting extends RaftContext {
+export interface RepairerOptions extends RaftContext {
   /** Voters that each group is to have. */
   readonly replicas: number;
   /** Puts a new store with an empty disk in the place of a lost one. */
@@ -24,35 +24,35 @@ export interface RepairerSetting extends RaftContext {
 const WAIT_LIMIT_MS = 600;
 
 export class Repairer {
-  readonly #setting: RepairerSetting;
-  readonly #lives = new Map<number, number>();
+  readonly #context: RepairerOptions;
+  readonly #incarnations = new Map<number, number>();
   readonly #known = new Map<number, KnownMembers>();
   /** Until when a group's change is waited for: the process that was asked may be gone. */
   readonly #busy = new Map<number, number>();
 
-  constructor(setting: RepairerSetting) {
-    this.#setting = setting;
+  constructor(context: RepairerOptions) {
+    this.#context = context;
   }
 
   /** Looks at everything once. With `isFinalRepair` it also brings each group to `replicas` voters and no learners. */
   sweep(isFinalRepair: boolean): void {
-    for (const store of this.#setting.stores()) {
+    for (const store of this.#context.stores()) {
       this.#retire(store);
       if (!store.isLost || store.isUp) continue;
-      this.#setting.count("storeReplaced");
-      this.#setting.replace(store);
+      this.#context.count("storeReplaced");
+      this.#context.replace(store);
     }
-    for (const groupId of this.#setting.groups) this.#mend(groupId, isFinalRepair);
+    for (const groupId of this.#context.groups) this.#repair(groupId, isFinalRepair);
   }
 
   register(storeId: number, incarnation: number): void {
-    const newest = this.#lives.get(storeId) ?? 0;
+    const newest = this.#incarnations.get(storeId) ?? 0;
     if (incarnation <= newest)
       throw new RheaError(
         "STALE_IDENTITY",
         `store ${storeId} comes with incarnation ${incarnation} after ${newest} was seen`,
       );
-    this.#lives.set(storeId, incarnation);
+    this.#incarnations.set(storeId, incarnation);
   }
 
   onMembers(groupId: number, conf: ConfState, peers: readonly PeerInfo[], index: number): void {
@@ -65,9 +65,9 @@ export class Repairer {
 
   /** Whether nothing is lost, corrupt or half replaced. */
   get isRepaired(): boolean {
-    if (this.#setting.stores().some((store) => store.isLost || store.hasStaleDisk || store.condemned.size > 0))
+    if (this.#context.stores().some((store) => store.isLost || store.hasStaleDisk || store.condemned.size > 0))
       return false;
-    return this.#setting.groups.every((groupId) => {
+    return this.#context.groups.every((groupId) => {
       const members = this.#known.get(groupId);
       if (members === undefined) return true;
       return members.conf.votersOutgoing.length === 0 && members.peers.every((peer) => !this.#isGone(groupId, peer));
@@ -77,15 +77,15 @@ export class Repairer {
   /** Describes the repairs that are still outstanding, for a failure message. */
   describe(): string {
     return JSON.stringify({
-      stores: this.#setting.stores().map(({ storeId, isLost, hasStaleDisk, isUp, condemned }) => ({
+      stores: this.#context.stores().map(({ storeId, isLost, hasStaleDisk, isUp, condemned }) => ({
         storeId,
         isLost,
         hasStaleDisk,
         isUp,
         condemned: [...condemned],
       })),
-      groups: this.#setting.groups.map((groupId) => ({
-        peers: this.#setting.stores().flatMap(({ host }) => host?.group(groupId)?.status() ?? []),
+      groups: this.#context.groups.map((groupId) => ({
+        peers: this.#context.stores().flatMap(({ host }) => host?.group(groupId)?.status() ?? []),
         groupId,
         known: this.#known.get(groupId),
         isBusy: this.#busy.has(groupId),
@@ -94,7 +94,7 @@ export class Repairer {
   }
 
   #leaderOf(groupId: number): RaftNode | undefined {
-    const nodes = this.#setting
+    const nodes = this.#context
       .stores()
       .flatMap((store) => store.host?.group(groupId) ?? [])
       .filter((node) => node.isLeader);
@@ -103,15 +103,15 @@ export class Repairer {
 
   /** Whether a member can never participate again. */
   #isGone(groupId: number, { storeId }: PeerInfo): boolean {
-    const store = this.#setting.stores().find((each) => each.storeId === storeId);
+    const store = this.#context.stores().find((each) => each.storeId === storeId);
     return store === undefined || store.isLost || store.condemned.has(groupId);
   }
 
   #attempt(groupId: number, name: string, call: Promise<void>): void {
-    this.#busy.set(groupId, this.#setting.queue.nowMs + WAIT_LIMIT_MS);
+    this.#busy.set(groupId, this.#context.queue.nowMs + WAIT_LIMIT_MS);
     call
       .then(
-        () => this.#setting.count(name),
+        () => this.#context.count(name),
         () => undefined,
       )
       .finally(() => {
@@ -120,9 +120,9 @@ export class Repairer {
   }
 
   /** Brings a group one step nearer to what it should be. */
-  #mend(groupId: number, isFinalRepair: boolean): void {
+  #repair(groupId: number, isFinalRepair: boolean): void {
     const leader = this.#leaderOf(groupId);
-    if (leader === undefined || this.#setting.queue.nowMs < (this.#busy.get(groupId) ?? 0)) return;
+    if (leader === undefined || this.#context.queue.nowMs < (this.#busy.get(groupId) ?? 0)) return;
     const { progress, confState } = leader.status();
     if (confState.votersOutgoing.length > 0) return;
     const peers = leader.listPeers();
@@ -133,7 +133,7 @@ export class Repairer {
     }
     const voters = peers.filter(({ role }) => role === "voter");
     const learner = peers.find(({ role }) => role === "learner");
-    const needsVoters = voters.length < this.#setting.replicas;
+    const needsVoters = voters.length < this.#context.replicas;
     if (learner !== undefined) {
       const isCaughtUp = progress.find(({ peerId }) => peerId === learner.peerId)?.isCaughtUp === true;
       if (needsVoters && isCaughtUp) this.#attempt(groupId, "promoted", leader.addPeer({ ...learner, role: "voter" }));
@@ -142,7 +142,7 @@ export class Repairer {
       return;
     }
     if (needsVoters) {
-      const free = this.#setting
+      const free = this.#context
         .stores()
         .find(
           (store) =>
@@ -152,12 +152,12 @@ export class Repairer {
             peers.every(({ storeId }) => storeId !== store.storeId),
         );
       if (free === undefined) return;
-      const peer: PeerInfo = { peerId: this.#setting.newPeerId(), storeId: free.storeId, role: "learner" };
+      const peer: PeerInfo = { peerId: this.#context.newPeerId(), storeId: free.storeId, role: "learner" };
       this.#attempt(groupId, "learnerAdded", leader.addPeer(peer));
       return;
     }
     const surplus = voters.find(({ peerId }) => peerId !== leader.peerId);
-    if (isFinalRepair && voters.length > this.#setting.replicas && surplus !== undefined)
+    if (isFinalRepair && voters.length > this.#context.replicas && surplus !== undefined)
       this.#attempt(groupId, "surplusRemoved", leader.removePeer(surplus.peerId));
   }
 
@@ -167,7 +167,7 @@ export class Repairer {
    */
   #isSettled(groupId: number, { index, conf }: KnownMembers): boolean {
     const having = conf.voters.filter((peerId) =>
-      this.#setting.stores().some(({ machines }) => {
+      this.#context.stores().some(({ machines }) => {
         const state = machines.get(groupId)?.state;
         return state?.peerId === peerId && state.applied >= index;
       }),
@@ -190,8 +190,8 @@ export class Repairer {
           : [...conf.voters, ...conf.votersOutgoing, ...conf.learners].includes(lifecycle.peerId);
       if (isMember || peers.some(({ peerId }) => peerId === lifecycle.peerId) || !this.#isSettled(groupId, members))
         continue;
-      if (lifecycle.state === "condemned") this.#setting.count("condemnedReplaced");
-      this.#setting.count("peerDestroyed");
+      if (lifecycle.state === "condemned") this.#context.count("condemnedReplaced");
+      this.#context.count("peerDestroyed");
       store.destroyPeer(groupId, index);
     }
   }

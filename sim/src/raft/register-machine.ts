@@ -30,7 +30,7 @@ export interface RegisterState {
 }
 
 /** A state machine's callbacks and dependencies. */
-export interface MachineSetting {
+export interface StateMachineOptions {
   readonly groupId: number;
   readonly disk: Disk;
   /** Virtual ms until a change is written; asked each time. */
@@ -42,7 +42,7 @@ export interface MachineSetting {
   onState(index: number, hash: number): void;
   onMembers(confState: ConfState, peers: readonly PeerInfo[], index: number): void;
   /** Answers whoever proposed an entry here. */
-  onAnswer(context: unknown): void;
+  onApplied(context: unknown): void;
   onDropped(context: unknown, error: RheaError): void;
   onSnapshotLoaded(): void;
   onError(error: RheaError): void;
@@ -76,27 +76,27 @@ export function fingerprint({ applied, hash, confState, lists }: RegisterState):
 /** One replica. */
 export class RegisterMachine implements StateMachine {
   state: RegisterState;
-  readonly #setting: MachineSetting;
+  readonly #context: StateMachineOptions;
   #durable: number;
   #isDirty = false;
   #isPersisting = false;
   #isLoading = false;
   #isClosed = false;
 
-  constructor(state: RegisterState, setting: MachineSetting) {
+  constructor(state: RegisterState, context: StateMachineOptions) {
     this.state = state;
-    this.#setting = setting;
+    this.#context = context;
     this.#durable = state.applied;
   }
 
   onApply(entries: readonly CommittedEntry[]): void | Promise<void> {
-    const delayMs = this.#setting.applyDelayMs();
+    const delayMs = this.#context.applyDelayMs();
     if (delayMs === 0) {
       this.#apply(entries);
       return;
     }
     return new Promise((resolve, reject) => {
-      this.#setting.later(delayMs, () => {
+      this.#context.later(delayMs, () => {
         try {
           this.#apply(entries);
           resolve();
@@ -120,16 +120,16 @@ export class RegisterMachine implements StateMachine {
     Object.assign(state, { confState, peers });
     // After a snapshot the index is there already.
     if (index > state.applied) this.#advance(index, state.appliedTerm, Buffer.from(JSON.stringify(confState)));
-    this.#setting.onMembers(confState, peers, index);
+    this.#context.onMembers(confState, peers, index);
     this.#changed();
   }
 
   onDropped(context: unknown, error: RheaError): void {
-    this.#setting.onDropped(context, error);
+    this.#context.onDropped(context, error);
   }
 
   onError(error: RheaError): void {
-    this.#setting.onError(error);
+    this.#context.onError(error);
   }
 
   onShutdown(): void {
@@ -145,7 +145,7 @@ export class RegisterMachine implements StateMachine {
     const bytes = encode(this.state);
     const size = Math.ceil(bytes.length / SNAPSHOT_FILES.length);
     const write = async (name: string, i: number): Promise<void> => {
-      const file = await this.#setting.disk.open(`${directory}/${name}`, { create: true });
+      const file = await this.#context.disk.open(`${directory}/${name}`, { create: true });
       await file.write(0, [bytes.subarray(i * size, (i + 1) * size)]);
       await file.close();
     };
@@ -165,8 +165,8 @@ export class RegisterMachine implements StateMachine {
     this.#isLoading = false;
     this.state = state;
     this.#durable = state.applied;
-    this.#setting.onState(state.applied, state.hash);
-    this.#setting.onSnapshotLoaded();
+    this.#context.onState(state.applied, state.hash);
+    this.#context.onSnapshotLoaded();
   }
 
   /** The list of a key, as it is here. */
@@ -178,14 +178,14 @@ export class RegisterMachine implements StateMachine {
     for (const { index, term, data, context } of entries) {
       if (index !== this.state.applied + 1)
         throw new InvariantError(
-          `group ${this.#setting.groupId} peer ${this.state.peerId} applies ${index} after ${this.state.applied}`,
+          `group ${this.#context.groupId} peer ${this.state.peerId} applies ${index} after ${this.state.applied}`,
         );
       if (data.length > 0) {
         const [key = "", item = ""] = Buffer.from(data).toString("latin1").split(" ", 2);
         (this.state.lists[key] ??= []).push(item);
       }
       this.#advance(index, term, data);
-      if (context !== undefined) this.#setting.onAnswer(context);
+      if (context !== undefined) this.#context.onApplied(context);
     }
     this.#changed();
   }
@@ -195,7 +195,7 @@ export class RegisterMachine implements StateMachine {
     state.hash = (Math.imul(crc32(data, state.hash), 31) + index + term) >>> 0;
     state.applied = index;
     state.appliedTerm = term;
-    this.#setting.onState(index, state.hash);
+    this.#context.onState(index, state.hash);
   }
 
   #changed(): void {
@@ -206,13 +206,13 @@ export class RegisterMachine implements StateMachine {
   #persistLater(): void {
     if (this.#isPersisting || !this.#isDirty) return;
     this.#isPersisting = true;
-    this.#setting.later(this.#setting.persistDelayMs(), () => {
+    this.#context.later(this.#context.persistDelayMs(), () => {
       this.#persist().then(
         () => {
           this.#isPersisting = false;
           this.#persistLater();
         },
-        (error: unknown) => this.#setting.onDiskFailed(error),
+        (error: unknown) => this.#context.onDiskFailed(error),
       );
     });
   }
@@ -229,7 +229,7 @@ export class RegisterMachine implements StateMachine {
   #writing: Promise<void> = Promise.resolve();
 
   #write(bytes: Buffer): Promise<void> {
-    const { disk, groupId } = this.#setting;
+    const { disk, groupId } = this.#context;
     this.#writing = this.#writing.then(() => replaceFile(disk, DATA_DIRECTORY, nameOf(groupId), bytes));
     return this.#writing;
   }

@@ -4,13 +4,13 @@ import { loadConfig, type Net, type RheaError } from "@rhea/common";
 import { FEATURE_LEVEL } from "@rhea/proto";
 import { STORE_CONFIG, openMemoryKv, superviseStore, type RunningStore } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
-import { Port } from "../keyspaces/ports.js";
+import { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimProcess, type Incarnation } from "../world/sim-process.js";
 import type { Entry } from "../world/sim-store.js";
 import type { SimContext } from "../world/context.js";
-import { isConverged } from "../world/world-checks.js";
+import { isConverged } from "../world/invariants.js";
 
 export const KEYSPACE = "k";
 const LIMIT_MS = 200_000;
@@ -41,34 +41,36 @@ function closingStreams(net: Net): Net {
 
 export class SupervisedStore extends SimProcess<RunningStore> {
   storeId = 0;
-  port: Port | undefined;
+  port: SimEtcdPort | undefined;
   /** Why its process exited. */
   refusal: RheaError | undefined;
-  readonly #site: RecoveryCluster;
+  readonly #cluster: RecoveryCluster;
 
-  constructor(site: RecoveryCluster, node: string) {
-    super(site.sim, node, 0.01);
-    this.#site = site;
+  constructor(cluster: RecoveryCluster, node: string) {
+    super(cluster.sim, node, 0.01);
+    this.#cluster = cluster;
   }
 
   get engine(): RunningStore["engine"] | undefined {
     return this.running?.engine;
   }
 
-  protected open(life: Incarnation): Promise<void> {
-    const { env, isOver, onFatal } = life;
+  protected open(incarnation: Incarnation): Promise<void> {
+    const { env, isOver, onFatal } = incarnation;
     const { node } = this;
-    const flags = `--name ${node} --address ${node}:7410 --pd ${this.#site.pd.join()} --data-dir /store --engine memory --etcd.address 0.0.0.0:2379 --kept.ms 2000`;
+    const flags = `--name ${node} --address ${node}:7410 --pd ${this.#cluster.pd.join()} --data-dir /store --engine memory --etcd.address 0.0.0.0:2379 --kept.ms 2000`;
     return superviseStore(loadConfig(STORE_CONFIG, { argv: flags.split(" "), env: {} }), {
       env: { ...env, net: closingStreams(env.net) },
       onFatal,
       fakePd: undefined,
       statusAddress: `${node}:7411`,
       shutdown: new Promise(() => undefined),
-      engine: { observer: { onCommitted: (_group, _peer, _term, entries) => this.#site.onEntries?.(this, entries) } },
+      engine: {
+        observer: { onCommitted: (_group, _peer, _term, entries) => this.#cluster.onEntries?.(this, entries) },
+      },
       openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
       openEtcdPort: (address, authenticator) => {
-        const port = (this.port = new Port(node, life, authenticator, [KEYSPACE]));
+        const port = (this.port = new SimEtcdPort(node, incarnation, authenticator, [KEYSPACE]));
         return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
       },
       onRunning: (running) => {
@@ -82,7 +84,7 @@ export class SupervisedStore extends SimProcess<RunningStore> {
   protected onFailure(error: RheaError): void {
     // The simulated disk cannot move files between directories, so a stale store exits instead of starting over.
     if (error.code === "STALE_IDENTITY" || error.message.startsWith("EXDEV")) this.refusal = error;
-    else this.#site.sim.onViolation(error);
+    else this.#cluster.sim.onViolation(error);
   }
 }
 
@@ -165,7 +167,7 @@ export class RecoveryCluster {
     return call;
   }
 
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     await this.sim.queue.runUntil(this.sim.queue.nowMs + ms);
   }
 

@@ -3,13 +3,13 @@ import { createClient, type RheaClient } from "@rhea/client";
 import { InvariantError, sleep, type Scheduler } from "@rhea/common";
 import { toBytes } from "@rhea/proto";
 import { PutRequest, PutResponse } from "@rhea/proto/etcd";
-import { leaders } from "../world/world-checks.js";
+import { leaders } from "../world/invariants.js";
 import { KEYSPACE, type RecoveryCluster } from "./recovery-cluster.js";
 
 const PREFIXES = ["a", "c", "e", "g", "m", "p", "s", "w"];
 
 export class Workload {
-  readonly #site: RecoveryCluster;
+  readonly #cluster: RecoveryCluster;
   /** Stays connected throughout, with routes to regions that may be lost. */
   readonly #client: RheaClient;
   readonly #scheduler: Scheduler;
@@ -19,17 +19,17 @@ export class Workload {
   #count = 0;
   #isRunning = true;
 
-  constructor(site: RecoveryCluster) {
-    const { env } = site.process("client");
-    this.#site = site;
+  constructor(cluster: RecoveryCluster) {
+    const { env } = cluster.process("client");
+    this.#cluster = cluster;
     this.#scheduler = env.scheduler;
-    this.#client = createClient({ pd: site.pd, timeoutMs: 1_000 }, env);
+    this.#client = createClient({ pd: cluster.pd, timeoutMs: 1_000 }, env);
   }
 
   async start(): Promise<void> {
-    const site = this.#site;
-    const { random } = site.sim;
-    await site.finish(site.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 60_000 }));
+    const cluster = this.#cluster;
+    const { random } = cluster.sim;
+    await cluster.finish(cluster.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 60_000 }));
     void this.#repeat(60, () => this.#put());
     void this.#repeat(200, () => this.#drawNumbers(random.pick(PREFIXES)));
     void this.#repeat(200, () => this.#putInKeyspace());
@@ -42,11 +42,11 @@ export class Workload {
 
   /** Every region serves, no counter has gone back, and all writes acknowledged before `safeMs` exist. */
   async check(safeMs: number): Promise<void> {
-    const site = this.#site;
-    for (const prefix of PREFIXES) await site.until("no numbers", () => this.#drawNumbers(prefix).then(() => ""));
-    await site.until("the keyspace does not serve", () => this.#putInKeyspace().then(() => ""));
+    const cluster = this.#cluster;
+    for (const prefix of PREFIXES) await cluster.until("no numbers", () => this.#drawNumbers(prefix).then(() => ""));
+    await cluster.until("the keyspace does not serve", () => this.#putInKeyspace().then(() => ""));
     const found = new Set(
-      (await site.finish(this.#client.scan({ timeoutMs: 30_000 }))).map(({ key }) => key.toString()),
+      (await cluster.finish(this.#client.scan({ timeoutMs: 30_000 }))).map(({ key }) => key.toString()),
     );
     const safe = [...this.#written].filter(([, atMs]) => atMs < safeMs);
     if (safe.length === 0) throw new InvariantError("nothing was written before the disaster");
@@ -56,13 +56,13 @@ export class Workload {
 
   async #repeat(pauseMs: number, call: () => Promise<unknown>): Promise<void> {
     while (this.#isRunning) {
-      await call().catch(() => this.#site.sim.count("failedCalls"));
+      await call().catch(() => this.#cluster.sim.count("failedCalls"));
       await sleep(this.#scheduler, pauseMs);
     }
   }
 
   async #put(): Promise<void> {
-    const { random, queue } = this.#site.sim;
+    const { random, queue } = this.#cluster.sim;
     const key = `${random.pick(PREFIXES)}${this.#count++}`;
     await this.#client.put(key, "v");
     this.#written.set(key, queue.nowMs);
@@ -77,11 +77,11 @@ export class Workload {
   }
 
   async #putInKeyspace(): Promise<void> {
-    const { stores, sim } = this.#site;
+    const { stores, sim } = this.#cluster;
     const response = await new Promise<Uint8Array>((resolve, reject) => {
       const onEnd = (): void => reject(new InvariantError("the put failed"));
-      const line = sim.random.pick(stores).port?.call(KEYSPACE, "KV/Put", { onMessage: resolve, onEnd });
-      line?.send(toBytes(PutRequest, { key: Buffer.from("k") }));
+      const rpc = sim.random.pick(stores).port?.call(KEYSPACE, "KV/Put", { onMessage: resolve, onEnd });
+      rpc?.send(toBytes(PutRequest, { key: Buffer.from("k") }));
       this.#scheduler.setTimer(1_000, onEnd);
     });
     this.#requireRising("etcd revision", PutResponse.decode(response).header?.revision ?? 0);
@@ -89,12 +89,12 @@ export class Workload {
 
   #requireRising(name: string, value: number): void {
     const before = this.#highest.get(name) ?? -1;
-    if (value <= before) this.#site.sim.onViolation(new InvariantError(`${name} went from ${before} to ${value}`));
+    if (value <= before) this.#cluster.sim.onViolation(new InvariantError(`${name} went from ${before} to ${value}`));
     this.#highest.set(name, value);
   }
 
   async #changeRegion(): Promise<unknown> {
-    const { stores, admin, sim } = this.#site;
+    const { stores, admin, sim } = this.#cluster;
     const splitKey = sim.random.pick(PREFIXES);
     const region = leaders(stores).findLast(({ descriptor }) => descriptor.start < splitKey);
     if (region === undefined) return undefined;

@@ -54,7 +54,7 @@ export class TimestampClients {
   }
 
   async #call(client: RheaClient, pause: () => Promise<void>): Promise<void> {
-    const { random, onViolation, count: note } = this.#sim;
+    const { random, onViolation, count: countEvent } = this.#sim;
     this.running++;
     while (!this.#isStopped) {
       const [before, count] = [this.#highest, random.pick([1, 1, 1, 100, 65_536])];
@@ -68,7 +68,7 @@ export class TimestampClients {
         this.completed++;
       } catch (thrown) {
         const error = RheaError.from(thrown);
-        if (error.code === "DEADLINE_EXCEEDED" || error.code === "PD_RECORDS_LOST") note(error.code);
+        if (error.code === "DEADLINE_EXCEEDED" || error.code === "PD_RECORDS_LOST") countEvent(error.code);
         else if (error.code !== "SHUTTING_DOWN") onViolation(error);
       }
       await pause();

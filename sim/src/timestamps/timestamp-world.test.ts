@@ -1,7 +1,7 @@
 /** `WORLD=n` runs that simulation alone. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { runTimestampWorld } from "./timestamp-world.js";
+import { runTimestampSimulation } from "./timestamp-simulation.js";
 
 const SEEDS = 5;
 /** A campaign in which one of these never happens tests less than it says. */
@@ -12,9 +12,9 @@ describe("timestamp worlds", function () {
   this.timeout(CAMPAIGN_TIMEOUT_MS);
 
   it(`world ${given ?? 1} replays exactly`, async () => {
-    const report = await runTimestampWorld(Number(given ?? 1));
+    const report = await runTimestampSimulation(Number(given ?? 1));
     assert.equal(report.failure, undefined);
-    assert.deepEqual(await runTimestampWorld(report.seed), report, "it depends on something that is not its seed");
+    assert.deepEqual(await runTimestampSimulation(report.seed), report, "it depends on something that is not its seed");
   });
 
   if (given !== undefined) return;
@@ -22,7 +22,7 @@ describe("timestamp worlds", function () {
   it("give every call a timestamp above all that were received before it", async () => {
     const seen = new Set<string>();
     for (let seed = 2; seed <= SEEDS; seed++) {
-      const { failure, faults } = await runTimestampWorld(seed);
+      const { failure, faults } = await runTimestampSimulation(seed);
       const replay = `WORLD=${seed} npx mocha sim/src/timestamps/timestamp-world.test.ts`;
       assert.equal(failure, undefined, `${failure ?? ""}; replay: ${replay}`);
       for (const name of Object.keys(faults)) seen.add(name);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { TRANSACTION_COMMANDS } from "@rhea/history";
 import { STEP_FAULTS } from "./step-faults.js";
-import { runTransactionWorld } from "./transaction-world.js";
+import { runTransactionSimulation } from "./transaction-simulation.js";
 
 const DEFAULT_SEEDS = 30;
 const [FIRST = 1, LAST = FIRST] = (process.env["TRANSACTION_SEEDS"] ?? `1-${DEFAULT_SEEDS}`).split("-").map(Number);
@@ -23,7 +23,7 @@ describe("transaction simulations", function () {
   it("are strictly serializable, leave no intents, and back up whole transactions", async () => {
     const totals: Record<string, number> = {};
     for (let seed = FIRST; seed <= LAST; seed++) {
-      const { failure, faults } = await runTransactionWorld(seed);
+      const { failure, faults } = await runTransactionSimulation(seed);
       assert.equal(failure, undefined, `TRANSACTION_SEEDS=${seed}: ${failure ?? ""}`);
       for (const [name, count] of Object.entries(faults)) totals[name] = (totals[name] ?? 0) + count;
     }
@@ -37,6 +37,6 @@ describe("transaction simulations", function () {
   });
 
   it("replay exactly from their seed", async () => {
-    assert.deepEqual(await runTransactionWorld(FIRST), await runTransactionWorld(FIRST));
+    assert.deepEqual(await runTransactionSimulation(FIRST), await runTransactionSimulation(FIRST));
   });
 });

@@ -25,7 +25,7 @@ function eventOf(word: string): SeenEvent {
 }
 
 /** A line for each watcher; `|` stands for COMPACTED. */
-function judge(lines: readonly string[], final = "c"): string | undefined {
+function check(lines: readonly string[], final = "c"): string | undefined {
   const observations = lines.map((line, i) => ({
     name: `w${i}`,
     covers: () => true,
@@ -41,8 +41,8 @@ function judge(lines: readonly string[], final = "c"): string | undefined {
 
 describe("the judge of watches", () => {
   it("accepts all changes, with or without a write whose outcome is unknown, and a gap that was told", () => {
-    assert.equal(judge(["a@1 a,b@2 -@3 c@4", "a@1 a,b@2<a -@3<a,b c@4", "a@1 | c@4"]), undefined);
-    assert.equal(judge(["a@1 a,b@2 -@3 c@4 unknown@5"], "unknown"), undefined);
+    assert.equal(check(["a@1 a,b@2 -@3 c@4", "a@1 a,b@2<a -@3<a,b c@4", "a@1 | c@4"]), undefined);
+    assert.equal(check(["a@1 a,b@2 -@3 c@4 unknown@5"], "unknown"), undefined);
   });
 
   for (const [lines, finding] of [
@@ -60,6 +60,6 @@ describe("the judge of watches", () => {
     [["a@1 a,b@2 -@3 c@4 unknown@5"], "a scan finds c"],
     [["a@1 a,b@2 -@3 c@5", "a@1 a,b@2 -@4 c@5"], "another watcher saw"],
   ] as const) {
-    it(`finds what is wrong with ${lines.join(" and ")}`, () => assert.match(judge(lines) ?? "", new RegExp(finding)));
+    it(`finds what is wrong with ${lines.join(" and ")}`, () => assert.match(check(lines) ?? "", new RegExp(finding)));
   }
 });

@@ -13,7 +13,7 @@ export interface Write {
   /** The value that it must have found, by its condition or its answer; null: none. */
   found?: string | null | undefined;
   /** The same for all keys of an atomic call. */
-  readonly together?: object | undefined;
+  readonly atomicGroup?: object | undefined;
 }
 
 export interface SeenEvent {
@@ -28,7 +28,7 @@ export interface SeenEvent {
 export interface Segment {
   /** Writes that had ended by then are not in it. */
   readonly notBeforeMs: number;
-  /** Writes that began after this are owed to it. */
+  /** Writes that began after this must appear in it. */
   readonly sinceMs: number;
   readonly events: Map<string, SeenEvent[]>;
 }
@@ -42,7 +42,7 @@ export interface Observation {
 }
 
 /** One key in one segment. */
-interface Story {
+interface KeyHistory {
   readonly writes: readonly Write[];
   readonly segment: Segment;
   readonly events: readonly SeenEvent[];
@@ -72,7 +72,7 @@ export function checkWatches(
     for (const [key, writes] of writesByKey) {
       if (!covers(key)) continue;
       const all = segments.flatMap(({ events }) => events.get(key) ?? []);
-      let wrong = whatRepeats(all);
+      let problem = findDuplicate(all);
       for (const segment of segments) {
         const events = segment.events.get(key) ?? [];
         const causes = events.map(({ value }) => {
@@ -80,17 +80,17 @@ export function checkWatches(
           return writes.find((write) => write.value === own);
         });
         const end = segment === segments.at(-1) ? (final.get(key) ?? null) : undefined;
-        const story = { writes, segment, events, causes, withPrevious, final: end };
-        wrong ??= whatIsOutOfTime(story) ?? whatIsMissing(story) ?? whatBreaksTheChain(story);
-        wrong ??= agreement.add(key, story);
+        const history = { writes, segment, events, causes, withPrevious, final: end };
+        problem ??= findOrderViolation(history) ?? findMissingEvent(history) ?? findReplayMismatch(history);
+        problem ??= agreement.add(key, history);
       }
-      if (wrong !== undefined) return `${name}, key ${key}: ${wrong}\n${all.map(show).join("\n")}`;
+      if (problem !== undefined) return `${name}, key ${key}: ${problem}\n${all.map(show).join("\n")}`;
     }
   }
   return undefined;
 }
 
-function whatRepeats(events: readonly SeenEvent[]): string | undefined {
+function findDuplicate(events: readonly SeenEvent[]): string | undefined {
   const seen = new Set<string>();
   for (const [at, event] of events.entries()) {
     if (event.revision < (events[at - 1]?.revision ?? 0)) return `the revision falls at ${show(event)}`;
@@ -102,7 +102,7 @@ function whatRepeats(events: readonly SeenEvent[]): string | undefined {
 }
 
 /** Each event needs a write of its own, and a moment within that write, in the order of the events. */
-function whatIsOutOfTime({ writes, segment, events, causes }: Story): string | undefined {
+function findOrderViolation({ writes, segment, events, causes }: KeyHistory): string | undefined {
   const latestMs = events.map(({ atMs }, at) => Math.min(atMs, causes[at]?.endedMs ?? Infinity));
   for (let at = events.length - 2; at >= 0; at--) latestMs[at] = Math.min(...latestMs.slice(at, at + 2));
   // An event takes the delete that ends first, which leaves most to those after it.
@@ -125,7 +125,7 @@ function whatIsOutOfTime({ writes, segment, events, causes }: Story): string | u
   return undefined;
 }
 
-function whatIsMissing({ writes, segment, events, causes, final }: Story): string | undefined {
+function findMissingEvent({ writes, segment, events, causes, final }: KeyHistory): string | undefined {
   const seen = causes.filter((cause) => cause !== undefined);
   const fromMs = Math.min(segment.sinceMs, ...seen.map(({ endedMs }) => endedMs));
   const toMs = final === undefined ? Math.max(...seen.map(({ beganMs }) => beganMs)) : Infinity;
@@ -145,9 +145,9 @@ function whatIsMissing({ writes, segment, events, causes, final }: Story): strin
 }
 
 /** Replays the events. */
-function whatBreaksTheChain({ writes, segment, events, causes, withPrevious, final }: Story): string | undefined {
+function findReplayMismatch({ writes, segment, events, causes, withPrevious, final }: KeyHistory): string | undefined {
   // Undefined: not known.
-  let held = writes.every(({ beganMs }) => beganMs > segment.sinceMs) ? null : (undefined as Story["final"]);
+  let held = writes.every(({ beganMs }) => beganMs > segment.sinceMs) ? null : (undefined as KeyHistory["final"]);
   let hasTtl: boolean | undefined;
   for (const [at, event] of events.entries()) {
     const { kind, value, previous = null } = event;
@@ -172,23 +172,23 @@ function whatBreaksTheChain({ writes, segment, events, causes, withPrevious, fin
 
 /** All watchers see one history. */
 class Agreement {
-  readonly #said = new Map<string | object, string>();
+  readonly #observed = new Map<string | object, string>();
 
-  add(key: string, { events, causes }: Story): string | undefined {
+  add(key: string, { events, causes }: KeyHistory): string | undefined {
     for (const [at, event] of events.entries()) {
       const [cause, next] = [causes[at], events[at + 1]];
-      const revision = cause && this.#other(cause.together ?? cause, String(event.revision));
+      const revision = cause && this.#conflict(cause.atomicGroup ?? cause, String(event.revision));
       if (revision !== undefined) return `the write of ${show(event)} has revision ${revision} elsewhere`;
-      const follower = next && this.#other(`${key} ${show(event)}`, show(next));
-      if (follower !== undefined) return `another watcher saw ${follower} after ${show(event)}`;
+      const successor = next && this.#conflict(`${key} ${show(event)}`, show(next));
+      if (successor !== undefined) return `another watcher saw ${successor} after ${show(event)}`;
     }
     return undefined;
   }
 
   /** What was said of it before, if that differs. */
-  #other(subject: string | object, saying: string): string | undefined {
-    const before = this.#said.get(subject) ?? saying;
-    this.#said.set(subject, before);
-    return before === saying ? undefined : before;
+  #conflict(subject: string | object, observation: string): string | undefined {
+    const before = this.#observed.get(subject) ?? observation;
+    this.#observed.set(subject, before);
+    return before === observation ? undefined : before;
   }
 }

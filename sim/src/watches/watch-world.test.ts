@@ -1,7 +1,7 @@
 /** `WORLD=n` runs that simulation alone. */
 import assert from "node:assert/strict";
 import { CAMPAIGN_TIMEOUT_MS } from "../env-node/campaign-process.js";
-import { runWatchWorld } from "./watch-world.js";
+import { runWatchSimulation } from "./watch-simulation.js";
 
 const SEEDS = 4;
 /** A campaign in which one of these never happens tests less than it says. */
@@ -23,9 +23,13 @@ describe("watch worlds", function () {
 
   if (given !== undefined) {
     it(`world ${given} replays exactly`, async () => {
-      const report = await runWatchWorld(Number(given));
+      const report = await runWatchSimulation(Number(given));
       assert.equal(report.failure, undefined);
-      assert.deepEqual(await runWatchWorld(report.seed), report, "the world depends on something that is not its seed");
+      assert.deepEqual(
+        await runWatchSimulation(report.seed),
+        report,
+        "the world depends on something that is not its seed",
+      );
     });
     return;
   }
@@ -33,7 +37,7 @@ describe("watch worlds", function () {
   it("show each write once and in order, unless they say that changes are gone", async () => {
     const seen = new Set<string>();
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { failure, faults } = await runWatchWorld(seed);
+      const { failure, faults } = await runWatchSimulation(seed);
       const replay = `WORLD=${seed} npx mocha sim/src/watches/watch-world.test.ts`;
       assert.equal(failure, undefined, `${failure ?? ""}; replay: ${replay}`);
       for (const name of Object.keys(faults)) seen.add(name);

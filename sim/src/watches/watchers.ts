@@ -2,12 +2,12 @@
 import { InvariantError, RheaError, sleep, type Scheduler } from "@rhea/common";
 import { CompactedError, createClient, type RheaClient, type Watch, type WatchOptions } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
-import { drawKey } from "../world/clients.js";
+import { randomKey } from "../world/clients.js";
 import type { SimContext } from "../world/context.js";
 import type { SeenEvent, Observation, Segment } from "./checker.js";
 
 /** A watch may fail to begin with these while the cluster is damaged. */
-const PASSING: ReadonlySet<string> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
+const RETRYABLE: ReadonlySet<string> = new Set(["DEADLINE_EXCEEDED", "LEADER_NOT_AVAILABLE", "SERVER_BUSY"]);
 
 export interface WatcherOptions {
   readonly name: string;
@@ -19,9 +19,9 @@ export interface WatcherOptions {
 }
 
 function drawTarget({ random }: SimContext, isOfAllKeys: boolean): [WatchOptions, Observation["covers"]] {
-  const [start = "", end = ""] = [drawKey(random), `${drawKey(random)}/c3`].sort();
-  const prefix = isOfAllKeys ? "" : drawKey(random).slice(0, random.between(2, 3));
-  const one = drawKey(random);
+  const [start = "", end = ""] = [randomKey(random), `${randomKey(random)}/c3`].sort();
+  const prefix = isOfAllKeys ? "" : randomKey(random).slice(0, random.between(2, 3));
+  const one = randomKey(random);
   const byPrefix: [WatchOptions, Observation["covers"]] = [{ prefix }, (key) => key.startsWith(prefix)];
   if (isOfAllKeys) return byPrefix;
   return random.pick<typeof byPrefix>([
@@ -38,17 +38,17 @@ export class Watcher implements Observation {
   readonly withPrevious: boolean;
   readonly segments: Segment[] = [];
   /** Calls of `onProgress`. */
-  marks = 0;
+  progressCount = 0;
   /** From now on it neither delays nor leaves. */
-  isCalm = false;
+  isSteady = false;
   readonly #sim: SimContext;
   readonly #options: WatcherOptions;
   readonly #target: WatchOptions;
   readonly #scheduler: Scheduler;
   /** Chances at each event. */
-  readonly #habits: { readonly delays: number; readonly leaves: number };
+  readonly #probabilities: { readonly delays: number; readonly leaves: number };
   #client: RheaClient | undefined;
-  #lives = 0;
+  #incarnations = 0;
   #isClosed = false;
 
   constructor(sim: SimContext, options: WatcherOptions) {
@@ -59,12 +59,12 @@ export class Watcher implements Observation {
     this.withPrevious = options.withPrevious;
     [this.#target, this.covers] = drawTarget(sim, options.isOfAllKeys);
     this.#scheduler = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 }).scheduler;
-    this.#habits = { delays: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
+    this.#probabilities = { delays: random.pick([0, 0, 0.02, 0.2]), leaves: random.pick([0, 0.02, 0.1]) };
   }
 
   /** The network node of its current client. */
   get node(): string {
-    return `${this.name}-${this.#lives}`;
+    return `${this.name}-${this.#incarnations}`;
   }
 
   start(): void {
@@ -84,13 +84,13 @@ export class Watcher implements Observation {
     let from: string | undefined;
     let segment: Segment | undefined;
     while (!this.#isClosed) {
-      const askedMs = queue.nowMs;
+      const requestedMs = queue.nowMs;
       try {
         const watch = await this.#open(from);
         if (watch === undefined) continue;
         if (segment === undefined) {
           // The oldest position may lie before the first watch in a region that others have watched.
-          segment = { notBeforeMs: from === undefined ? askedMs : 0, sinceMs: queue.nowMs, events: new Map() };
+          segment = { notBeforeMs: from === undefined ? requestedMs : 0, sinceMs: queue.nowMs, events: new Map() };
           this.segments.push(segment);
         }
         await this.#follow(watch, segment);
@@ -112,7 +112,7 @@ export class Watcher implements Observation {
   async #open(from: string | undefined): Promise<Watch | undefined> {
     const { queue, random, net } = this.#sim;
     if (this.#client === undefined) {
-      this.#lives++;
+      this.#incarnations++;
       const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
       const env = { ...time, net: net.processNet(this.node, time).net, rng: random };
       this.#client = createClient({ pd: this.#options.pd, timeoutMs: 2_000, attemptTimeoutMs: 300 }, env);
@@ -123,10 +123,10 @@ export class Watcher implements Observation {
         from,
         previous: this.withPrevious,
         progressMs: random.pick([200, 1_000, 2_000]),
-        onProgress: () => this.marks++,
+        onProgress: () => this.progressCount++,
       });
     } catch (thrown) {
-      if (thrown instanceof RheaError && PASSING.has(thrown.code)) return undefined;
+      if (thrown instanceof RheaError && RETRYABLE.has(thrown.code)) return undefined;
       throw thrown;
     }
   }
@@ -134,11 +134,11 @@ export class Watcher implements Observation {
   /** Returns when it has left. */
   async #follow(watch: Watch, { events }: Segment): Promise<void> {
     const { queue, random, later } = this.#sim;
-    const { delays, leaves } = this.#habits;
+    const { delays, leaves } = this.#probabilities;
     // Also between two events.
     if (leaves > 0)
       later(0, 6_000, () => {
-        if (!this.isCalm) watch.close();
+        if (!this.isSteady) watch.close();
       });
     for await (const { kind, key, value, previous, revision } of watch) {
       const seen: SeenEvent = {
@@ -151,7 +151,7 @@ export class Watcher implements Observation {
       const name = String(key);
       events.set(name, [...(events.get(name) ?? []), seen]);
       // A bulk write has a hundred times the events.
-      const weight = this.isCalm ? 0 : name.includes("/c") ? 0.01 : 1;
+      const weight = this.isSteady ? 0 : name.includes("/c") ? 0.01 : 1;
       if (random.chance(leaves * weight)) return;
       if (random.chance(delays * weight)) await sleep(this.#scheduler, random.int(random.pick([50, 1_500])));
     }

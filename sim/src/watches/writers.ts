@@ -2,7 +2,7 @@
 import { RheaError, sleep, type Scheduler } from "@rhea/common";
 import { createClient, type RheaClient } from "@rhea/client";
 import { createProcessTime } from "@rhea/testkit";
-import { drawKey } from "../world/clients.js";
+import { randomKey } from "../world/clients.js";
 import type { SimContext } from "../world/context.js";
 import type { Write } from "./checker.js";
 
@@ -21,7 +21,7 @@ export const REPLACE = `
     return found;
   }`;
 
-interface Change extends Pick<Write, "kind" | "value" | "found" | "together"> {
+interface Change extends Pick<Write, "kind" | "value" | "found" | "atomicGroup"> {
   readonly key: string;
 }
 
@@ -70,18 +70,18 @@ export class Writers {
   }
 
   /** Writes `count` keys and deletes them as one range; `onDelete` is called when that call begins. */
-  crowd(base: string, count: number, onDelete: () => void): void {
+  bulkWriteAndDelete(base: string, count: number, onDelete: () => void): void {
     const client = this.#sim.random.pick(this.#clients);
     const value = `v${this.#values++}`;
     const entries = Array.from({ length: count }, (_, n) => ({ key: bulkKey(base, n), kind: "put" as const, value }));
-    const story = async (): Promise<void> => {
+    const task = async (): Promise<void> => {
       await this.#call(entries, undefined, () => client.putAll(entries));
       await sleep(this.#scheduler, this.#sim.random.int(600));
       onDelete();
       await this.#deleteRange(client, base, `${base}0`);
       this.#sim.count("crowd");
     };
-    this.#run(story());
+    this.#run(task());
   }
 
   /** All keys with their values. */
@@ -94,16 +94,16 @@ export class Writers {
     for (const client of this.#clients) await client.close();
   }
 
-  #run(story: Promise<void>): void {
+  #run(task: Promise<void>): void {
     this.running++;
-    story.then(() => this.running--, this.#sim.onViolation);
+    task.then(() => this.running--, this.#sim.onViolation);
   }
 
   async #keepWriting(client: RheaClient): Promise<void> {
     const { random } = this.#sim;
     while (!this.#isStopping) {
       // Calls at the same time share a raft entry.
-      const calls = Array.from({ length: random.pick([1, 1, 4]) }, () => drawKey(random));
+      const calls = Array.from({ length: random.pick([1, 1, 4]) }, () => randomKey(random));
       await Promise.all(
         calls.map((key) => (random.chance(0.7) ? this.#writeOne(client, key) : this.#writeMany(client, key))),
       );
@@ -146,13 +146,13 @@ export class Writers {
 
   async #writeMany(client: RheaClient, key: string): Promise<void> {
     const { random } = this.#sim;
-    const keys = [...new Set([key, `${key}/a`, drawKey(random), `${drawKey(random)}/a`])];
+    const keys = [...new Set([key, `${key}/a`, randomKey(random), `${randomKey(random)}/a`])];
     const [puts, ttlMs] = [keys.map((one) => this.#put(one)), this.#drawTtl()];
     const compareAll = async (): Promise<void> => {
-      const [changes, together]: [Change[], object] = [[], {}];
+      const [changes, atomicGroup]: [Change[], object] = [[], {}];
       for (const one of [key, `${key}/a`]) {
         const found = (await this.#read(client, one)) ?? null;
-        changes.push({ ...(random.chance(0.3) ? removal(one) : this.#put(one)), found, together });
+        changes.push({ ...(random.chance(0.3) ? removal(one) : this.#put(one)), found, atomicGroup });
       }
       const entries = changes.map((one) => ({
         key: one.key,
@@ -161,7 +161,7 @@ export class Writers {
       }));
       await this.#call(changes, ttlMs, () => client.compareAndPutAll(entries, { ttlMs }));
     };
-    const [start = "", end = ""] = [key, `${random.chance(0.3) ? drawKey(random) : key}/b`].sort();
+    const [start = "", end = ""] = [key, `${random.chance(0.3) ? randomKey(random) : key}/b`].sort();
     await random.pick([
       () => this.#call(puts, ttlMs, () => client.putAll(puts, { ttlMs })),
       () => this.#call(keys.map(removal), undefined, () => client.deleteAll(keys)),
@@ -216,9 +216,9 @@ export class Writers {
     return this.#settle(writes, call);
   }
 
-  #begin({ kind, value, found, together }: Change, ttlMs: number | undefined): Write {
+  #begin({ kind, value, found, atomicGroup }: Change, ttlMs: number | undefined): Write {
     const [beganMs, hasTtl] = [this.#sim.queue.nowMs, ttlMs !== undefined];
-    return { kind, value, found, together, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
+    return { kind, value, found, atomicGroup, hasTtl, beganMs, endedMs: Infinity, outcome: "unknown" };
   }
 
   async #settle(writes: readonly Write[], call: Call): Promise<void> {

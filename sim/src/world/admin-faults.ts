@@ -1,68 +1,68 @@
 /** Admin operations injected as faults: splits, merges, replica moves, leader transfers and drains. */
 import { RheaError } from "@rhea/common";
-import { drawKey } from "./clients.js";
+import { randomKey } from "./clients.js";
 import { pinStoreOf } from "./learners.js";
 import type { SimStore } from "./sim-store.js";
-import { drawLeader, type Fault, type SimCluster } from "./sim-cluster.js";
+import { randomLeader, type Fault, type SimCluster } from "./sim-cluster.js";
 
 const CALL = { timeoutMs: 1_000 };
 
 export const ADMIN_FAULTS = {
-  split: (site) => void split(site, false),
+  split: (cluster) => void split(cluster, false),
   /** A busy leader gets the answers to its split and its clients' next calls in one event-loop iteration. */
-  busySplit(site) {
-    const { queue, random, count } = site;
-    const leader = split(site, true);
+  busySplit(cluster) {
+    const { queue, random, count } = cluster;
+    const leader = split(cluster, true);
     if (leader === undefined) return;
     queue.plan(random.fraction() * 8, () => {
       leader.pause(random.fraction() * 150);
       count("busySplit");
     });
   },
-  merge(site) {
-    const at = drawLeader(site);
+  merge(cluster) {
+    const at = randomLeader(cluster);
     if (at === undefined) return;
     const { regionId } = at;
     const { start, end } = at.store.engine?.region(regionId)?.descriptor ?? { start: "", end: "" };
-    if (start !== "" || end !== "") attempt(site, "regionMerge", site.admin.merge(regionId, CALL));
+    if (start !== "" || end !== "") attempt(cluster, "regionMerge", cluster.admin.merge(regionId, CALL));
   },
-  transfer(site) {
-    const at = drawLeader(site);
+  transfer(cluster) {
+    const at = randomLeader(cluster);
     const peers = at?.store.engine?.region(at.regionId)?.descriptor.peers ?? [];
-    const storeId = site.pickAny(peers.filter((peer) => peer.storeId !== at?.store.storeId))?.storeId;
+    const storeId = cluster.pickAny(peers.filter((peer) => peer.storeId !== at?.store.storeId))?.storeId;
     if (at === undefined || storeId === undefined) return;
     const { regionId } = at;
-    attempt(site, "transfer", site.admin.addOperation({ kind: "transfer-leader", regionId, storeId }, CALL));
+    attempt(cluster, "transfer", cluster.admin.addOperation({ kind: "transfer-leader", regionId, storeId }, CALL));
   },
-  move(site) {
-    const { random, stores, admin } = site;
-    const at = drawLeader(site);
+  move(cluster) {
+    const { random, stores, admin } = cluster;
+    const at = randomLeader(cluster);
     const peers = at?.store.engine?.region(at.regionId)?.descriptor.peers.map(({ storeId }) => storeId) ?? [];
     const targets = stores().filter(({ storeId }) => storeId !== 0 && !peers.includes(storeId));
     if (at === undefined || peers.length === 0 || targets.length === 0) return;
     const { regionId } = at;
     const [fromStoreId, { storeId }] = [random.pick(peers), random.pick(targets)];
-    if (fromStoreId === pinStoreOf(site)) return; // the pin would move too
-    attempt(site, "move", admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
+    if (fromStoreId === pinStoreOf(cluster)) return; // the pin would move too
+    attempt(cluster, "move", admin.addOperation({ kind: "replace-peer", regionId, fromStoreId, storeId }, CALL));
   },
   /** Ended before the store is empty, most of the time; else it is decommissioned and replaced. */
-  drain(site) {
-    const { queue, random, stores, admin, later, count } = site;
+  drain(cluster) {
+    const { queue, random, stores, admin, later, count } = cluster;
     const store = random.pick(stores());
-    if (store.storeId === 0 || stores().some((other) => other.mayEnd)) return;
-    store.mayEnd = true;
+    if (store.storeId === 0 || stores().some((other) => other.mayBeLost)) return;
+    store.mayBeLost = true;
     const { storeId } = store;
     let isAnswered = false;
     const drained = admin.drainStore(storeId, CALL).then(() => (isAnswered = true));
-    attempt(site, "drain", drained);
+    attempt(cluster, "drain", drained);
     const cancel = (): void => {
-      store.hasStrayDrain ||= !isAnswered;
+      store.hasPendingDrain ||= !isAnswered;
       admin.cancelDrain(storeId, CALL).then(
-        () => (store.mayEnd = false),
+        () => (store.mayBeLost = false),
         (error: unknown) => {
           count("drainNotCancelled");
           const { code } = RheaError.from(error);
-          if (code === "PD_RECORDS_LOST" || code === "NOT_FOUND") store.mayEnd = false;
+          if (code === "PD_RECORDS_LOST" || code === "NOT_FOUND") store.mayBeLost = false;
           else if (code !== "OPERATION_REFUSED") queue.plan(500, cancel);
           else {
             // It is a tombstone, and learns that at its next start.
@@ -85,19 +85,19 @@ export function attempt({ count }: SimCluster, name: string, call: Promise<unkno
 }
 
 /** Returns the leader of the region that is to split. `isBusy`: everybody wants what the region gives away. */
-function split(site: SimCluster, isBusy: boolean): SimStore | undefined {
-  const at = drawLeader(site);
+function split(cluster: SimCluster, isBusy: boolean): SimStore | undefined {
+  const at = randomLeader(cluster);
   const descriptor = at?.store.engine?.region(at.regionId)?.descriptor;
   if (at === undefined || descriptor === undefined) return undefined;
   const { start, end } = descriptor;
-  const splitKey = drawKey(site.random);
+  const splitKey = randomKey(cluster.random);
   // Each region costs time.
-  const hasEnough = (at.store.engine?.regions().length ?? 0) >= (site.focus === "splits" ? 24 : 8);
+  const hasEnough = (at.store.engine?.regions().length ?? 0) >= (cluster.focus === "splits" ? 24 : 8);
   if (splitKey <= start || (end !== "" && splitKey >= end) || hasEnough) return undefined;
-  if (isBusy) site.clients.rush(splitKey, end);
-  const further = site.random.chance(0.3) ? [drawKey(site.random), drawKey(site.random)] : [];
+  if (isBusy) cluster.clients.burst(splitKey, end);
+  const further = cluster.random.chance(0.3) ? [randomKey(cluster.random), randomKey(cluster.random)] : [];
   const keys = new Set([splitKey, ...further.filter((key) => key > start && (end === "" || key < end))]);
-  const call = site.admin.addOperation({ kind: "split", regionId: at.regionId, splitKey: [...keys] }, CALL);
-  attempt(site, keys.size > 1 ? "multiSplit" : "split", call);
+  const call = cluster.admin.addOperation({ kind: "split", regionId: at.regionId, splitKey: [...keys] }, CALL);
+  attempt(cluster, keys.size > 1 ? "multiSplit" : "split", call);
   return at.store;
 }

@@ -26,7 +26,7 @@ export interface ClientsOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly net: Pick<SimNet, "processNet">;
-  /** Ms that a client sleeps after a call that failed, beside its pause: waiting calls are dear. Default 0. */
+  /** Ms that a client sleeps after a call that failed, beside its pause: pending calls are expensive to simulate. Default 0. */
   readonly backoffMs?: number;
   /** The timeout of a call; default 4,000. */
   readonly timeoutMs?: number;
@@ -52,11 +52,11 @@ interface Caller {
   readonly scheduler: Scheduler;
   calls: number;
   /** Undefined while it calls. */
-  rest?: TimerHandle | undefined;
+  pauseTimer?: TimerHandle | undefined;
 }
 
 /** The name of a key of the workload, drawn. */
-export function drawKey(random: SimRandom): string {
+export function randomKey(random: SimRandom): string {
   return keyOf(random.int(KEYS));
 }
 
@@ -79,10 +79,10 @@ export class Clients {
   readonly #options: ClientsOptions;
   readonly #sequences: History<SequenceOp, SequenceResult>;
   readonly #callers: readonly Caller[];
-  readonly #held = new Map<string, string | null>();
+  readonly #lastSeen = new Map<string, string | null>();
   #isStopping = false;
-  #rushUntilMs = 0;
-  #rushKeys: readonly string[] = [];
+  #burstUntilMs = 0;
+  #burstKeys: readonly string[] = [];
 
   constructor(options: ClientsOptions) {
     const { queue, random, net, pd, prefix = "", clientCount = CLIENTS, timeoutMs = TIMEOUT_MS } = options;
@@ -108,7 +108,7 @@ export class Clients {
 
   start(): void {
     this.running = this.#callers.length;
-    for (const caller of this.#callers) this.#rest(caller, this.#options.random.int(this.#options.pauseMs));
+    for (const caller of this.#callers) this.#pause(caller, this.#options.random.int(this.#options.pauseMs));
   }
 
   stop(): void {
@@ -116,15 +116,15 @@ export class Clients {
   }
 
   /** Everybody calls at once, several times, for keys in [start, end); an empty end is that of the keyspace. */
-  rush(start: string, end: string): void {
+  burst(start: string, end: string): void {
     const { queue, random } = this.#options;
     const keys = Array.from({ length: KEYS }, (_, i) => keyOf(i));
-    this.#rushKeys = keys.filter((key) => key >= start && (end === "" || key < end));
-    this.#rushUntilMs = this.#rushKeys.length === 0 ? 0 : queue.nowMs + 40;
+    this.#burstKeys = keys.filter((key) => key >= start && (end === "" || key < end));
+    this.#burstUntilMs = this.#burstKeys.length === 0 ? 0 : queue.nowMs + 40;
     for (const caller of this.#callers) {
-      if (caller.rest === undefined) continue;
-      caller.rest.cancel();
-      this.#rest(caller, random.fraction() * 10);
+      if (caller.pauseTimer === undefined) continue;
+      caller.pauseTimer.cancel();
+      this.#pause(caller, random.fraction() * 10);
     }
   }
 
@@ -142,7 +142,7 @@ export class Clients {
   }
 
   /** Describes what is wrong with the responses that they received, if anything. */
-  judge(): string | undefined {
+  check(): string | undefined {
     const verdict = checkLinearizable(this.history, registerModel);
     if (!verdict.ok) return `not linearizable: key ${verdict.key}\n${verdict.witness}`;
     const numbers = checkLinearizable(this.#sequences, sequenceModel);
@@ -153,27 +153,27 @@ export class Clients {
     for (const { client } of this.#callers) await client.close();
   }
 
-  get #isRushing(): boolean {
-    return this.#options.queue.nowMs < this.#rushUntilMs;
+  get #isBursting(): boolean {
+    return this.#options.queue.nowMs < this.#burstUntilMs;
   }
 
-  #rest(caller: Caller, durationMs: number): void {
-    caller.rest = caller.scheduler.setTimer(durationMs, () => {
-      caller.rest = undefined;
+  #pause(caller: Caller, durationMs: number): void {
+    caller.pauseTimer = caller.scheduler.setTimer(durationMs, () => {
+      caller.pauseTimer = undefined;
       if (this.#isStopping) this.running--;
       else
         this.#call(caller).then(
-          (isDone) => this.#rest(caller, this.#drawRestMs(isDone)),
+          (isDone) => this.#pause(caller, this.#randomPauseMs(isDone)),
           (error: unknown) => this.#options.onViolation(RheaError.from(error)),
         );
     });
   }
 
-  #drawRestMs(wasDone: boolean): number {
+  #randomPauseMs(wasDone: boolean): number {
     const { random, pauseMs, wanted, backoffMs = 0 } = this.#options;
     // Once there are enough operations, time is for the faults.
-    const calm = this.operations < wanted ? 2 : 6;
-    return random.fraction() * (this.#isRushing ? 4 : calm * pauseMs) + (wasDone ? 0 : backoffMs);
+    const slowdown = this.operations < wanted ? 2 : 6;
+    return random.fraction() * (this.#isBursting ? 4 : slowdown * pauseMs) + (wasDone ? 0 : backoffMs);
   }
 
   /** Returns whether the call was acknowledged. */
@@ -182,17 +182,17 @@ export class Clients {
     const { name, client } = caller;
     const value = `${name}-${caller.calls++}`;
     if (random.chance(0.1)) return this.#takeNumber(caller);
-    const key = this.#isRushing ? random.pick(this.#rushKeys) : drawKey(random);
+    const key = this.#isBursting ? random.pick(this.#burstKeys) : randomKey(random);
     const isRead = this.#options.readsAnywhere === true && random.chance(0.4);
-    const op: RegisterOp = isRead ? { kind: "get", key } : drawOperation(random, key, value, this.#held);
+    const op: RegisterOp = isRead ? { kind: "get", key } : drawOperation(random, key, value, this.#lastSeen);
     const id = this.history.invoke(name, op);
     try {
       const result = await runRegisterOp(client, op);
       this.completed++;
       this.history.complete(id, result);
-      if (op.kind === "get") this.#held.set(op.key, typeof result === "string" ? result : null);
-      else if (op.kind === "delete") this.#held.set(op.key, null);
-      else if (op.kind === "put" || (op.kind === "cas" && result === true)) this.#held.set(op.key, op.value);
+      if (op.kind === "get") this.#lastSeen.set(op.key, typeof result === "string" ? result : null);
+      else if (op.kind === "delete") this.#lastSeen.set(op.key, null);
+      else if (op.kind === "put" || (op.kind === "cas" && result === true)) this.#lastSeen.set(op.key, op.value);
       return true;
     } catch (thrown) {
       // Outcome unknown unless the client is certain; reads have no effect either way.
@@ -224,10 +224,10 @@ function drawOperation(
   value: string,
   held: ReadonlyMap<string, string | null>,
 ): RegisterOp {
-  const dice = random.int(10);
-  if (dice < 2) return { kind: "get", key };
-  if (dice < 4) return { kind: "put", key, value };
-  if (dice < 5) return { kind: "delete", key };
-  if (dice < 6) return { kind: "putIfAbsent", key, value };
+  const roll = random.int(10);
+  if (roll < 2) return { kind: "get", key };
+  if (roll < 4) return { kind: "put", key, value };
+  if (roll < 5) return { kind: "delete", key };
+  if (roll < 6) return { kind: "putIfAbsent", key, value };
   return { kind: "cas", key, expected: held.get(key) ?? null, value };
 }

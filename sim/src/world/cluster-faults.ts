@@ -2,16 +2,16 @@
 import type { SimRandom } from "@rhea/testkit";
 import type { SimProcess } from "./sim-process.js";
 import type { Fault, SimCluster } from "./sim-cluster.js";
-import { isConverged } from "./world-checks.js";
+import { isConverged } from "./invariants.js";
 
 export const WHOLE_CLUSTER_FAULTS = {
   /** Everything stops at one moment. */
   siteRestart({ random, stores, members, count }) {
     stop(random, stores());
-    const isPdAway = random.chance(0.5);
-    if (isPdAway) stop(random, members);
+    const isPdDown = random.chance(0.5);
+    if (isPdDown) stop(random, members);
     for (const store of stores()) store.startLater(10, 500);
-    if (isPdAway) {
+    if (isPdDown) {
       count("siteRestartWithoutPd");
       for (const member of members) member.startLater(10, 6_000);
     }
@@ -21,53 +21,53 @@ export const WHOLE_CLUSTER_FAULTS = {
    * A disk comes back as it was one incarnation ago, as from a copy: while another store missed what was acknowledged since, with the whole cluster
    * or alone, with PD or without.
    */
-  oldDisk(site) {
-    if (!isWhole(site)) return;
-    const { random, stores, members, later, count } = site;
+  oldDisk(cluster) {
+    if (!isHealthy(cluster)) return;
+    const { random, stores, members, later, count } = cluster;
     const [old, behind, ...rest] = shuffled(random, stores());
     if (old === undefined || behind === undefined) return;
-    old.mayEnd = true;
+    old.mayBeLost = true;
     old.kill();
     const restore = old.disk.image();
     old.acknowledgedIn.clear();
     old.start();
     later(300, 1_500, () => behind.kill());
     later(1_600, 3_000, () => {
-      const withSite = random.chance(0.7);
-      const isPdAway = random.chance(0.5);
+      const restartsAll = random.chance(0.7);
+      const isPdDown = random.chance(0.5);
       old.kill();
       restore();
-      old.setBack = "known";
-      if (withSite) stop(random, rest);
-      if (isPdAway) stop(random, members);
+      old.rollback = "known";
+      if (restartsAll) stop(random, rest);
+      if (isPdDown) stop(random, members);
       for (const store of [old, behind]) store.start();
       for (const one of [...rest, ...members]) one.startLater(10, 4_000);
-      count(`oldDisk${withSite ? "AtSiteRestart" : ""}${isPdAway ? "WithoutPd" : ""}`);
+      count(`oldDisk${restartsAll ? "AtSiteRestart" : ""}${isPdDown ? "WithoutPd" : ""}`);
       count("oldDisk");
     });
   },
   /** The files of a running store are copied after PD and another store have died, and come back a moment or seconds later, with those two first. */
-  copiedDisk(site) {
-    if (!isWhole(site)) return;
-    const { random, stores, members, later, count } = site;
+  copiedDisk(cluster) {
+    if (!isHealthy(cluster)) return;
+    const { random, stores, members, later, count } = cluster;
     const [copied, behind, ...rest] = shuffled(random, stores());
     if (copied === undefined || behind === undefined) return;
-    copied.mayEnd = true;
+    copied.mayBeLost = true;
     stop(random, [behind, ...members]);
     const restore = copied.disk.image("files");
     later(50, 4_000, () => {
       stop(random, [copied, ...rest]);
       restore();
-      copied.setBack = "maybeUnknown";
+      copied.rollback = "maybeUnknown";
       for (const one of [copied, behind, ...members]) one.start();
       for (const store of rest) store.startLater(10, 4_000);
       count("copiedDisk");
     });
   },
   /** All members lose their disks; an administrator has PD learn everything from the stores again. */
-  emptyPd(site) {
-    if (!isWhole(site)) return;
-    const { stores, members, admin, later, count } = site;
+  emptyPd(cluster) {
+    if (!isHealthy(cluster)) return;
+    const { stores, members, admin, later, count } = cluster;
     for (const member of members) {
       member.kill();
       member.disk.wipe();
@@ -77,7 +77,7 @@ export const WHOLE_CLUSTER_FAULTS = {
     const before = stores();
     const rebuild = (): void => {
       // The person does not wait for a store that has ended permanently meanwhile.
-      const incomplete = before.some(({ isLost }) => isLost) && stores().every(({ mayEnd }) => !mayEnd);
+      const incomplete = before.some(({ isLost }) => isLost) && stores().every(({ mayBeLost }) => !mayBeLost);
       // Also after a success: one that came before any store had spoken is followed by the next loss.
       admin.rebuildRecords({ preview: false, incomplete, timeoutMs: 1_000 }).then(
         () => {
@@ -110,8 +110,8 @@ export const WHOLE_CLUSTER_FAULTS = {
 } satisfies Record<string, Fault>;
 
 /** Nothing is lost or damaged, and nobody is being replaced. */
-function isWhole({ stores, copies }: SimCluster): boolean {
-  return stores().every((store) => store.isUp && !store.mayEnd) && isConverged(stores(), "members", copies) === "";
+function isHealthy({ stores, copies }: SimCluster): boolean {
+  return stores().every((store) => store.isUp && !store.mayBeLost) && isConverged(stores(), "members", copies) === "";
 }
 
 /** Each with power or without. */

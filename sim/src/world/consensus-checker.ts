@@ -10,7 +10,7 @@ interface Committed {
   readonly byTerm: number;
 }
 
-interface GroupBook {
+interface GroupState {
   readonly leaders: Map<number, number>;
   /** By index, then term: what the entry is and what stands before it. */
   readonly entries: Map<number, Map<number, { readonly crc: number; readonly previousTerm: number }>>;
@@ -23,22 +23,22 @@ interface GroupBook {
 export class ConsensusChecker {
   /** How many entries were checked, each on each peer. */
   checked = 0;
-  readonly #groups = new Map<number, GroupBook>();
+  readonly #groups = new Map<number, GroupState>();
   readonly #durable = new Map<string, { term: number; vote: number }>();
 
   /** Highest index known committed. */
   committed(groupId: number): number {
-    return this.#bookOf(groupId).newest;
+    return this.#groupOf(groupId).newest;
   }
 
   /** Whether that peer was seen to lead that term. */
   leads(groupId: number, peerId: number, term: number): boolean {
-    return this.#bookOf(groupId).leaders.get(term) === peerId;
+    return this.#groupOf(groupId).leaders.get(term) === peerId;
   }
 
-  /** Called once for each election won: election safety and leader completeness. `termAt` gives the new leader's log: the term at an index, -1 where it is cut or ends. */
+  /** Called once for each election won: election safety and leader completeness. `termAt` gives the new leader's log: the term at an index, -1 where it is compacted or ends. */
   onLeader(groupId: number, peerId: number, term: number, termAt: (index: number) => number): void {
-    const { leaders, committed } = this.#bookOf(groupId);
+    const { leaders, committed } = this.#groupOf(groupId);
     const other = leaders.get(term);
     // The same peer, after a restart that made it forget, would write other entries under the same indexes and term.
     if (other !== undefined)
@@ -59,13 +59,13 @@ export class ConsensusChecker {
 
   /** Log matching: an index and a term name one entry, and one entry before it, for ever. */
   onAppend(groupId: number, previousTerm: number, entries: readonly Entry[]): void {
-    const book = this.#bookOf(groupId);
+    const group = this.#groupOf(groupId);
     let before = previousTerm;
     for (const { index, term, data } of entries) {
-      let terms = book.entries.get(index);
+      let terms = group.entries.get(index);
       if (terms === undefined) {
         terms = new Map<number, { readonly crc: number; readonly previousTerm: number }>();
-        book.entries.set(index, terms);
+        group.entries.set(index, terms);
       }
       const crc = crc32(data);
       const known = terms.get(term);
@@ -78,14 +78,14 @@ export class ConsensusChecker {
 
   /** Committed prefix: one entry per index. `byTerm`: that of the peer that says so. */
   onCommitted(groupId: number, peerId: number, byTerm: number, entries: readonly Entry[]): void {
-    const book = this.#bookOf(groupId);
+    const group = this.#groupOf(groupId);
     for (const { index, term, data } of entries) {
       this.checked++;
       const crc = crc32(data);
-      const known = book.committed.get(index);
+      const known = group.committed.get(index);
       if (known === undefined) {
-        book.committed.set(index, { term, crc, peerId, byTerm });
-        book.newest = Math.max(book.newest, index);
+        group.committed.set(index, { term, crc, peerId, byTerm });
+        group.newest = Math.max(group.newest, index);
       } else if (known.term !== term || known.crc !== crc) {
         throw new InvariantError(
           `committed prefix: group ${groupId} index ${index}: peer ${known.peerId} has term ${known.term}, peer ${peerId} has term ${term}`,
@@ -108,7 +108,7 @@ export class ConsensusChecker {
 
   /** State-machine safety: after an index all replicas have one state. */
   onState(groupId: number, peerId: number, index: number, hash: number): void {
-    const { states } = this.#bookOf(groupId);
+    const { states } = this.#groupOf(groupId);
     const known = states.get(index);
     if (known === undefined) states.set(index, { hash, peerId });
     else if (known.hash !== hash)
@@ -117,12 +117,12 @@ export class ConsensusChecker {
       );
   }
 
-  #bookOf(groupId: number): GroupBook {
-    let book = this.#groups.get(groupId);
-    if (book === undefined) {
-      book = { leaders: new Map(), entries: new Map(), committed: new Map(), states: new Map(), newest: 0 };
-      this.#groups.set(groupId, book);
+  #groupOf(groupId: number): GroupState {
+    let group = this.#groups.get(groupId);
+    if (group === undefined) {
+      group = { leaders: new Map(), entries: new Map(), committed: new Map(), states: new Map(), newest: 0 };
+      this.#groups.set(groupId, group);
     }
-    return book;
+    return group;
   }
 }

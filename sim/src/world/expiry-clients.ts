@@ -4,7 +4,7 @@ import { createClient, type RheaClient } from "@rhea/client";
 import { checkLinearizable, createHistory, registerModel, runRegisterOp } from "@rhea/history";
 import type { History, RegisterOp, RegisterResult } from "@rhea/history";
 import { createProcessTime } from "@rhea/testkit";
-import { drawKey } from "./clients.js";
+import { randomKey } from "./clients.js";
 import type { SimContext } from "./context.js";
 
 const CLIENTS = 4;
@@ -12,7 +12,7 @@ const REGISTERS = ["k03", "k09", "k15", "k21"];
 /** Stores' clocks run up to 1% fast, and timestamps are whole ms. */
 const EARLY = { ratio: 0.011, ms: 2 } as const;
 /** Reads of a key after the one that found it gone. */
-const LATER_LOOKS = 6;
+const READS_AFTER_EXPIRY = 6;
 /** In the name of every key that is written with a TTL. */
 export const EXPIRING = "/t";
 
@@ -25,7 +25,7 @@ const WRITES: readonly Write[] = [
 ];
 
 /** Each says whether the key is there. */
-const LOOKS: readonly ((client: RheaClient, key: string) => Promise<boolean>)[] = [
+const EXISTENCE_CHECKS: readonly ((client: RheaClient, key: string) => Promise<boolean>)[] = [
   async (client, key) => (await client.get(key)) !== undefined,
   (client, key) => client.containsKey(key),
   async (client, key) => (await client.ttl(key)) !== undefined,
@@ -36,22 +36,22 @@ const LOOKS: readonly ((client: RheaClient, key: string) => Promise<boolean>)[] 
 ];
 
 /** A call that fails is a fault's doing; anything else is a bug. */
-function orNothing(thrown: unknown): undefined {
+function ignoreRheaError(thrown: unknown): undefined {
   if (thrown instanceof RheaError) return undefined;
   throw thrown;
 }
 
 export class ExpiryClients {
   completed = 0;
-  /** Stories that have not ended. */
+  /** Client tasks that have not ended. */
   running = 0;
   /** Keys that expired and were written again without a TTL; false: that write may be lost. */
-  readonly reborn = new Map<string, boolean>();
+  readonly rewritten = new Map<string, boolean>();
   readonly #sim: SimContext;
   readonly #scheduler: Scheduler;
   readonly #clients: readonly RheaClient[];
   readonly #history: History<RegisterOp, RegisterResult>;
-  readonly #held = new Map<string, string | null>();
+  readonly #lastSeen = new Map<string, string | null>();
   readonly #onGone: () => void;
   #names = 0;
 
@@ -77,12 +77,12 @@ export class ExpiryClients {
   /** Starts some keys with a TTL, and some work on keys without. */
   burst(): void {
     const { random, onViolation } = this.#sim;
-    const stories = [
-      ...Array.from({ length: 3 }, () => this.#liveAndExpire(`${drawKey(random)}${EXPIRING}${this.#names++}`)),
+    const tasks = [
+      ...Array.from({ length: 3 }, () => this.#writeAndAwaitExpiry(`${randomKey(random)}${EXPIRING}${this.#names++}`)),
       ...this.#clients.map((client, i) => this.#useRegisters(client, `c${i}`)),
     ];
-    this.running += stories.length;
-    for (const story of stories) story.then(() => this.running--, onViolation);
+    this.running += tasks.length;
+    for (const task of tasks) task.then(() => this.running--, onViolation);
   }
 
   /** Reads every register once more: what was acknowledged must be there. */
@@ -93,7 +93,7 @@ export class ExpiryClients {
   }
 
   /** Describes what is wrong with the responses for the registers, if anything. */
-  judge(): string | undefined {
+  check(): string | undefined {
     const verdict = checkLinearizable(this.#history, registerModel);
     return verdict.ok ? undefined : `not linearizable: key ${verdict.key}\n${verdict.witness}`;
   }
@@ -107,27 +107,27 @@ export class ExpiryClients {
   }
 
   /** Writes a key with a TTL and watches it to its end, and beyond. */
-  async #liveAndExpire(key: string): Promise<void> {
+  async #writeAndAwaitExpiry(key: string): Promise<void> {
     const { queue, random, count } = this.#sim;
     const [ttlMs, beganMs] = [random.between(300, 3_000), queue.nowMs];
     const written = random.pick(WRITES)(this.#anyClient(), key, ttlMs);
-    if ((await written.then(() => true, orNothing)) !== true) return;
+    if ((await written.then(() => true, ignoreRheaError)) !== true) return;
     while (await this.#isThere(key)) await sleep(this.#scheduler, random.between(20, 200));
     const livedMs = queue.nowMs - beganMs;
     if (livedMs < ttlMs * (1 - EARLY.ratio) - EARLY.ms)
       throw new InvariantError(`${key} is gone after ${livedMs} of ${ttlMs} ms`);
     count("expired");
     this.#onGone();
-    for (let i = 0; i < LATER_LOOKS; i++)
+    for (let i = 0; i < READS_AFTER_EXPIRY; i++)
       if (await this.#isThere(key)) throw new InvariantError(`${key} is back after it had expired`);
     if (random.chance(0.7)) return;
     // About when the sweep comes for it.
     await sleep(this.#scheduler, random.int(1_000));
-    this.reborn.set(
+    this.rewritten.set(
       key,
       (await this.#anyClient()
         .put(key, "again")
-        .then(() => true, orNothing)) === true,
+        .then(() => true, ignoreRheaError)) === true,
     );
   }
 
@@ -135,8 +135,8 @@ export class ExpiryClients {
   async #isThere(key: string): Promise<boolean> {
     const { random } = this.#sim;
     for (;;) {
-      const look = random.pick(random.chance(0.1) ? LOOKS : LOOKS.slice(0, -1));
-      const isThere = await look(this.#anyClient(), key).catch(orNothing);
+      const exists = random.pick(random.chance(0.1) ? EXISTENCE_CHECKS : EXISTENCE_CHECKS.slice(0, -1));
+      const isThere = await exists(this.#anyClient(), key).catch(ignoreRheaError);
       if (isThere !== undefined) return isThere;
       await sleep(this.#scheduler, 10);
     }
@@ -146,7 +146,7 @@ export class ExpiryClients {
     const { random } = this.#sim;
     for (let i = 0; i < 12; i++) {
       const [key, value] = [random.pick(REGISTERS), String(this.#names++)];
-      const expected = this.#held.get(key) ?? null;
+      const expected = this.#lastSeen.get(key) ?? null;
       const op = random.pick<RegisterOp>([
         { kind: "get", key },
         { kind: "get", key },
@@ -167,7 +167,7 @@ export class ExpiryClients {
       const result = await runRegisterOp({ ...client, compareAndPut }, op);
       this.#history.complete(id, result);
       this.completed++;
-      if (op.kind === "get") this.#held.set(op.key, typeof result === "string" ? result : null);
+      if (op.kind === "get") this.#lastSeen.set(op.key, typeof result === "string" ? result : null);
       if (op.kind === "cas" && result === true && op.expected !== null && op.value === null)
         this.#sim.count("deletedByList");
       return true;

@@ -13,22 +13,22 @@ export interface Timing {
   readonly stayMs: RangeMs;
 }
 
-type SceneSetting = SimContext & { readonly stores: () => readonly { readonly node: string }[] };
+type ScenarioContext = SimContext & { readonly stores: () => readonly { readonly node: string }[] };
 
 /** When the winner of each step goes: at once, or when it commits what an earlier term wrote. */
 const STEPS = ["atOnce", "atOnce", "atOldCommit", "stays"] as const;
 
-/** Plays scenarios, one at a time. */
+/** Runs scenarios, one at a time. */
 export class FigureEight {
-  readonly #setting: SceneSetting;
+  readonly #context: ScenarioContext;
   readonly #timing: Timing;
   #scenario: { readonly groupId: number; step: number } | undefined;
   #free: (() => void) | undefined;
   /** The winner whose commit of an old entry is awaited. */
   #awaited: { readonly node: string; readonly term: number } | undefined;
 
-  constructor(setting: SceneSetting, timing: Timing) {
-    this.#setting = setting;
+  constructor(context: ScenarioContext, timing: Timing) {
+    this.#context = context;
     this.#timing = timing;
   }
 
@@ -40,32 +40,32 @@ export class FigureEight {
   begin(groupId: number, leader: string): void {
     this.end();
     this.#scenario = { groupId, step: 0 };
-    this.#isolated(leader);
-    this.#unlessItMovesOn(this.#timing.waitLimitMs, () => this.end());
+    this.#isolate(leader);
+    this.#onStepTimeout(this.#timing.waitLimitMs, () => this.end());
   }
 
   onLeader(node: string, groupId: number, term: number): void {
     const scenario = this.#scenario;
     if (scenario?.groupId !== groupId) return;
-    const { random, count } = this.#setting;
+    const { random, count } = this.#context;
     const { waitLimitMs, stayMs } = this.#timing;
     const act = random.chance(0.1) ? random.pick(STEPS) : (STEPS[scenario.step] ?? "stays");
     scenario.step++;
     count(`figureEight${scenario.step}`);
     const isDelayed = act === "atOnce" && !random.chance(0.85);
     const delayMs = isDelayed ? random.fraction() ** 2 * 30 : 0;
-    if (act === "stays") this.#unlessItMovesOn(random.between(...stayMs), () => this.end());
+    if (act === "stays") this.#onStepTimeout(random.between(...stayMs), () => this.end());
     else if (act === "atOldCommit") this.#awaited = { node, term };
-    else if (isDelayed) this.#unlessItMovesOn(delayMs, () => this.#isolated(node));
-    else this.#isolated(node);
-    this.#unlessItMovesOn(waitLimitMs, () => this.end());
+    else if (isDelayed) this.#onStepTimeout(delayMs, () => this.#isolate(node));
+    else this.#isolate(node);
+    this.#onStepTimeout(waitLimitMs, () => this.end());
   }
 
   /** Entries of `firstTerm` and later were committed there. */
   onCommitted(node: string, groupId: number, firstTerm: number): void {
     if (groupId !== this.#scenario?.groupId || node !== this.#awaited?.node || firstTerm >= this.#awaited.term) return;
-    this.#setting.count("cutAtOldCommit");
-    this.#isolated(node);
+    this.#context.count("cutAtOldCommit");
+    this.#isolate(node);
   }
 
   end(): void {
@@ -75,18 +75,18 @@ export class FigureEight {
     this.#scenario = undefined;
   }
 
-  #unlessItMovesOn(delayMs: number, act: () => void): void {
+  #onStepTimeout(delayMs: number, act: () => void): void {
     const [scenario, step] = [this.#scenario, this.#scenario?.step];
-    this.#setting.queue.plan(delayMs, () => {
+    this.#context.queue.plan(delayMs, () => {
       if (this.#scenario === scenario && scenario?.step === step) act();
     });
   }
 
-  #isolated(node: string): void {
+  #isolate(node: string): void {
     const freeFormer = this.#free;
-    const nodes = this.#setting.stores().map((store) => store.node);
+    const nodes = this.#context.stores().map((store) => store.node);
     this.#awaited = undefined;
-    this.#free = this.#setting.partitions.isolate(node, nodes);
+    this.#free = this.#context.partitions.isolate(node, nodes);
     freeFormer?.();
   }
 }

@@ -1,17 +1,17 @@
 /** What simulations about learners add: an administrator who pins and removes them, and a count of the reads that they answer. */
 import { KvMethods, PeerRole, type KvRequestsInit, type KvResponsesInit } from "@rhea/proto";
 import type { SimNet } from "@rhea/testkit";
-import { drawLeader, type SimCluster } from "./sim-cluster.js";
+import { randomLeader, type SimCluster } from "./sim-cluster.js";
 
 /** The only store with pinned learners, so that no region is to have more learners than the setting says. */
 export function pinStoreOf({ focus, stores }: SimCluster): number {
   return focus === "learners" ? (stores().find(({ node }) => node === "s5")?.storeId ?? 0) : 0;
 }
 
-export function pinOrRemove(site: SimCluster): void {
-  const { random, admin, count } = site;
-  const regionId = drawLeader(site)?.regionId;
-  const storeId = pinStoreOf(site);
+export function pinOrRemove(cluster: SimCluster): void {
+  const { random, admin, count } = cluster;
+  const regionId = randomLeader(cluster)?.regionId;
+  const storeId = pinStoreOf(cluster);
   if (regionId === undefined || storeId === 0) return;
   const kind = random.chance(0.7) ? "add-learner" : "remove-peer";
   admin.addOperation({ kind, regionId, storeId }, { timeoutMs: 1_000 }).then(
@@ -23,9 +23,9 @@ export function pinOrRemove(site: SimCluster): void {
 /** Counts as `learnerRead` each read that was sent to a learner and answered with a result. */
 export function createLearnerReads({ stores, count }: SimCluster): NonNullable<SimNet["tap"]> {
   const asked = new Set<string>();
-  return (from, to, path, message, isAnswer) => {
+  return (from, to, path, message, isResponse) => {
     if (path !== KvMethods.Operations.path) return;
-    if (isAnswer) {
+    if (isResponse) {
       for (const { id, read } of (message as KvResponsesInit).results ?? [])
         if (asked.delete(`${to}/${from}/${id ?? 0}`) && read) count("learnerRead");
       return;

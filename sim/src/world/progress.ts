@@ -14,21 +14,21 @@ export function createUntil(queue: EventQueue, violations: Error[], afterEach: (
   return async (limitMs, what, missing) => {
     const endMs = queue.nowMs + limitMs;
     let lastStatus = "no answer";
-    let isAsking = false;
-    const hear = (words: string): void => {
-      lastStatus = words;
-      isAsking = false;
+    let isPolling = false;
+    const onStatus = (status: string): void => {
+      lastStatus = status;
+      isPolling = false;
     };
     while (violations.length === 0) {
       await queue.runUntil(queue.nowMs + STEP_MS, afterEach);
       if (lastStatus === "") return;
-      if (!isAsking) {
-        const answer = missing();
-        isAsking = true;
-        if (typeof answer === "string") hear(answer);
+      if (!isPolling) {
+        const result = missing();
+        isPolling = true;
+        if (typeof result === "string") onStatus(result);
         else
-          answer.then(hear, (error: unknown) => {
-            hear(RheaError.from(error).message);
+          result.then(onStatus, (error: unknown) => {
+            onStatus(RheaError.from(error).message);
           });
       }
       if (lastStatus === "") return;

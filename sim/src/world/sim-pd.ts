@@ -7,7 +7,7 @@ import { isPlannedFault, SimProcess, type Incarnation } from "./sim-process.js";
 import type { SimContext } from "./context.js";
 
 /** What all members of a cluster share. */
-export interface PdSetting extends SimContext {
+export interface SimPdOptions extends SimContext {
   readonly settings: Partial<ClusterSettings>;
   /** Undefined: drawn by the first member. */
   readonly clusterId: number | undefined;
@@ -17,13 +17,13 @@ export interface PdSetting extends SimContext {
 
 export class SimPd extends SimProcess<RunningPd> {
   readonly address = `${this.node}:7400`;
-  readonly #setting: PdSetting;
+  readonly #context: SimPdOptions;
   #member: (() => Pd | undefined) | undefined;
 
   /** Members count from 1; the others join the first. */
-  constructor(setting: PdSetting, ordinal: number) {
-    super(setting, `pd${ordinal}`, 0.01);
-    this.#setting = setting;
+  constructor(context: SimPdOptions, ordinal: number) {
+    super(context, `pd${ordinal}`, 0.01);
+    this.#context = context;
   }
 
   /** Its engine, while it runs and leads. */
@@ -35,17 +35,17 @@ export class SimPd extends SimProcess<RunningPd> {
     const { node, address } = this;
     const running = await startMember(
       {
-        clusterId: this.#setting.clusterId,
+        clusterId: this.#context.clusterId,
         name: node,
         address,
         advertiseAddress: undefined,
         dataDir: "/pd",
         join: node === "pd1" ? [] : ["pd1:7400"],
         isExpected: false,
-        awaitRestore: this.#setting.awaitRestore?.(),
+        awaitRestore: this.#context.awaitRestore?.(),
         version: "sim",
         featureLevel: FEATURE_LEVEL,
-        settings: { ...DEFAULT_SETTINGS, ...this.#setting.settings },
+        settings: { ...DEFAULT_SETTINGS, ...this.#context.settings },
         raft: { tickMs: 50 },
       },
       {
@@ -64,6 +64,6 @@ export class SimPd extends SimProcess<RunningPd> {
 
   protected onFailure(error: RheaError): void {
     if (isPlannedFault(error)) return;
-    this.#setting.onViolation(new RheaError(error.code, `${this.node}: ${error.message}`, { cause: error }));
+    this.#context.onViolation(new RheaError(error.code, `${this.node}: ${error.message}`, { cause: error }));
   }
 }

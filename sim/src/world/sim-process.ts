@@ -30,7 +30,7 @@ export abstract class SimProcess<Running> {
   /** What its present incarnation has opened; undefined while down or starting. */
   running: Running | undefined;
   /** Counts starts. */
-  life = 0;
+  incarnation = 0;
   /** It has ended permanently: somebody replaces it. */
   isLost = false;
   readonly #sim: SimContext;
@@ -46,7 +46,7 @@ export abstract class SimProcess<Running> {
   }
 
   /** Runs at each start, and sets `running`. */
-  protected abstract open(life: Incarnation): Promise<void>;
+  protected abstract open(incarnation: Incarnation): Promise<void>;
 
   /** Checks why the process is about to stop. */
   protected abstract onFailure(error: RheaError): void;
@@ -65,7 +65,7 @@ export abstract class SimProcess<Running> {
     });
     const network = net.processNet(this.node, time);
     this.#present = { time, network };
-    this.life++;
+    this.incarnation++;
     const env = {
       clock: time.clock,
       scheduler: time.scheduler,

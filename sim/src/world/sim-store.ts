@@ -10,7 +10,7 @@ import type { SimContext } from "./context.js";
 export type Entry = Parameters<NonNullable<RaftObserver["onCommitted"]>>[3][number];
 
 /** What all stores of a simulation share. */
-export interface StoreSetting extends SimContext {
+export interface SimStoreOptions extends SimContext {
   readonly safety: ConsensusChecker;
   /** Addresses of PD's members. */
   readonly pd: readonly string[];
@@ -24,7 +24,8 @@ export interface StoreSetting extends SimContext {
   /** Further flags of the stores, without their dashes. */
   readonly flags?: Readonly<Record<string, number | string>> | undefined;
   /** What a store gets at this start beside the usual, or in its place. */
-  readonly overrides?: ((store: SimStore, life: Incarnation) => Partial<Parameters<typeof startStore>[1]>) | undefined;
+  readonly overrides?:
+    ((store: SimStore, incarnation: Incarnation) => Partial<Parameters<typeof startStore>[1]>) | undefined;
   /** A peer of this store begins to lead. */
   onLeader?(store: SimStore, groupId: number, term: number): void;
   /** A peer of this store applies entries, of `term` or later. */
@@ -36,21 +37,21 @@ export interface StoreSetting extends SimContext {
 export class SimStore extends SimProcess<RunningStore> {
   /** Given by PD; 0 before. */
   storeId = 0;
-  /** Its disk was lost or set back, or its cluster decommissioned it: it may end permanently. */
-  mayEnd = false;
+  /** Its disk was lost or rolled back, or its cluster decommissioned it: it may end permanently. */
+  mayBeLost = false;
   /** It may be told that it was removed at any later time: a call to drain had no answer when it was cancelled, and may still arrive. */
-  hasStrayDrain = false;
+  hasPendingDrain = false;
   /** Why it has ended permanently. */
   refusal: RheaError | undefined;
-  /** It runs from an older image of its disk, which somebody must know for older, or which may be too young for that. */
-  setBack: "known" | "maybeUnknown" | undefined;
+  /** It runs from an older image of its disk, which is either certain to be detected as stale, or may be too recent for that. */
+  rollback: "known" | "maybeUnknown" | undefined;
   /** Regions in which it has voted or acknowledged something since that older image was made: what it says from the image may be wrong. */
   readonly acknowledgedIn = new Set<number>();
-  readonly #setting: StoreSetting;
+  readonly #context: SimStoreOptions;
 
-  constructor(setting: StoreSetting, node: string) {
-    super(setting, node, 0.01);
-    this.#setting = setting;
+  constructor(context: SimStoreOptions, node: string) {
+    super(context, node, 0.01);
+    this.#context = context;
   }
 
   /** Undefined while down or starting. */
@@ -58,54 +59,54 @@ export class SimStore extends SimProcess<RunningStore> {
     return this.running?.engine;
   }
 
-  protected async open(life: Incarnation): Promise<void> {
-    const { env, isOver, onFatal } = life;
-    const running = await startStore(configOf(this.#setting, this.node), {
+  protected async open(incarnation: Incarnation): Promise<void> {
+    const { env, isOver, onFatal } = incarnation;
+    const running = await startStore(configOf(this.#context, this.node), {
       env,
       openKv: (directory) => openMemoryKv({ disk: env.disk, directory, rewriteBytes: 256 * 1024 }),
       fakePd: undefined,
-      procedures: this.#setting.procedures?.(),
+      procedures: this.#context.procedures?.(),
       statusAddress: `${this.node}:7411`,
       onFatal,
-      engine: { raft: this.#setting.raft, observer: this.#observer() },
-      ...this.#setting.overrides?.(this, life),
+      engine: { raft: this.#context.raft, observer: this.#observer() },
+      ...this.#context.overrides?.(this, incarnation),
     });
     this.storeId = running.storeId;
     if (!isOver()) this.running = running;
   }
 
   protected onFailure(error: RheaError): void {
-    const isLetGo = this.hasStrayDrain && error.message.includes("removed from the cluster");
-    if ((this.mayEnd || isLetGo) && FINAL.has(error.code)) {
+    const isDecommissioned = this.hasPendingDrain && error.message.includes("removed from the cluster");
+    if ((this.mayBeLost || isDecommissioned) && FINAL.has(error.code)) {
       this.isLost = true;
       this.refusal = error;
     } else if (!isPlannedFault(error))
-      this.#setting.onViolation(new RheaError(error.code, `${this.node}: ${error.message}`, { cause: error }));
+      this.#context.onViolation(new RheaError(error.code, `${this.node}: ${error.message}`, { cause: error }));
   }
 
   #observer(): RaftObserver {
-    const { safety } = this.#setting;
+    const { safety } = this.#context;
     return {
       onLeader: (groupId, peerId, term, lastIndex) => {
         safety.onLeader(groupId, peerId, term, (index) => (index > lastIndex ? 0 : -1));
-        this.#setting.onLeader?.(this, groupId, term);
+        this.#context.onLeader?.(this, groupId, term);
       },
       onCommitted: (groupId, peerId, term, entries) => {
         safety.onCommitted(groupId, peerId, term, entries);
         const region = this.engine?.region(groupId);
         if (region?.isLeader === true) checkEntryRanges(region.descriptor, entries);
-        this.#setting.onCommitted?.(this, groupId, entries[0]?.term ?? 0);
-        this.#setting.onEntries?.(this, groupId, entries);
+        this.#context.onCommitted?.(this, groupId, entries[0]?.term ?? 0);
+        this.#context.onEntries?.(this, groupId, entries);
       },
-      // What an older disk remembers regresses; it must keep quiet about it.
+      // What an older disk remembers regresses; it must not vote or acknowledge from it.
       onHardState: (groupId, peerId, { term, vote }) => {
-        if (this.setBack === undefined) safety.onDurable(groupId, peerId, term, vote);
+        if (this.rollback === undefined) safety.onDurable(groupId, peerId, term, vote);
       },
     };
   }
 }
 
-function configOf({ pd, raft, compareMs, flags: further }: StoreSetting, node: string) {
+function configOf({ pd, raft, compareMs, flags: further }: SimStoreOptions, node: string) {
   const flags = {
     name: node,
     address: `${node}:7410`,

@@ -3,23 +3,23 @@ import { FEATURE_LEVEL, RaftMethods } from "@rhea/proto";
 import { Clients, createSimAdmin } from "./clients.js";
 import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
-import { SimPd, type PdSetting } from "./sim-pd.js";
-import { SimStore, type StoreSetting } from "./sim-store.js";
-import type { WorldReport } from "./sim-world.js";
+import { SimPd, type SimPdOptions } from "./sim-pd.js";
+import { SimStore, type SimStoreOptions } from "./sim-store.js";
+import type { SimulationReport } from "./store-simulation.js";
 import type { SimCluster } from "./sim-cluster.js";
 import { outcomeOf, type Outcome, type SimContext } from "./context.js";
-import { isConverged } from "./world-checks.js";
+import { isConverged } from "./invariants.js";
 
 interface SmallClusterOptions {
   /** With a fourth store regions move, and are sent in snapshots. */
   readonly storeCount: number;
-  readonly raft: StoreSetting["raft"];
-  readonly flags?: StoreSetting["flags"];
-  readonly overrides?: StoreSetting["overrides"];
-  readonly procedures?: StoreSetting["procedures"];
-  readonly settings?: PdSetting["settings"];
-  readonly awaitRestore?: PdSetting["awaitRestore"];
-  readonly onEntries?: StoreSetting["onEntries"];
+  readonly raft: SimStoreOptions["raft"];
+  readonly flags?: SimStoreOptions["flags"];
+  readonly overrides?: SimStoreOptions["overrides"];
+  readonly procedures?: SimStoreOptions["procedures"];
+  readonly settings?: SimPdOptions["settings"];
+  readonly awaitRestore?: SimPdOptions["awaitRestore"];
+  readonly onEntries?: SimStoreOptions["onEntries"];
   /** Default 0: replicas are compared only when somebody asks. */
   readonly compareMs?: number;
   /** For each wait; default 90,000. */
@@ -36,7 +36,7 @@ export interface SmallCluster extends SimCluster {
   /** Closes the clients, kills all processes and reports. */
   readonly end: (
     clients: Pick<Outcome, "operations" | "completed"> & { close(): Promise<void> },
-  ) => Promise<WorldReport>;
+  ) => Promise<SimulationReport>;
 }
 
 /** Resolves when the first region has its replicas, and every command may be used. */

@@ -1,24 +1,24 @@
 /** Faults of single stores, their disks and the links between them. */
-import { drawLeader, mayTakeDown, type Fault } from "./sim-cluster.js";
+import { randomLeader, mayTakeDown, type Fault } from "./sim-cluster.js";
 
 export const STORE_FAULTS = {
-  crash(site) {
-    if (!mayTakeDown(site)) return;
-    const store = site.random.pick(site.stores());
+  crash(cluster) {
+    if (!mayTakeDown(cluster)) return;
+    const store = cluster.random.pick(cluster.stores());
     store.crash();
-    site.count("crash");
+    cluster.count("crash");
     store.startLater(50, 1_500);
   },
-  kill(site) {
-    if (!mayTakeDown(site)) return;
-    const store = drawLeader(site)?.store ?? site.random.pick(site.stores());
+  kill(cluster) {
+    if (!mayTakeDown(cluster)) return;
+    const store = randomLeader(cluster)?.store ?? cluster.random.pick(cluster.stores());
     store.kill();
-    site.count("kill");
+    cluster.count("kill");
     store.startLater(50, 1_000);
   },
-  partition(site) {
-    const { random, stores, partitions, later, count } = site;
-    const store = drawLeader(site)?.store ?? random.pick(stores());
+  partition(cluster) {
+    const { random, stores, partitions, later, count } = cluster;
+    const store = randomLeader(cluster)?.store ?? random.pick(stores());
     const nodes = stores().map(({ node }) => node);
     later(500, 2_500, partitions.isolate(store.node, nodes));
     count("partition");
@@ -45,9 +45,9 @@ export const STORE_FAULTS = {
     count("slowDisk");
     later(500, 2_000, () => (disk.slowByMs = 0));
   },
-  diskError(site) {
-    if (!mayTakeDown(site)) return;
-    const { random, stores, later, count } = site;
+  diskError(cluster) {
+    if (!mayTakeDown(cluster)) return;
+    const { random, stores, later, count } = cluster;
     const store = random.pick(stores());
     store.disk.failNext(random.chance(0.5) ? "write" : "datasync", random.chance(0.5) ? "EIO" : "ENOSPC", 1);
     count("diskError");
@@ -71,22 +71,22 @@ export const STORE_FAULTS = {
     later(500, 3_000, () => Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 }));
   },
   /** A leader that reaches one follower only dies. */
-  stormyLeader(site) {
-    const { random, stores, partitions, later, count } = site;
-    const leader = drawLeader(site)?.store;
+  stormyLeader(cluster) {
+    const { random, stores, partitions, later, count } = cluster;
+    const leader = randomLeader(cluster)?.store;
     if (leader === undefined) return;
     const others = stores().filter((store) => store !== leader);
-    const friend = random.pick(others);
-    const lower = partitions.block(
-      others.filter((other) => other !== friend).map((other) => [leader.node, other.node]),
+    const reachable = random.pick(others);
+    const heal = partitions.block(
+      others.filter((other) => other !== reachable).map((other) => [leader.node, other.node]),
     );
     count("stormyLeader");
     later(10, 200, () => {
-      if (mayTakeDown(site)) {
+      if (mayTakeDown(cluster)) {
         leader.kill();
         leader.startLater(20, 600);
       }
-      lower();
+      heal();
     });
   },
 } satisfies Record<string, Fault>;

@@ -8,9 +8,9 @@ import { ConsensusChecker } from "./consensus-checker.js";
 import { createUntil } from "./progress.js";
 import { SimPd } from "./sim-pd.js";
 import { SimStore } from "./sim-store.js";
-import type { WorldReport } from "./sim-world.js";
+import type { SimulationReport } from "./store-simulation.js";
 import { createSimContext, outcomeOf, type SimContext } from "./context.js";
-import { compareReplicas, compareWithPd, isConverged } from "./world-checks.js";
+import { compareReplicas, compareWithPd, isConverged } from "./invariants.js";
 
 interface Cluster {
   readonly pd: readonly string[];
@@ -25,7 +25,7 @@ const ROUNDS = 8;
 const LIMIT_MS = 60_000;
 
 /** Runs one simulation of this kind to its end. A violation is returned in the report, not thrown. */
-export async function runTwoClusters(seed: number, logger?: Logger): Promise<WorldReport> {
+export async function runTwoClusters(seed: number, logger?: Logger): Promise<SimulationReport> {
   const sim = createSimContext(seed, logger);
   const { queue, random, violations } = sim;
   const until = createUntil(queue, violations);
@@ -34,7 +34,7 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
   const stopAll = (): void => {
     for (const one of [...a.processes, ...b.processes]) one.kill();
   };
-  /** Only this one runs, and it is whole. */
+  /** Only this one runs, and it is healthy. */
   const runAlone = async ({ processes, stores }: Cluster): Promise<void> => {
     stopAll();
     for (const one of processes) one.start();
@@ -65,8 +65,8 @@ export async function runTwoClusters(seed: number, logger?: Logger): Promise<Wor
       return "";
     });
     admin.close();
-    const wrong = violations.length === 0 ? clients.judge() : undefined;
-    if (wrong !== undefined) violations.push(new InvariantError(wrong));
+    const problem = violations.length === 0 ? clients.check() : undefined;
+    if (problem !== undefined) violations.push(new InvariantError(problem));
   }
   stopAll();
   for (const { clients } of [a, b]) await clients.close();

@@ -47,7 +47,7 @@ export class FaultProxy {
   editRoutes: (routes: Routes, storeId: number) => Routes = (routes) => routes;
   /** How long stores take to accept a stream, and to answer an operation. */
   connectMs = 0;
-  answerAfterMs = 0;
+  responseDelayMs = 0;
   /** By store: the extra delay of all its messages, including the handshake. */
   readonly distanceMs = new Map<number, number>();
   /** Nothing reaches or leaves these stores, and nobody is told. */
@@ -84,7 +84,7 @@ export class FaultProxy {
     server.unary(PdMethods.GetRegion, ({ key, prefetch }, context) => {
       const all = this.#stores.routes();
       const first = all.findLastIndex(({ region }) => toLatin1(region?.startKey ?? key) <= toLatin1(key));
-      return this.#tell(PD, context, { routes: all.slice(first, first + prefetch + 1), stores });
+      return this.#respondWithRoutes(PD, context, { routes: all.slice(first, first + prefetch + 1), stores });
     });
     await server.listen(addressOf(PD));
   }
@@ -94,7 +94,7 @@ export class FaultProxy {
     const store = net.connect(engineAddressOf(storeId));
     const server = net.createServer();
     server.unary(KvMethods.Routes, async (request, context) =>
-      this.#tell(storeId, context, await store.unary(KvMethods.Routes, request, { timeoutMs: 1_000 })),
+      this.#respondWithRoutes(storeId, context, await store.unary(KvMethods.Routes, request, { timeoutMs: 1_000 })),
     );
     server.stream(KvMethods.Operations, (client) => {
       this.#streams.push(client);
@@ -104,7 +104,7 @@ export class FaultProxy {
     await server.listen(addressOf(storeId));
   }
 
-  async #tell(storeId: number, { remote }: RpcContext, routes: Routes): Promise<Routes> {
+  async #respondWithRoutes(storeId: number, { remote }: RpcContext, routes: Routes): Promise<Routes> {
     if (remote !== "client") return routes;
     if (this.hung.has(storeId)) return new Promise(() => undefined);
     this.lookups++;
@@ -117,17 +117,17 @@ export class FaultProxy {
     store: RpcStream<KvResponses, KvRequestsInit>,
   ): void {
     const unanswered = new Set<number>();
-    const answer = (results: KvResultInit[]): void => {
-      if (results.length > 0) this.#time.plan(this.answerAfterMs, () => client.send({ results }));
+    const respond = (results: KvResultInit[]): void => {
+      if (results.length > 0) this.#time.plan(this.responseDelayMs, () => client.send({ results }));
     };
     const passes = (regionId: number, operation: KvOperation): boolean => {
       const command = operation.command.length > 0 ? Command.decode(operation.command) : undefined;
       const seen = { storeId, regionId, command, operation };
       this.seen.push(seen);
-      const fate = this.intercept(seen);
-      if (fate === "apply-and-drop") unanswered.add(operation.id);
-      if (typeof fate === "object") answer([{ id: operation.id, error: fate }]);
-      return fate === "serve" || fate === "apply-and-drop";
+      const delivery = this.intercept(seen);
+      if (delivery === "apply-and-drop") unanswered.add(operation.id);
+      if (typeof delivery === "object") respond([{ id: operation.id, error: delivery }]);
+      return delivery === "serve" || delivery === "apply-and-drop";
     };
     client.listen({
       onMessage: ({ hello, regions }) => {
@@ -150,7 +150,7 @@ export class FaultProxy {
         if (this.hung.has(storeId)) return;
         const pass = (): void => {
           if (hello !== null) client.send({ hello });
-          answer(results.filter(({ id }) => !unanswered.has(id)));
+          respond(results.filter(({ id }) => !unanswered.has(id)));
         };
         const distanceMs = this.distanceMs.get(storeId);
         if (distanceMs === undefined) pass();

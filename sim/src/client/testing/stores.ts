@@ -39,12 +39,12 @@ export class Stores {
     this.ids = Array.from({ length: count }, (_, i) => i + 1);
   }
 
-  /** Makes regions 10, 11, ... between the borders, on stores 1 to 3, which lead them in turn. Keys are Latin-1. */
-  async start(borders: readonly string[]): Promise<void> {
-    const regions = ["", ...borders].map((start, i) => ({
+  /** Makes regions 10, 11, ... between the split keys, on stores 1 to 3, which lead them in turn. Keys are Latin-1. */
+  async start(splitKeys: readonly string[]): Promise<void> {
+    const regions = ["", ...splitKeys].map((start, i) => ({
       regionId: 10 + i,
       startKey: fromLatin1(start),
-      endKey: fromLatin1(borders[i] ?? ""),
+      endKey: fromLatin1(splitKeys[i] ?? ""),
       voters: [1, 2, 3].map((storeId) => ({ peerId: this.#nextPeerId++, storeId })),
     }));
     for (const storeId of this.ids) await this.#time.finish(this.#open(storeId, storeId <= 3 ? regions : []));
@@ -91,7 +91,7 @@ export class Stores {
     await this.#time.settle();
   }
 
-  /** Stops all talk between the stores, and waits until none of them knows a leader. */
+  /** Drops all messages between the stores, and waits until none of them knows a leader. */
   async depose(): Promise<void> {
     this.#net.sim.intercept = (_path, from, to, bytes) =>
       from.startsWith("engine") && to.startsWith("engine") ? undefined : bytes;

@@ -3,14 +3,14 @@
  * in order; delays and faults are the business of each client (`simulated-client.ts`), what acts on objects that of `nodes/`.
  */
 import { RESOURCES, type KubeObject, type ObjectKey, type Resource } from "@rhea/operator/kube";
-import { refusalOfChange, withDefaults } from "./defaults.js";
+import { validateUpdate, withDefaults } from "./defaults.js";
 import {
   addOwned,
   applyFields,
   changedFields,
   cloneOwned,
   fieldsOf,
-  giveUpChanged,
+  disownChanged,
   nothingOwned,
   type OwnedFields,
 } from "./field-ownership.js";
@@ -242,7 +242,7 @@ export class ApiServer {
     if (entry === undefined) return;
     this.#objects.get(resource.plural)?.delete(pathOf(key));
     const last = { ...entry.object, metadata: { ...entry.object.metadata, resourceVersion: String(++this.version) } };
-    this.#tell(resource, "DELETED", freeze(last), entry.object, manager);
+    this.#notify(resource, "DELETED", freeze(last), entry.object, manager);
   }
 
   #admit({ namespace }: ObjectKey, what: string): void {
@@ -274,7 +274,7 @@ export class ApiServer {
     let kind = this.#objects.get(resource.plural);
     if (kind === undefined) this.#objects.set(resource.plural, (kind = new Map<string, Entry>()));
     kind.set(pathOf(key), { object, managers });
-    this.#tell(resource, "ADDED", object, undefined, options.manager);
+    this.#notify(resource, "ADDED", object, undefined, options.manager);
     return object;
   }
 
@@ -283,7 +283,7 @@ export class ApiServer {
     const old = entry.object;
     const saved = this.#save(resource, key, wanted, options, what);
     if (saved === old) return saved;
-    for (const owned of entry.managers.values()) giveUpChanged(owned, old, saved);
+    for (const owned of entry.managers.values()) disownChanged(owned, old, saved);
     const mine = managerKey(options, "Update");
     const owned = entry.managers.get(mine) ?? nothingOwned();
     addOwned(owned, changedFields(ownable(asFields(old)), ownable(asFields(saved))) ?? nothingOwned());
@@ -317,7 +317,7 @@ export class ApiServer {
       metadata: { ...asFields(filled["metadata"]), ...identity },
     });
     if (isSame(draft, old)) return old;
-    const why = refusalOfChange(resource.kind, old, draft);
+    const why = validateUpdate(resource.kind, old, draft);
     if (why !== undefined) throw refusal(what, 422, "Invalid", why);
     const isNewSpec =
       generation !== undefined && !isSame({ ...draft, metadata: 0, status: 0 }, { ...old, metadata: 0, status: 0 });
@@ -337,7 +337,7 @@ export class ApiServer {
     }
     this.version++;
     entry.object = object;
-    this.#tell(resource, "MODIFIED", object, old, options.manager);
+    this.#notify(resource, "MODIFIED", object, old, options.manager);
     return object;
   }
 
@@ -351,7 +351,7 @@ export class ApiServer {
     return entry;
   }
 
-  #tell(
+  #notify(
     resource: AnyResource,
     type: HistoryEntry["type"],
     object: StoredObject,

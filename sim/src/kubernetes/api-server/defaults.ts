@@ -132,7 +132,7 @@ function networkPolicySpec(spec: Fields): Fields {
 }
 
 /** Why a change of a stored object is refused; undefined if it is not. */
-export function refusalOfChange(kind: string, old: StoredObject, now: Fields): string | undefined {
+export function validateUpdate(kind: string, old: StoredObject, now: Fields): string | undefined {
   const [before, after] = [old.spec ?? {}, asFields(now["spec"])];
   switch (kind) {
     case "Pod":

@@ -160,12 +160,12 @@ function without(field: string, live: unknown, owned: OwnedFields, others: reado
 }
 
 /** Takes the fields that changed from `old` to `now` out of what others own: who wrote them last owns them. */
-export function giveUpChanged(owned: OwnedFields, old: unknown, now: unknown, field = ""): void {
+export function disownChanged(owned: OwnedFields, old: unknown, now: unknown, field = ""): void {
   for (const [key, child] of [...owned.children]) {
     const [was, is] = [part(old, key, field), part(now, key, field)];
     if (isSame(was, is)) continue;
     if (child.children.size === 0) owned.children.delete(key);
-    else giveUpChanged(child, was, is, key);
+    else disownChanged(child, was, is, key);
   }
 }
 

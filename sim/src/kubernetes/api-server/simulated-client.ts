@@ -64,9 +64,9 @@ function createCaller({ queue, random, process, faults, onCall }: SimulatedClien
 
   return <R>(info: CallInfo, given: CallOptions | undefined, act: () => R): Promise<R> => {
     const what = `${info.verb} ${info.resource} ${info.path}`;
-    const givenUp = (): RheaError => new RheaError("CANCELLED", `${what}: given up`);
+    const cancelled = (): RheaError => new RheaError("CANCELLED", `${what}: given up`);
     calls.set(info.verb, (calls.get(info.verb) ?? 0) + 1);
-    if (given?.signal?.aborted === true) return Promise.reject(givenUp());
+    if (given?.signal?.aborted === true) return Promise.reject(cancelled());
     if (process.isAlive) onCall?.(info, "before");
     return new Promise<R>((resolve, reject) => {
       if (!process.isAlive) return; // a dead process sends and receives nothing
@@ -75,14 +75,15 @@ function createCaller({ queue, random, process, faults, onCall }: SimulatedClien
         given?.signal?.removeEventListener("abort", onAbort);
         settle();
       };
-      const answer = (delayMs: number, settle: () => void) => process.scheduler.setTimer(delayMs, () => finish(settle));
-      const deadline = answer(given?.timeoutMs ?? DEFAULT_TIMEOUT_MS, () => reject(failureError(what, "timeout")));
-      const onAbort = (): void => finish(() => reject(givenUp()));
+      const respond = (delayMs: number, settle: () => void) =>
+        process.scheduler.setTimer(delayMs, () => finish(settle));
+      const deadline = respond(given?.timeoutMs ?? DEFAULT_TIMEOUT_MS, () => reject(failureError(what, "timeout")));
+      const onAbort = (): void => finish(() => reject(cancelled()));
       given?.signal?.addEventListener("abort", onAbort);
       const failure = failureOf(info);
       const fail = (how: Failure): void => {
         if (how === "timeout" || how === "timeoutAfter") return;
-        answer(how === "broken" ? random.between(10, 8_000) : latency(), () => reject(failureError(what, how)));
+        respond(how === "broken" ? random.between(10, 8_000) : latency(), () => reject(failureError(what, how)));
       };
       if (failure !== undefined && !takesEffect(failure)) {
         fail(failure);
@@ -99,7 +100,7 @@ function createCaller({ queue, random, process, faults, onCall }: SimulatedClien
           settle = () => reject(error);
         }
         if (process.isAlive) onCall?.(info, "after", outcome);
-        if (failure === undefined) answer(latency(), settle);
+        if (failure === undefined) respond(latency(), settle);
         else fail(failure);
       });
     });

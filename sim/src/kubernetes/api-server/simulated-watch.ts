@@ -1,4 +1,4 @@
-/** A watch of the simulated API server: late, lost, cut, expired. */
+/** A watch of the simulated API server: it can lag, hang, disconnect or expire. */
 import { RheaError } from "@rhea/common";
 import type { KubeObject, Resource, WatchEvent, WatchOptions } from "@rhea/operator/kube";
 import type { EventQueue } from "@rhea/testkit";
@@ -20,7 +20,7 @@ export interface OpenWatch {
 }
 
 /** What a watch is made of. */
-export interface WatchSetting {
+export interface WatchContext {
   readonly server: ApiServer;
   readonly queue: Pick<EventQueue, "nowMs" | "plan">;
   readonly open: Set<OpenWatch>;
@@ -33,7 +33,7 @@ type Arrival<T extends KubeObject> = WatchEvent<T> | Error | "end";
 
 /** Yields events as {@link WatchOptions} ask for. Its place in `open` is given up when it ends. */
 export async function* simulatedWatch<T extends KubeObject>(
-  { server, queue, open, delayMs }: WatchSetting,
+  { server, queue, open, delayMs }: WatchContext,
   resource: Resource<T>,
   options: WatchOptions,
 ): AsyncGenerator<WatchEvent<T>> {
@@ -45,22 +45,22 @@ export async function* simulatedWatch<T extends KubeObject>(
   if (missed === undefined) {
     throw refusal(what, 410, "Expired", `too old resource version: ${since} (${server.version})`);
   }
-  const line = new Line<T>(what, queue, () => delayMs(plural));
+  const stream = new WatchStream<T>(what, queue, () => delayMs(plural));
   const listen = (entry: HistoryEntry): void => {
     const event = entry.plural === plural ? eventOf<T>(entry, isWanted) : undefined;
-    if (event !== undefined) line.send(event);
+    if (event !== undefined) stream.send(event);
   };
   const bookmark = (): void => {
-    if (line.isSilent) return;
-    line.send({ type: "BOOKMARK", object: bookmarkOf(resource, server.version) as T });
+    if (stream.isSilent) return;
+    stream.send({ type: "BOOKMARK", object: bookmarkOf(resource, server.version) as T });
     nextBookmark = queue.plan(BOOKMARK_MS, bookmark);
   };
   const self: OpenWatch = {
     plural,
-    isSilent: () => line.isSilent,
+    isSilent: () => stream.isSilent,
     end(how) {
       server.offChange(listen);
-      line.end(how);
+      stream.end(how);
     },
   };
   for (const entry of missed) listen(entry);
@@ -68,12 +68,12 @@ export async function* simulatedWatch<T extends KubeObject>(
   open.add(self);
   let nextBookmark = queue.plan(BOOKMARK_MS, bookmark);
   const timeout = queue.plan(options.timeoutSeconds * 1000, () => {
-    if (!line.isSilent) line.end("end");
+    if (!stream.isSilent) stream.end("end");
   });
-  const onAbort = (): void => line.arrive(new RheaError("CANCELLED", `${what}: given up`));
+  const onAbort = (): void => stream.arrive(new RheaError("CANCELLED", `${what}: given up`));
   options.signal?.addEventListener("abort", onAbort);
   try {
-    yield* line.read(options.idleTimeoutMs);
+    yield* stream.read(options.idleTimeoutMs);
   } finally {
     nextBookmark.cancel();
     timeout.cancel();
@@ -84,17 +84,17 @@ export async function* simulatedWatch<T extends KubeObject>(
 }
 
 /** The connection from the server to one watcher. Events keep their order, however late they are. */
-class Line<T extends KubeObject> {
+class WatchStream<T extends KubeObject> {
   isSilent = false;
   readonly #what: string;
-  readonly #queue: WatchSetting["queue"];
+  readonly #queue: WatchContext["queue"];
   readonly #delayMs: () => number;
-  readonly #onWay: WatchEvent<T>[] = [];
+  readonly #inFlight: WatchEvent<T>[] = [];
   readonly #arrived: Arrival<T>[] = [];
   #lastAtMs = 0;
   #wake: (() => void) | undefined;
 
-  constructor(what: string, queue: WatchSetting["queue"], delayMs: () => number) {
+  constructor(what: string, queue: WatchContext["queue"], delayMs: () => number) {
     this.#what = what;
     this.#queue = queue;
     this.#delayMs = delayMs;
@@ -103,9 +103,9 @@ class Line<T extends KubeObject> {
   send(event: WatchEvent<T>): void {
     const { nowMs } = this.#queue;
     this.#lastAtMs = Math.max(this.#lastAtMs, nowMs + this.#delayMs());
-    this.#onWay.push(event);
+    this.#inFlight.push(event);
     this.#queue.plan(this.#lastAtMs - nowMs, () => {
-      const oldest = this.#onWay.shift();
+      const oldest = this.#inFlight.shift();
       if (oldest !== undefined && !this.isSilent) this.arrive(oldest);
     });
   }

@@ -30,7 +30,7 @@ export interface Program {
   onEnd(): void;
 }
 
-export interface ContainerSetting {
+export interface ContainerOptions {
   readonly queue: EventQueue;
   readonly random: SimRandom;
   readonly network: PodNetwork;
@@ -46,7 +46,7 @@ export interface Container {
 
 /** Starts the main container of a pod. `volumes`: by their names in the pod. */
 export function startContainer(
-  { queue, random, network, launch }: ContainerSetting,
+  { queue, random, network, launch }: ContainerOptions,
   pod: Pod,
   volumes: ReadonlyMap<string, Volume>,
   exit: (code: number) => void,

@@ -27,7 +27,7 @@ const TRIGGERS = new Set([
   "rheastores",
 ]);
 
-export interface ControllerSetting {
+export interface ControllerOptions {
   readonly server: ApiServer;
   readonly queue: EventQueue;
   readonly random: SimRandom;
@@ -40,34 +40,35 @@ export interface ControllerSetting {
 }
 
 /** Starts the controllers. They run for as long as the simulation does. */
-export function startControllers(setting: ControllerSetting): void {
-  const { server, queue, random } = setting;
+export function startControllers(context: ControllerOptions): void {
+  const { server, queue, random } = context;
   let isPlanned = false;
-  const look = (delayMs: number): void => {
+  const scheduleReconcile = (delayMs: number): void => {
     if (isPlanned) return;
     isPlanned = true;
     queue.plan(delayMs, () => {
       isPlanned = false;
-      const isWaiting = schedule(setting);
+      const isWaiting = schedule(context);
       protectClaims(server);
       collectGarbage(server);
-      if (isWaiting) queue.plan(RETRY_MS, () => look(0));
+      if (isWaiting) queue.plan(RETRY_MS, () => scheduleReconcile(0));
     });
   };
   server.onChange(({ plural, manager }) => {
-    if (TRIGGERS.has(plural) && (manager !== "kubelet" || plural === "pods")) look(random.between(50, 800));
+    if (TRIGGERS.has(plural) && (manager !== "kubelet" || plural === "pods"))
+      scheduleReconcile(random.between(50, 800));
   });
 }
 
 /** Binds pods to nodes. Returns whether any is unschedulable. */
-function schedule(setting: ControllerSetting): boolean {
-  const { server, queue, volumes } = setting;
+function schedule(context: ControllerOptions): boolean {
+  const { server, queue, volumes } = context;
   const pods = server.list(RESOURCES.pods);
   let isWaiting = false;
   for (const pod of pods) {
     const { name = "", namespace = "", deletionTimestamp } = pod.metadata ?? {};
     if (pod.spec?.nodeName !== undefined || deletionTimestamp !== undefined) continue;
-    const choice = chooseNode(setting, pod);
+    const choice = chooseNode(context, pod);
     const status = choice.node === undefined ? "False" : "True";
     const before = pod.status?.conditions?.find(({ type }) => type === "PodScheduled");
     const condition = {
@@ -94,7 +95,7 @@ function schedule(setting: ControllerSetting): boolean {
 }
 
 function chooseNode(
-  { server, machines, volumes, podsPerNode, misplacedRatio, random }: ControllerSetting,
+  { server, machines, volumes, podsPerNode, misplacedRatio, random }: ControllerOptions,
   pod: Pod,
 ):
   | { readonly node: string; readonly claims: PersistentVolumeClaim[] }

@@ -5,7 +5,7 @@
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ApiServer } from "../api-server/api-server.js";
 import { timestampOf } from "../timestamp.js";
-import { startContainer, type Container, type ContainerSetting } from "./container.js";
+import { startContainer, type Container, type ContainerOptions } from "./container.js";
 import type { Machines } from "./machines.js";
 import { addressOf } from "./pod-network.js";
 import { containerStatuses, mainContainer } from "./sidecars.js";
@@ -15,12 +15,12 @@ const MANAGER = "kubelet";
 const FIRST_BACKOFF_MS = 10_000;
 const MAX_BACKOFF_MS = 300_000;
 /** A container that ran this long starts with the first back-off again. */
-const LASTING_MS = 600_000;
+const BACKOFF_RESET_MS = 600_000;
 const RETRY_MS = 5_000;
 const PROBE_MS = 2_000;
 
 /** A pod on a node, whether the API server still knows it or not. */
-export interface Run {
+export interface PodRuntime {
   readonly uid: string;
   readonly name: string;
   readonly namespace: string;
@@ -39,24 +39,24 @@ export interface Run {
 }
 
 /** The simulation's options and callbacks. */
-export interface KubeletSetting extends ContainerSetting {
+export interface KubeletOptions extends ContainerOptions {
   readonly server: ApiServer;
   readonly machines: Machines;
   readonly volumes: Volumes;
   /** Images that cannot be pulled. */
   readonly badImages: ReadonlySet<string>;
   /** Called when a process begins, with all runs that have one. */
-  readonly onStart: (run: Run) => void;
+  readonly onStart: (run: PodRuntime) => void;
 }
 
 export class Kubelets {
   /** By uid of the pod. */
-  readonly runs = new Map<string, Run>();
-  readonly #world: KubeletSetting;
+  readonly runs = new Map<string, PodRuntime>();
+  readonly #options: KubeletOptions;
 
-  constructor(world: KubeletSetting) {
-    this.#world = world;
-    world.server.onChange(({ plural, type, object }) => {
+  constructor(options: KubeletOptions) {
+    this.#options = options;
+    options.server.onChange(({ plural, type, object }) => {
       if (plural !== "pods") return;
       const pod = object as unknown as Pod;
       if (type === "DELETED") this.#onGone(pod);
@@ -74,10 +74,10 @@ export class Kubelets {
         this.#stop(run);
       } else {
         this.#report(run);
-        if (run.process === undefined) this.#begin(run, this.#world.random.between(500, 3_000));
+        if (run.process === undefined) this.#begin(run, this.#options.random.between(500, 3_000));
       }
     }
-    for (const pod of this.#world.server.list(RESOURCES.pods)) if (pod.spec?.nodeName === node) this.#onPod(pod);
+    for (const pod of this.#options.server.list(RESOURCES.pods)) if (pod.spec?.nodeName === node) this.#onPod(pod);
   }
 
   /** A node loses power. Its processes start again when it is back. */
@@ -94,7 +94,7 @@ export class Kubelets {
   }
 
   /** The pod of that name whose container runs. */
-  running(name: string): Run | undefined {
+  running(name: string): PodRuntime | undefined {
     return [...this.runs.values()].find((run) => run.name === name && run.process !== undefined);
   }
 
@@ -117,25 +117,25 @@ export class Kubelets {
   /** Ends a pod permanently, as a kubelet does under memory pressure. Returns false if it does not run. */
   fail(name: string): boolean {
     const run = this.running(name);
-    if (run === undefined || run.isStopping || !this.#world.machines.isReachable(run.node)) return false;
+    if (run === undefined || run.isStopping || !this.#options.machines.isReachable(run.node)) return false;
     run.hasFailed = true;
     this.#exited(run, 137);
     return true;
   }
 
-  #podOf(run: Run): Pod | undefined {
-    const pod = this.#world.server.find(RESOURCES.pods, run);
+  #podOf(run: PodRuntime): Pod | undefined {
+    const pod = this.#options.server.find(RESOURCES.pods, run);
     return pod?.metadata?.uid === run.uid ? pod : undefined;
   }
 
   #onPod(pod: Pod): void {
     const { uid = "", name = "", namespace = "", deletionTimestamp } = pod.metadata ?? {};
     const node = pod.spec?.nodeName;
-    if (node === undefined || !this.#world.machines.isReachable(node)) return;
+    if (node === undefined || !this.#options.machines.isReachable(node)) return;
     let run = this.runs.get(uid);
     if (run === undefined) {
       if (deletionTimestamp !== undefined) {
-        this.#world.queue.plan(200, () => this.#finishIfSame(namespace, name, uid, node));
+        this.#options.queue.plan(200, () => this.#finishIfSame(namespace, name, uid, node));
         return;
       }
       const claims = (pod.spec?.volumes ?? []).flatMap(
@@ -158,39 +158,39 @@ export class Kubelets {
         lastExit: undefined,
       };
       this.runs.set(uid, run);
-      this.#begin(run, this.#world.random.between(200, 2_500));
+      this.#begin(run, this.#options.random.between(200, 2_500));
     } else if (deletionTimestamp !== undefined) this.#stop(run);
   }
 
   #finishIfSame(namespace: string, name: string, uid: string, node: string): void {
-    if (!this.#world.machines.isReachable(node)) return;
-    const pod = this.#world.server.find(RESOURCES.pods, { namespace, name });
-    if (pod?.metadata?.uid === uid) this.#world.server.remove(RESOURCES.pods, { namespace, name }, MANAGER);
+    if (!this.#options.machines.isReachable(node)) return;
+    const pod = this.#options.server.find(RESOURCES.pods, { namespace, name });
+    if (pod?.metadata?.uid === uid) this.#options.server.remove(RESOURCES.pods, { namespace, name }, MANAGER);
   }
 
   /** The object is gone: what runs without one is ended, as soon as its kubelet learns of it. */
   #onGone(pod: Pod): void {
     const run = this.runs.get(pod.metadata?.uid ?? "");
-    if (run === undefined || !this.#world.machines.isReachable(run.node)) return;
-    this.#world.queue.plan(this.#world.random.between(50, 1_000), () => {
-      if (this.#world.machines.isReachable(run.node)) this.#end(run);
+    if (run === undefined || !this.#options.machines.isReachable(run.node)) return;
+    this.#options.queue.plan(this.#options.random.between(50, 1_000), () => {
+      if (this.#options.machines.isReachable(run.node)) this.#end(run);
     });
   }
 
-  #end(run: Run): void {
+  #end(run: PodRuntime): void {
     this.#killProcess(run);
     this.runs.delete(run.uid);
   }
 
   /** SIGTERM, and SIGKILL when the grace period is over. */
-  #stop(run: Run): void {
+  #stop(run: PodRuntime): void {
     if (run.isStopping) return;
     run.isStopping = true;
-    const { queue, random, server, machines } = this.#world;
+    const { queue, random, server, machines } = this.#options;
     const endMs = queue.nowMs + (this.#podOf(run)?.metadata?.deletionGracePeriodSeconds ?? 30) * 1000;
-    const look = (): void => {
+    const poll = (): void => {
       if (!machines.isReachable(run.node)) return;
-      if (run.process !== undefined && queue.nowMs < endMs) queue.plan(random.between(200, 1_500), look);
+      if (run.process !== undefined && queue.nowMs < endMs) queue.plan(random.between(200, 1_500), poll);
       else {
         this.#end(run);
         if (this.#podOf(run) !== undefined) server.remove(RESOURCES.pods, run, MANAGER);
@@ -198,11 +198,11 @@ export class Kubelets {
     };
     queue.plan(random.between(20, 500), () => {
       run.process?.program.terminate();
-      look();
+      poll();
     });
   }
 
-  #killProcess(run: Run, how: "kill" | "powerLoss" = "kill"): void {
+  #killProcess(run: PodRuntime, how: "kill" | "powerLoss" = "kill"): void {
     const { process } = run;
     run.process = undefined;
     run.isReady = false;
@@ -210,25 +210,25 @@ export class Kubelets {
   }
 
   /** Tries to start the container after a while, and again until it runs. */
-  #begin(run: Run, delayMs: number): void {
-    this.#world.queue.plan(delayMs, () => {
+  #begin(run: PodRuntime, delayMs: number): void {
+    this.#options.queue.plan(delayMs, () => {
       if (!this.runs.has(run.uid) || run.isStopping || run.hasFailed || run.process !== undefined) return;
-      if (!this.#world.machines.isReachable(run.node)) return;
+      if (!this.#options.machines.isReachable(run.node)) return;
       const pod = this.#podOf(run);
       if (pod === undefined || pod.metadata?.deletionTimestamp !== undefined) return;
-      const obstacle = this.#obstacle(run, pod);
-      if (obstacle === undefined) this.#start(run, pod);
+      const waitingReason = this.#waitingReason(run, pod);
+      if (waitingReason === undefined) this.#start(run, pod);
       else {
-        this.#report(run, obstacle);
+        this.#report(run, waitingReason);
         this.#begin(run, RETRY_MS);
       }
     });
   }
 
-  #obstacle(run: Run, pod: Pod): { readonly reason: string; readonly message: string } | undefined {
-    const { server, volumes, badImages } = this.#world;
+  #waitingReason(run: PodRuntime, pod: Pod): { readonly reason: string; readonly message: string } | undefined {
+    const { server, volumes, badImages } = this.#options;
     for (const claim of run.claims) {
-      const why = volumes.refusalOfMount(run.namespace, claim, run, this.runs.values());
+      const why = volumes.mountError(run.namespace, claim, run, this.runs.values());
       if (why !== undefined) return { reason: "ContainerCreating", message: why };
     }
     for (const { secret } of pod.spec?.volumes ?? []) {
@@ -245,14 +245,14 @@ export class Kubelets {
     return undefined;
   }
 
-  #start(run: Run, pod: Pod): void {
-    const { queue, volumes, onStart } = this.#world;
+  #start(run: PodRuntime, pod: Pod): void {
+    const { queue, volumes, onStart } = this.#options;
     const mounted = new Map<string, Volume>();
     for (const { name, persistentVolumeClaim: claim } of pod.spec?.volumes ?? []) {
       const volume = claim && volumes.of({ namespace: run.namespace, name: claim.claimName });
       if (volume !== undefined) mounted.set(name, volume);
     }
-    const process = startContainer(this.#world, pod, mounted, (code) => {
+    const process = startContainer(this.#options, pod, mounted, (code) => {
       if (run.process === process) this.#exited(run, code);
     });
     const probe = (): void => {
@@ -269,25 +269,25 @@ export class Kubelets {
     this.#report(run);
   }
 
-  #exited(run: Run, code: number, how?: "powerLoss"): void {
+  #exited(run: PodRuntime, code: number, how?: "powerLoss"): void {
     if (run.process === undefined) return;
     this.#killProcess(run, how);
-    const { queue } = this.#world;
-    if (queue.nowMs - run.startedAtMs >= LASTING_MS) run.backoffMs = FIRST_BACKOFF_MS;
+    const { queue } = this.#options;
+    if (queue.nowMs - run.startedAtMs >= BACKOFF_RESET_MS) run.backoffMs = FIRST_BACKOFF_MS;
     run.lastExit = { code, atMs: queue.nowMs };
     run.restarts++;
-    if (run.isStopping || !this.#world.machines.isReachable(run.node)) return;
+    if (run.isStopping || !this.#options.machines.isReachable(run.node)) return;
     this.#report(run);
     this.#begin(run, run.restarts === 1 ? 1_000 : run.backoffMs);
     if (run.restarts > 1) run.backoffMs = Math.min(MAX_BACKOFF_MS, run.backoffMs * 2);
   }
 
   /** Writes the pod's status, as far as the node can. */
-  #report(run: Run, obstacle?: { readonly reason: string; readonly message: string }): void {
-    const { server, queue, machines } = this.#world;
+  #report(run: PodRuntime, waitingReason?: { readonly reason: string; readonly message: string }): void {
+    const { server, queue, machines } = this.#options;
     if (!machines.isReachable(run.node) || this.#podOf(run) === undefined) return;
     const isRunning = run.process !== undefined;
-    const waiting = obstacle ?? { reason: "CrashLoopBackOff", message: "back-off restarting failed container" };
+    const waiting = waitingReason ?? { reason: "CrashLoopBackOff", message: "back-off restarting failed container" };
     server.amend(RESOURCES.pods, run, MANAGER, (pod) => {
       const now = timestampOf(queue.nowMs);
       const container = mainContainer(pod);

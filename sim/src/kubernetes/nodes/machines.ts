@@ -19,7 +19,7 @@ const POD_GC_MS = 30_000;
 interface Machine {
   readonly name: string;
   state: "up" | "lost" | "removed";
-  /** Counts comings and goings, so that what was planned for one absence does not hit the next. */
+  /** Incremented on each state change, so that one outage's timers do not affect the next. */
   epoch: number;
   lostAtMs: number;
   /** Ends its isolation. */
@@ -66,7 +66,7 @@ export class Machines {
     return machine.state === "up" ? 0 : this.#queue.nowMs - machine.lostAtMs;
   }
 
-  /** Cuts a node off, or turns it off. */
+  /** Makes a node unreachable. */
   lose(name: string): void {
     const machine = this.#machines.get(name);
     if (machine?.state !== "up") return;

@@ -1,11 +1,11 @@
-/** The network between pods: an address for each, DNS from the Services as they are now, and cuts between nodes. */
+/** The network between pods: an address for each, DNS from the Services as they are now, and partitions between nodes. */
 import type { Net } from "@rhea/common";
 import { RESOURCES, type Pod } from "@rhea/operator/kube";
 import type { ProcessTime, SimNet, SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
 
 /** Whether nothing gets from one node to another. */
-type Cut = (from: string, to: string) => boolean;
+type PartitionRule = (from: string, to: string) => boolean;
 
 const ANY = "0.0.0.0";
 
@@ -22,7 +22,7 @@ export class PodNetwork {
   /** Nodes by host, for all hosts that ever were: a dead pod on a lost node is as silent as a live one. */
   readonly #nodes = new Map<string, string>();
   readonly #running = new Set<string>();
-  readonly #cuts = new Set<Cut>();
+  readonly #partitions = new Set<PartitionRule>();
   readonly #blocked = new Set<string>();
 
   constructor(server: ApiServer, net: SimNet, random: SimRandom) {
@@ -40,7 +40,7 @@ export class PodNetwork {
   ): { readonly net: Net; kill(): void } {
     this.#nodes.set(host, node);
     this.#running.add(host);
-    if (this.#cuts.size > 0) this.#update();
+    if (this.#partitions.size > 0) this.#update();
     const link = this.#net.processNet(host, time);
     const net: Net = {
       connect: (address) => {
@@ -69,26 +69,26 @@ export class PodNetwork {
     return { net, kill };
   }
 
-  /** Cuts links, also those of pods that come later, until the returned function is called. */
-  cut(cut: Cut): () => void {
-    this.#cuts.add(cut);
+  /** Blocks links, also those of pods that come later, until the returned function is called. */
+  partition(partition: PartitionRule): () => void {
+    this.#partitions.add(partition);
     this.#update();
     return () => {
-      if (this.#cuts.delete(cut)) this.#update();
+      if (this.#partitions.delete(partition)) this.#update();
     };
   }
 
-  /** Cuts a node off from all others. */
+  /** Partitions a node from all others. */
   isolate(node: string): () => void {
-    return this.cut((from, to) => (from === node) !== (to === node));
+    return this.partition((from, to) => (from === node) !== (to === node));
   }
 
   #update(): void {
-    const cuts = [...this.#cuts];
+    const partitions = [...this.#partitions];
     for (const [from, fromNode] of this.#nodes) {
       for (const [to, toNode] of this.#nodes) {
         const link = `${from}>${to}`;
-        if (cuts.some((cut) => cut(fromNode, toNode))) {
+        if (partitions.some((partition) => partition(fromNode, toNode))) {
           this.#blocked.add(link);
           this.#net.block(from, to);
         } else if (this.#blocked.delete(link)) this.#net.unblock(from, to);

@@ -1,16 +1,16 @@
-/** Volumes: claims are bound when their first pod is scheduled; local ones stay on that node for ever, floating ones follow their pod. */
+/** Volumes: claims are bound when their first pod is scheduled; local ones stay on that node for ever, network-attached ones follow their pod. */
 import { RESOURCES, type ObjectKey, type PersistentVolumeClaim } from "@rhea/operator/kube";
 import { createSimDisk, type EventQueue, type SimDisk, type SimRandom } from "@rhea/testkit";
 import type { ApiServer } from "../api-server/api-server.js";
 
 const MANAGER = "volume-controller";
-/** A floating volume is torn from a node that is lost this long. */
+/** A network-attached volume is force-detached from a node that is lost this long. */
 const FORCE_DETACH_MS = 360_000;
 
 /** Storage class whose volumes are disks of one node. */
 export const LOCAL_CLASS = "local";
 /** Storage class whose volumes can be attached to any node. It is the default one. */
-export const FLOATING_CLASS = "standard";
+export const NETWORK_CLASS = "standard";
 
 /** A volume outlives containers and pods. */
 export interface Volume {
@@ -41,8 +41,8 @@ export class Volumes {
     this.#server = server;
     this.#queue = queue;
     this.#lostForMs = lostForMs;
-    for (const name of [FLOATING_CLASS, LOCAL_CLASS]) {
-      const annotations = { "storageclass.kubernetes.io/is-default-class": String(name === FLOATING_CLASS) };
+    for (const name of [NETWORK_CLASS, LOCAL_CLASS]) {
+      const annotations = { "storageclass.kubernetes.io/is-default-class": String(name === NETWORK_CLASS) };
       server.create(
         RESOURCES.storageClasses,
         {
@@ -50,7 +50,7 @@ export class Volumes {
           provisioner: `simulated/${name}`,
           volumeBindingMode: "WaitForFirstConsumer",
           reclaimPolicy: "Delete",
-          allowVolumeExpansion: name === FLOATING_CLASS,
+          allowVolumeExpansion: name === NETWORK_CLASS,
         },
         { manager: "user" },
       );
@@ -78,7 +78,7 @@ export class Volumes {
   canBind({ spec }: PersistentVolumeClaim): boolean {
     if (spec?.volumeName !== undefined) return true;
     const storageClass = this.#server.find(RESOURCES.storageClasses, {
-      name: spec?.storageClassName ?? FLOATING_CLASS,
+      name: spec?.storageClassName ?? NETWORK_CLASS,
     });
     return storageClass !== undefined && spec?.resources?.requests?.["storage"]?.endsWith("Ti") !== true;
   }
@@ -88,7 +88,7 @@ export class Volumes {
     if (claim.spec?.volumeName !== undefined) return;
     const { name = "", namespace = "", uid = "" } = claim.metadata ?? {};
     const volumeName = `pvc-${uid}`;
-    const storageClassName = claim.spec?.storageClassName ?? FLOATING_CLASS;
+    const storageClassName = claim.spec?.storageClassName ?? NETWORK_CLASS;
     const capacity = { storage: claim.spec?.resources?.requests?.["storage"] ?? "1Gi" };
     const required = {
       nodeSelectorTerms: [{ matchExpressions: [{ key: "kubernetes.io/hostname", operator: "In", values: [node] }] }],
@@ -119,7 +119,7 @@ export class Volumes {
   }
 
   /** Why a claim cannot be mounted; undefined after it was attached to the run's node. */
-  refusalOfMount(
+  mountError(
     namespace: string,
     claimName: string,
     run: { readonly node: string; readonly uid: string },
@@ -136,13 +136,13 @@ export class Volumes {
       if (isUsed && this.#lostForMs(attached.node) < FORCE_DETACH_MS) {
         return `Multi-Attach error for volume "${volume}": it is attached to node ${attached.node}`;
       }
-      this.#tearAway(volume);
+      this.#forceDetach(volume);
     }
     this.#attachments.set(volume, { node: run.node, uid: run.uid });
     return undefined;
   }
 
-  /** Whether a run still has its claim's volume: a volume that was torn away to another node is not its any more. */
+  /** Whether a run still has its claim's volume: a volume that was force-detached and moved to another node is not its any more. */
   holds(namespace: string, claimName: string, run: { readonly node: string }): boolean {
     const volume = this.#server.find(RESOURCES.persistentVolumeClaims, { namespace, name: claimName })?.spec
       ?.volumeName;
@@ -179,7 +179,7 @@ export class Volumes {
   }
 
   /** A process on a lost node may still have it open: its calls hang from now on. */
-  #tearAway(name: string): void {
+  #forceDetach(name: string): void {
     const volume = this.#contents.get(name);
     if (volume?.user === undefined) return;
     volume.user = undefined;

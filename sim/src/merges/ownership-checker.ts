@@ -8,30 +8,30 @@ interface Owner {
   readonly version: number;
 }
 
-export class Owners {
-  readonly #site: SimCluster;
+export class OwnershipChecker {
+  readonly #cluster: SimCluster;
   /** By key: the latest that has answered. */
   readonly #latest = new Map<string, Owner>();
 
-  constructor(site: SimCluster) {
-    this.#site = site;
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
   }
 
   /** Asks every replica that takes the key for its own. Clients would soon learn the new route, and ask the old owner no more. */
   probe(key: string): void {
     const before = this.#latest.get(key);
-    for (const { node, engine } of this.#site.stores()) {
+    for (const { node, engine } of this.#cluster.stores()) {
       for (const region of engine?.regions() ?? []) {
         const { regionId, start, end, epoch } = region.descriptor;
         if (region.state !== "live" || !isInRange(key, start, end)) continue;
-        const judge = (): void => {
+        const check = (): void => {
           if (epoch.version > (this.#latest.get(key)?.version ?? 0)) this.#latest.set(key, { regionId, ...epoch });
           if (before === undefined || before.regionId === regionId) return;
           if (before.version <= region.descriptor.epoch.version) return;
           const both = `region ${regionId} on ${node} serves it after region ${before.regionId} of version ${before.version} did`;
-          this.#site.onViolation(new InvariantError(`key ${key} has two owners: ${both}`));
+          this.#cluster.onViolation(new InvariantError(`key ${key} has two owners: ${both}`));
         };
-        region.read({ kind: ReadKind.READ_GET, key: Buffer.from(key) }).then(judge, () => undefined);
+        region.read({ kind: ReadKind.READ_GET, key: Buffer.from(key) }).then(check, () => undefined);
       }
     }
   }

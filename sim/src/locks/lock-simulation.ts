@@ -3,8 +3,8 @@
  * split and merge. Then all heals, and every client must get every lock.
  */
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
-import type { WorldReport } from "../world/sim-world.js";
-import { drawLeader, type SimCluster } from "../world/sim-cluster.js";
+import type { SimulationReport } from "../world/store-simulation.js";
+import { randomLeader, type SimCluster } from "../world/sim-cluster.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
@@ -14,7 +14,7 @@ const CHAOS_MS = 8_000;
 const LIMIT_MS = 30_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-type LockFault = (site: SimCluster, contenders: Contenders) => void;
+type LockFault = (cluster: SimCluster, contenders: Contenders) => void;
 
 const pauseClient: LockFault = ({ queue, random, count }, { all }) => {
   const [one, pauseMs] = [random.pick(all), random.between(100, 2_500)];
@@ -26,8 +26,12 @@ const pauseClient: LockFault = ({ queue, random, count }, { all }) => {
 const cutClient: LockFault = ({ random, stores, partitions, later, count }, { all }) => {
   const { node } = random.pick(all);
   // One way only: its commands are applied, and the responses arrive late or never.
-  const isDeaf = random.chance(0.5);
-  later(100, 1_500, partitions.block(stores().map((store) => (isDeaf ? [store.node, node] : [node, store.node]))));
+  const dropsResponses = random.chance(0.5);
+  later(
+    100,
+    1_500,
+    partitions.block(stores().map((store) => (dropsResponses ? [store.node, node] : [node, store.node]))),
+  );
   count("clientCut");
 };
 
@@ -37,42 +41,42 @@ const stepClocks: LockFault = ({ random, stores, count }, { all }) => {
 };
 
 /** A restarted store's region time is behind that of the others. It leads for a moment, and then one of them does. */
-const restartAndLead: LockFault = (site) => {
-  const at = drawLeader(site);
-  const store = site.random.pick(site.stores());
-  if (at === undefined || site.stores().some(({ isUp }) => !isUp)) return;
+const restartAndLead: LockFault = (cluster) => {
+  const at = randomLeader(cluster);
+  const store = cluster.random.pick(cluster.stores());
+  if (at === undefined || cluster.stores().some(({ isUp }) => !isUp)) return;
   store.kill();
-  site.later(100, 800, () => {
+  cluster.later(100, 800, () => {
     store.start();
-    site.later(50, 200, () => store.engine?.host.group(at.regionId)?.campaign());
-    for (const afterMs of [100, 300]) site.later(afterMs, afterMs + 100, () => ADMIN_FAULTS.transfer(site));
+    cluster.later(50, 200, () => store.engine?.host.group(at.regionId)?.campaign());
+    for (const afterMs of [100, 300]) cluster.later(afterMs, afterMs + 100, () => ADMIN_FAULTS.transfer(cluster));
   });
-  site.count("restart");
+  cluster.count("restart");
 };
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, pauseClient, cutClient, stepClocks, restartAndLead };
-const OFTEN = [
+const WEIGHTED_FAULTS = [
   ...["crash", "kill", "partition", "pause", "loss", "reset", "slowDisk", "split", "split", "transfer", "transfer"],
   ...["move", "pauseClient", "pauseClient", "cutClient", "cutClient", "stepClocks", "stepClocks"],
   ...["restartAndLead", "restartAndLead", "merge", "merge"],
 ] as const;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runLockWorld(seed: number): Promise<WorldReport> {
+export async function runLockSimulation(seed: number): Promise<SimulationReport> {
   const sim = createSimContext(seed);
   const { queue, random, violations } = sim;
-  const site = await startSmallCluster(sim, { storeCount: random.pick([3, 3, 4]), raft: RAFT, limitMs: LIMIT_MS });
-  const contenders = new Contenders(site, site.pd);
+  const cluster = await startSmallCluster(sim, { storeCount: random.pick([3, 3, 4]), raft: RAFT, limitMs: LIMIT_MS });
+  const contenders = new Contenders(cluster, cluster.pd);
   contenders.start();
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(50, 700));
-    FAULTS[random.pick(OFTEN)](site, contenders);
+    FAULTS[random.pick(WEIGHTED_FAULTS)](cluster, contenders);
   }
-  site.heal();
+  cluster.heal();
   contenders.stop();
-  await site.until("no progress after healing", () =>
+  await cluster.until("no progress after healing", () =>
     contenders.running > 0 ? `${contenders.running} clients still wait for a lock` : "",
   );
-  return site.end(contenders);
+  return cluster.end(contenders);
 }

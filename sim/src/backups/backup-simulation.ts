@@ -1,11 +1,11 @@
 /** The backup simulation: an agent archives a cluster under faults. Then every restore point must equal the cluster's state at its time. */
 import { materializePoint, listPoints, resolvePoint, type Repository, type RestorePoint } from "@rhea/backup";
 import { InvariantError, RheaError } from "@rhea/common";
-import { Port } from "../keyspaces/ports.js";
+import { SimEtcdPort } from "../keyspaces/etcd-port.js";
 import { regionsOf, splitAt } from "../merges/merge-context.js";
 import { ADMIN_FAULTS, attempt } from "../world/admin-faults.js";
-import { drawKey } from "../world/clients.js";
-import type { WorldReport } from "../world/sim-world.js";
+import { randomKey } from "../world/clients.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import { WHOLE_CLUSTER_FAULTS } from "../world/cluster-faults.js";
 import { restartAll } from "../world/sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
@@ -45,49 +45,49 @@ const CLUSTER_FAULTS = [
 ] as const;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runBackupWorld(
+export async function runBackupSimulation(
   seed: number,
   load: BackupLoad = seed % 16 === 2 ? "bulk" : "plain",
-): Promise<WorldReport> {
+): Promise<SimulationReport> {
   const sim = createSimContext(seed);
   const { queue, violations } = sim;
   const epochMs = processEnvironment(sim, "oracle").clock.wallMs();
   const now = (): number => epochMs + queue.nowMs;
   const [states, history] = [new AppliedStates(now), new ClientHistory(now)];
-  const ports: Port[] = [];
-  const site = await startCluster(sim, states, ports);
-  const writers = new Writers(site, ports, history);
-  const cutFaults = new CutFaults(site);
-  const agents = new Agents(site, cutFaults);
+  const ports: SimEtcdPort[] = [];
+  const cluster = await startCluster(sim, states, ports);
+  const writers = new Writers(cluster, ports, history);
+  const cutFaults = new CutFaults(cluster);
+  const agents = new Agents(cluster, cutFaults);
   agents.start();
   if (load === "bulk") writers.bulkDelete();
   await queue.runUntil(queue.nowMs + (load === "bulk" ? 1_200 : 300));
   cutFaults.plan(CUT_FAULTS[(seed - 1) % CUT_FAULTS.length] ?? "deposed");
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
-    if (site.random.chance(0.03)) writers.raiseCounters();
-    disturb(site, agents, cutFaults);
-    await queue.runUntil(queue.nowMs + site.random.between(20, 240));
+    if (cluster.random.chance(0.03)) writers.raiseCounters();
+    injectFault(cluster, agents, cutFaults);
+    await queue.runUntil(queue.nowMs + cluster.random.between(20, 240));
   }
-  site.heal();
+  cluster.heal();
   agents.failureRatio = 0;
   const healedMs = now();
-  await site.until("no complete restore point after the faults", () => {
+  await cluster.until("no complete restore point after the faults", () => {
     const { statuses } = agents;
     return statuses.some(({ latestRestorableTime = "" }) => Date.parse(latestRestorableTime) > healedMs)
       ? ""
       : JSON.stringify(statuses);
   });
   agents.killAll();
-  await checkPoints(site, agents.repository, [history, states]).catch((error: unknown) =>
+  await checkPoints(cluster, agents.repository, [history, states]).catch((error: unknown) =>
     violations.push(RheaError.from(error)),
   );
-  return site.end(writers);
+  return cluster.end(writers);
 }
 
-async function startCluster(sim: SimContext, states: AppliedStates, ports: Port[]): Promise<SmallCluster> {
+async function startCluster(sim: SimContext, states: AppliedStates, ports: SimEtcdPort[]): Promise<SmallCluster> {
   const { random } = sim;
   const rangeRows = random.pick([2, 2, 512]);
-  const site = await startSmallCluster(sim, {
+  const cluster = await startSmallCluster(sim, {
     storeCount: random.pick([3, 4, 4]),
     raft: RAFT,
     flags: FLAGS,
@@ -97,35 +97,35 @@ async function startCluster(sim: SimContext, states: AppliedStates, ports: Port[
       // Small range deletes then take the path of large ones.
       Object.assign(store.engine?.internal(regionId)?.context.limits ?? {}, { rangeRows });
     },
-    overrides: (store, life) => ({
+    overrides: (store, incarnation) => ({
       openEtcdPort(address, authenticator) {
-        const port = new Port(store.node, life, authenticator, [KEYSPACE]);
+        const port = new SimEtcdPort(store.node, incarnation, authenticator, [KEYSPACE]);
         ports.push(port);
         return Promise.resolve({ address, close: (graceMs) => port.close(graceMs) });
       },
     }),
   });
-  await site.until("the keyspace was not created", () =>
-    site.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 10_000 }).then(() => ""),
+  await cluster.until("the keyspace was not created", () =>
+    cluster.admin.keyspaces.create(KEYSPACE, {}, { timeoutMs: 10_000 }).then(() => ""),
   );
-  await splitAt(site, drawKey(random));
-  return site;
+  await splitAt(cluster, randomKey(random));
+  return cluster;
 }
 
-function disturb(site: SmallCluster, agents: Agents, cutFaults: CutFaults): void {
-  const { random, admin } = site;
-  const dice = random.int(100);
-  const splitKey = drawKey(random);
-  const regionId = regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
-  if (dice < 18) attempt(site, "split", admin.addOperation({ kind: "split", regionId, splitKey }));
-  else if (dice < 36) attempt(site, "regionMerge", admin.merge(regionId));
-  else if (dice < 71) ADMIN_FAULTS[random.pick(["move", "transfer"] as const)](site);
-  else if (dice < 86) FAULTS[random.pick(CLUSTER_FAULTS)](site);
-  else if (dice < 90) cutFaults.plan(random.pick(CUT_FAULTS));
-  else disturbAgents(site, agents);
+function injectFault(cluster: SmallCluster, agents: Agents, cutFaults: CutFaults): void {
+  const { random, admin } = cluster;
+  const roll = random.int(100);
+  const splitKey = randomKey(random);
+  const regionId = regionsOf(cluster).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
+  if (roll < 18) attempt(cluster, "split", admin.addOperation({ kind: "split", regionId, splitKey }));
+  else if (roll < 36) attempt(cluster, "regionMerge", admin.merge(regionId));
+  else if (roll < 71) ADMIN_FAULTS[random.pick(["move", "transfer"] as const)](cluster);
+  else if (roll < 86) FAULTS[random.pick(CLUSTER_FAULTS)](cluster);
+  else if (roll < 90) cutFaults.plan(random.pick(CUT_FAULTS));
+  else injectAgentFault(cluster, agents);
 }
 
-function disturbAgents({ random, later, count }: SmallCluster, agents: Agents): void {
+function injectAgentFault({ random, later, count }: SmallCluster, agents: Agents): void {
   const fault = random.pick([
     "agentRestart",
     "agentRestart",
@@ -159,7 +159,7 @@ async function checkPoints(
       throw new InvariantError(`point ${id} is listed as complete, but has gaps or overlaps`);
     const rows = await restoreRows(repository, point);
     for (const range of ranges) {
-      const finding = oracles.map((oracle) => oracle.judge(timeMs, range, rows)).find(Boolean);
+      const finding = oracles.map((oracle) => oracle.check(timeMs, range, rows)).find(Boolean);
       if (finding !== undefined)
         throw new InvariantError(`point ${id}, range from ${JSON.stringify(range.start)}: ${finding}`);
     }

@@ -2,10 +2,10 @@
 import { createClient } from "@rhea/client";
 import { InvariantError } from "@rhea/common";
 import { createProcessTime } from "@rhea/testkit";
-import type { WorldReport } from "../world/sim-world.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import { startSmallCluster } from "../world/small-cluster.js";
 import { createSimContext } from "../world/context.js";
-import { compareWithPd, isConverged } from "../world/world-checks.js";
+import { compareWithPd, isConverged } from "../world/invariants.js";
 import { regionsOf } from "./merge-context.js";
 
 const RAFT = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
@@ -14,14 +14,14 @@ const SETTINGS = { regionMaxKeys: 4, mergeAfterMs: 5_000 };
 const LIMIT_MS = 30 * 60_000;
 
 /** Never throws for a violation. The report counts the `regions` that there were, and the `secondsToOne`. */
-export async function runEmptiedWorld(seed: number, regionCount: number): Promise<WorldReport> {
-  const site = await startSmallCluster(createSimContext(seed), {
+export async function runEmptiedSimulation(seed: number, regionCount: number): Promise<SimulationReport> {
+  const cluster = await startSmallCluster(createSimContext(seed), {
     storeCount: 4,
     raft: RAFT,
     settings: SETTINGS,
     limitMs: LIMIT_MS,
   });
-  const { queue, random, net, pd, until, stores, admin, counts } = site;
+  const { queue, random, net, pd, until, stores, admin, counts } = cluster;
   const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
   const client = createClient({ pd, timeoutMs: 60_000 }, { ...time, net: net.processNet("c", time).net, rng: random });
   const entries = Array.from({ length: regionCount * SETTINGS.regionMaxKeys }, (_, i) => ({
@@ -29,12 +29,12 @@ export async function runEmptiedWorld(seed: number, regionCount: number): Promis
     value: "v",
   }));
   const regions = (isEnough: (count: number) => boolean) => {
-    const { length } = regionsOf(site);
+    const { length } = regionsOf(cluster);
     return isEnough(length) ? isConverged(stores(), "members") : `${length} regions`;
   };
   await until("not filled", () => client.putAll(entries).then(() => ""));
   await until("too few splits", () => regions((count) => count >= regionCount));
-  counts["regions"] = regionsOf(site).length;
+  counts["regions"] = regionsOf(cluster).length;
   await until("not emptied", () => client.deleteRange("k000001", undefined).then(() => ""));
   const emptiedMs = queue.nowMs;
   await until("too few merges", () => regions((count) => count === 1));
@@ -45,8 +45,8 @@ export async function runEmptiedWorld(seed: number, regionCount: number): Promis
   );
   await until("no scan", async () => {
     const left = (await client.scan()).map(({ key }) => key.toString()).join();
-    if (left !== "k000000") site.onViolation(new InvariantError(`the merged region holds ${left || "nothing"}`));
+    if (left !== "k000000") cluster.onViolation(new InvariantError(`the merged region holds ${left || "nothing"}`));
     return "";
   });
-  return site.end({ operations: 3, completed: 3, close: () => client.close() });
+  return cluster.end({ operations: 3, completed: 3, close: () => client.close() });
 }

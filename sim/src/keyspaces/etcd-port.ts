@@ -11,102 +11,103 @@ const LATENCY_MS = 0.2;
 const PREFIX_BYTES = 5;
 
 /** The client's end of a call. */
-interface Hearer {
+interface ResponseHandler {
   readonly requiresLeader?: boolean;
   onMessage(response: Uint8Array): void;
   /** Once, and last. */
   onEnd(status: Status): void;
-  /** Asked after each piece: for how long it reads no more. */
-  restMs?(): number;
+  /** Called after each chunk: how long the client stops reading, to simulate backpressure. */
+  stallMs?(): number;
 }
 
-export interface Line {
+export interface ClientCall {
   send(request: Uint8Array): void;
   /** Ends the call here; the store learns of it later. */
   cancel(status?: Status): void;
 }
 
 /** The simulated etcd endpoint of one incarnation of a store. */
-export class Port {
+export class SimEtcdPort {
   readonly node: string;
-  readonly #life: Incarnation;
+  readonly #incarnation: Incarnation;
   /** Held from the start, so that no garbage collection decides when a keyspace's share of time is reset. */
   readonly #sessions: ReadonlyMap<string, Session>;
-  readonly #lines = new Set<Line>();
+  readonly #calls = new Set<ClientCall>();
   #closing: Deferred | undefined;
 
-  constructor(node: string, life: Incarnation, authenticator: Authenticator, names: readonly string[]) {
+  constructor(node: string, incarnation: Incarnation, authenticator: Authenticator, names: readonly string[]) {
     this.node = node;
-    this.#life = life;
+    this.#incarnation = incarnation;
     this.#sessions = new Map(names.map((name) => [name, authenticator.enter(name)]));
   }
 
   get isOpen(): boolean {
-    return this.#closing === undefined && !this.#life.isOver();
+    return this.#closing === undefined && !this.#incarnation.isOver();
   }
 
   /** `method`: such as `KV/Put`. */
-  call(keyspace: string, method: string, hearer: Hearer): Line {
+  call(keyspace: string, method: string, handler: ResponseHandler): ClientCall {
     let listener: CallListener | undefined;
     let unread = Buffer.alloc(0);
-    const inStore = (run: () => void, delayMs = LATENCY_MS) => void this.#life.env.scheduler.setTimer(delayMs, run);
+    const inStore = (run: () => void, delayMs = LATENCY_MS) =>
+      void this.#incarnation.env.scheduler.setTimer(delayMs, run);
     const end = (status: Status): void => {
-      if (!this.#lines.delete(line)) return;
-      hearer.onEnd(status);
-      if (this.#lines.size === 0) this.#closing?.resolve();
+      if (!this.#calls.delete(rpc)) return;
+      handler.onEnd(status);
+      if (this.#calls.size === 0) this.#closing?.resolve();
     };
-    const line: Line = {
+    const rpc: ClientCall = {
       send: (request) => inStore(() => listener?.onMessage(request)),
       cancel(status = LOST) {
         end(status);
         inStore(() => {
-          const told = listener;
+          const cancelled = listener;
           listener = undefined;
-          told?.onCancel();
+          cancelled?.onCancel();
         });
       },
     };
     const call: Call = {
       path: `/etcdserverpb.${method}`,
       token: "",
-      requiresLeader: hearer.requiresLeader ?? false,
+      requiresLeader: handler.requiresLeader ?? false,
       timeoutMs: Infinity,
       hold: () => undefined,
       write: (bytes) => {
-        for (unread = Buffer.concat([unread, bytes]); unread.length >= PREFIX_BYTES && this.#lines.has(line);) {
+        for (unread = Buffer.concat([unread, bytes]); unread.length >= PREFIX_BYTES && this.#calls.has(rpc);) {
           const length = PREFIX_BYTES + unread.readUInt32BE(1);
           if (unread.length < length) break;
-          hearer.onMessage(unread.subarray(PREFIX_BYTES, length));
+          handler.onMessage(unread.subarray(PREFIX_BYTES, length));
           unread = unread.subarray(length);
         }
-        const restMs = hearer.restMs?.() ?? 0;
-        if (restMs > 0) inStore(() => listener?.onDrain(), restMs);
-        return restMs === 0;
+        const stallMs = handler.stallMs?.() ?? 0;
+        if (stallMs > 0) inStore(() => listener?.onDrain(), stallMs);
+        return stallMs === 0;
       },
       end(status = { code: CODE.ok, message: "" }) {
         listener = undefined;
         end(status);
       },
     };
-    this.#lines.add(line);
+    this.#calls.add(rpc);
     inStore(() => (listener = this.#sessions.get(keyspace)?.serve(call)));
-    return line;
+    return rpc;
   }
 
   /** Takes no new calls, and gives running ones `graceMs` to finish. */
   close(graceMs: number): Promise<void> {
     this.#closing = deferred();
-    if (this.#lines.size === 0) this.#closing.resolve();
-    this.#life.env.scheduler.setTimer(graceMs, () => this.#breakAll());
+    if (this.#calls.size === 0) this.#closing.resolve();
+    this.#incarnation.env.scheduler.setTimer(graceMs, () => this.#breakAll());
     return this.#closing.promise;
   }
 
   /** Clients notice that its process is gone. */
-  look(): void {
-    if (this.#life.isOver()) this.#breakAll();
+  closeIfDead(): void {
+    if (this.#incarnation.isOver()) this.#breakAll();
   }
 
   #breakAll(): void {
-    for (const line of this.#lines) line.cancel();
+    for (const rpc of this.#calls) rpc.cancel();
   }
 }

@@ -25,17 +25,17 @@ const PUT_INTERVAL_MS = 5;
 
 const keyAt = (position: number): string => String(position).padStart(7, "0");
 
-export async function runScaleWorld(seed: number, load: ScaleLoad = "churn"): Promise<object> {
-  const site = await startSmallCluster(createSimContext(seed), {
+export async function runScaleSimulation(seed: number, load: ScaleLoad = "churn"): Promise<object> {
+  const cluster = await startSmallCluster(createSimContext(seed), {
     storeCount: 5,
     raft: RAFT,
     flags: { "sessions.idle-ms": 600_000 },
   });
-  const { queue, admin, count } = site;
-  await presplit(site);
-  startLoad(site, load);
-  const pausesMs = observePauses(site);
-  const env = processEnvironment(site, "agent");
+  const { queue, admin, count } = cluster;
+  await presplit(cluster);
+  startLoad(cluster, load);
+  const pausesMs = observePauses(cluster);
+  const env = processEnvironment(cluster, "agent");
   const source = cutSource({ admin, env });
   const takesMs: number[] = [];
   const gapsMs: number[] = [];
@@ -54,29 +54,29 @@ export async function runScaleWorld(seed: number, load: ScaleLoad = "churn"): Pr
       await sleep(env.scheduler, CUT_INTERVAL_MS);
     }
   };
-  takeCuts().catch(site.onViolation);
+  takeCuts().catch(cluster.onViolation);
   await queue.runUntil(queue.nowMs + DURATION_MS[load]);
   return {
     seed,
-    failure: site.violations[0]?.message,
-    regions: regionsOf(site).length,
-    attempts: Math.round(pausesMs.length / site.stores().length),
+    failure: cluster.violations[0]?.message,
+    regions: regionsOf(cluster).length,
+    attempts: Math.round(pausesMs.length / cluster.stores().length),
     takeMs: quantiles(takesMs),
     betweenCompleteCutsMs: quantiles([...gapsMs, queue.nowMs - completeMs]),
     pauseMs: quantiles(pausesMs),
-    counts: site.counts,
+    counts: cluster.counts,
   };
 }
 
-async function presplit(site: SmallCluster): Promise<void> {
-  const borders = Array.from({ length: REGIONS - 1 }, (_, i) => keyAt((i + 1) * KEYS_PER_REGION));
-  await site.until("the regions were not created", async () => {
-    const regions = regionsOf(site);
+async function presplit(cluster: SmallCluster): Promise<void> {
+  const splitKeys = Array.from({ length: REGIONS - 1 }, (_, i) => keyAt((i + 1) * KEYS_PER_REGION));
+  await cluster.until("the regions were not created", async () => {
+    const regions = regionsOf(cluster);
     const splits = regions.flatMap(({ regionId, start, end }) => {
-      const inside = borders.filter((key) => key > start && (end === "" || key < end));
+      const inside = splitKeys.filter((key) => key > start && (end === "" || key < end));
       const step = Math.ceil(inside.length / 16);
       const splitKey = inside.filter((_, i) => (i + 1) % step === 0);
-      return inside.length === 0 ? [] : [site.admin.addOperation({ kind: "split", regionId, splitKey })];
+      return inside.length === 0 ? [] : [cluster.admin.addOperation({ kind: "split", regionId, splitKey })];
     });
     await Promise.allSettled(splits);
     return regions.length < REGIONS ? `there are ${regions.length}` : "";
@@ -92,26 +92,27 @@ function repeat({ later }: SmallCluster, meanMs: number, run: () => void): void 
   next();
 }
 
-function startLoad(site: SmallCluster, load: ScaleLoad): void {
-  const client = createClient({ pd: site.pd }, processEnvironment(site, "writer"));
-  const drawKey = (): string => keyAt(site.random.int(REGIONS * KEYS_PER_REGION));
+function startLoad(cluster: SmallCluster, load: ScaleLoad): void {
+  const client = createClient({ pd: cluster.pd }, processEnvironment(cluster, "writer"));
+  const randomKey = (): string => keyAt(cluster.random.int(REGIONS * KEYS_PER_REGION));
   const changeMs = load === "storm" ? 100 : 500;
-  repeat(site, PUT_INTERVAL_MS, () => attempt(site, "put", client.put(drawKey(), "value")));
-  for (const name of ["merge", "move", "transfer"] as const) repeat(site, changeMs, () => ADMIN_FAULTS[name](site));
-  repeat(site, changeMs, () => {
-    const splitKey = drawKey();
-    const regionId = regionsOf(site).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
-    attempt(site, "split", site.admin.addOperation({ kind: "split", regionId, splitKey }));
+  repeat(cluster, PUT_INTERVAL_MS, () => attempt(cluster, "put", client.put(randomKey(), "value")));
+  for (const name of ["merge", "move", "transfer"] as const)
+    repeat(cluster, changeMs, () => ADMIN_FAULTS[name](cluster));
+  repeat(cluster, changeMs, () => {
+    const splitKey = randomKey();
+    const regionId = regionsOf(cluster).findLast(({ start }) => start < splitKey)?.regionId ?? 1;
+    attempt(cluster, "split", cluster.admin.addOperation({ kind: "split", regionId, splitKey }));
   });
-  if (load === "storm") repeat(site, 15_000, () => STORE_FAULTS.kill(site));
+  if (load === "storm") repeat(cluster, 15_000, () => STORE_FAULTS.kill(cluster));
 }
 
 /** Returns a list that gets the length of every store's every write pause. */
-function observePauses(site: SmallCluster): number[] {
+function observePauses(cluster: SmallCluster): number[] {
   const pausesMs: number[] = [];
   const observed = new WeakSet<object>();
-  repeat(site, 50, () => {
-    for (const { engine } of site.stores()) {
+  repeat(cluster, 50, () => {
+    for (const { engine } of cluster.stores()) {
       const [region] = engine?.internals() ?? [];
       const batcher = region?.context.writeBatcher;
       if (batcher === undefined || observed.has(batcher)) continue;
@@ -119,9 +120,9 @@ function observePauses(site: SmallCluster): number[] {
       const pause = batcher.pause.bind(batcher);
       batcher.pause = () => {
         const resume = pause();
-        let beganMs: number | undefined = site.queue.nowMs;
+        let beganMs: number | undefined = cluster.queue.nowMs;
         return () => {
-          if (beganMs !== undefined) pausesMs.push(site.queue.nowMs - beganMs);
+          if (beganMs !== undefined) pausesMs.push(cluster.queue.nowMs - beganMs);
           beganMs = undefined;
           resume();
         };

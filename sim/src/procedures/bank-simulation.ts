@@ -7,11 +7,11 @@ import { ConsensusChecker } from "../world/consensus-checker.js";
 import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimStore } from "../world/sim-store.js";
-import type { WorldReport } from "../world/sim-world.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import type { SimCluster } from "../world/sim-cluster.js";
 import { createSimContext, outcomeOf } from "../world/context.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
-import { checkWorld, compareReplicas, isConverged } from "../world/world-checks.js";
+import { checkRegionInvariants, compareReplicas, isConverged } from "../world/invariants.js";
 import { LEDGER, BankClients } from "./bank-clients.js";
 
 const CHAOS_MS = 10_000;
@@ -26,13 +26,13 @@ function deafenClient({ random, stores, partitions, later, count }: SimCluster, 
 }
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, deafenClient };
-const OFTEN = [
+const WEIGHTED_FAULTS = [
   ...["crash", "kill", "kill", "partition", "pause", "loss", "reset"],
   ...["split", "split", "merge", "transfer", "transfer", "move", "deafenClient", "deafenClient"],
 ] as const;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runBankWorld(seed: number): Promise<WorldReport> {
+export async function runBankSimulation(seed: number): Promise<SimulationReport> {
   const sim = createSimContext(seed);
   const { queue, random, net, partitions, violations, count } = sim;
   net.faults.unreliable = [RaftMethods.Messages.path];
@@ -53,7 +53,7 @@ export async function runBankWorld(seed: number): Promise<WorldReport> {
   const stores = [1, 2, 3, 4].map((n) => new SimStore(setting, `s${n}`));
   const clients = new Clients({ ...sim, pd, clientCount: 0, wanted: 0, pauseMs: 0 });
   const admin = createSimAdmin(sim, pd);
-  const site: SimCluster = { ...sim, focus: undefined, members: [member], stores: () => stores, admin, clients };
+  const cluster: SimCluster = { ...sim, focus: undefined, members: [member], stores: () => stores, admin, clients };
   const until = createUntil(queue, violations);
 
   for (const one of [member, ...stores]) one.start();
@@ -61,7 +61,7 @@ export async function runBankWorld(seed: number): Promise<WorldReport> {
   bankClients.start();
   for (const endMs = queue.nowMs + CHAOS_MS; queue.nowMs < endMs && violations.length === 0;) {
     await queue.runUntil(queue.nowMs + random.between(50, 700));
-    FAULTS[random.pick(OFTEN)](site, bankClients);
+    FAULTS[random.pick(WEIGHTED_FAULTS)](cluster, bankClients);
   }
   Object.assign(net.faults, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 });
   partitions.healAll();
@@ -72,12 +72,12 @@ export async function runBankWorld(seed: number): Promise<WorldReport> {
   );
   await until(LIMIT_MS, "the accounts cannot be read", () => bankClients.audit().then(() => "", String));
   await until(LIMIT_MS, "replicas are not compared", async () => {
-    const unrest = isConverged(stores);
-    if (unrest === "")
+    const pending = isConverged(stores);
+    if (pending === "")
       await compareReplicas(stores)
-        .then(() => checkWorld(stores))
+        .then(() => checkRegionInvariants(stores))
         .catch(sim.onViolation);
-    return unrest;
+    return pending;
   });
   const report = { ...outcomeOf(sim, bankClients), faults: { ...sim.counts } };
   await bankClients.close();

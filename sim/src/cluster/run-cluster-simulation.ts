@@ -5,21 +5,21 @@ import { RESOURCES } from "@rhea/operator/kube";
 import { isSame } from "../kubernetes/api-server/json.js";
 import { Clients } from "../world/clients.js";
 import { createUntil, type Until } from "../world/progress.js";
-import type { WorldReport } from "../world/sim-world.js";
-import { compareReplicas, isConverged } from "../world/world-checks.js";
+import type { SimulationReport } from "../world/store-simulation.js";
+import { compareReplicas, isConverged } from "../world/invariants.js";
 import { powerOffNode, drainBesidePd, isSkewed, NODE_BACK_MS, onePerNode, threeStores } from "./skewed-placement.js";
 import { FAULTS } from "./faults.js";
 import { OperatorDeployment } from "./operator-deployment.js";
 import { Invariants } from "./invariants.js";
 import { IMAGES, keyOf, KUBECTL } from "./names.js";
 import { OPERATOR_FAULTS } from "./operator-faults.js";
-import { differences, picture } from "./settled.js";
+import { differences, normalizedObjects } from "./settled.js";
 import { spreadViolation, watchMoves } from "./spread.js";
-import { drawSpec, endWaits, leastStores, split, userActs } from "./user.js";
-import { PD, World } from "./world.js";
+import { randomSpec, endWaits, leastStores, split, userActions } from "./user.js";
+import { PD, ClusterSimulation } from "./simulation.js";
 
-/** Virtual time in which a new cluster must be ready, and a hurt one whole again. */
-const BIRTH_MS = 3 * 60_000;
+/** Virtual time in which a new cluster must be ready, and a damaged one healthy again. */
+const STARTUP_MS = 3 * 60_000;
 const SETTLE_MS = 15 * 60_000;
 /** This long after healing a simulated administrator checks whether stores still wait for those that are gone. */
 const MANUAL_INTERVENTION_MS = 5 * 60_000;
@@ -63,8 +63,8 @@ const COMMON: Partial<Record<ClusterScenario, readonly string[]>> = {
   losses: ["volumeLost", "volumeWiped", "claimDeleted", "nodeRemoved"],
 };
 
-interface SimContext {
-  readonly world: World;
+interface ClusterRun {
+  readonly sim: ClusterSimulation;
   readonly deployment: OperatorDeployment;
   readonly clients: Clients;
   /** Advances virtual time until nothing is missing; throws the first violation. */
@@ -72,16 +72,16 @@ interface SimContext {
 }
 
 /** Runs the simulation of a seed. A violation is returned in the report, not thrown. `trace` receives the trace, line by line. */
-export async function runClusterWorld(
+export async function runClusterSimulation(
   seed: number,
   scenario: ClusterScenario = "chaos",
   trace?: (line: string) => void,
-): Promise<WorldReport> {
+): Promise<SimulationReport> {
   const { stackTraceLimit } = Error;
   if (trace === undefined) Error.stackTraceLimit = 0; // thousands of errors are part of every simulation
-  const world = new World(seed, trace);
-  const { queue, random, net, network, violations, safety } = world;
-  const invariants = new Invariants(world);
+  const sim = new ClusterSimulation(seed, trace);
+  const { queue, random, net, network, violations, safety } = sim;
+  const invariants = new Invariants(sim);
   const watch = (): void => {
     queue.plan(scenario === "twoVolumesLost" ? 50 : 1_000, watch); // replacements would overlap only briefly
     invariants.checkState();
@@ -97,15 +97,15 @@ export async function runClusterWorld(
     timeoutMs: 1_000,
     backoffMs: 12_000,
     wanted: 100,
-    onViolation: (error) => world.violation(error.message),
+    onViolation: (error) => sim.violation(error.message),
   });
-  const pass = createUntil(queue, violations);
+  const advanceUntil = createUntil(queue, violations);
   const until: Until = async (...given) => {
-    await pass(...given);
+    await advanceUntil(...given);
     if (violations[0] !== undefined) throw violations[0];
   };
-  const failure = await live(
-    { world, deployment: new OperatorDeployment(world, invariants), clients, until },
+  const failure = await runScenario(
+    { sim, deployment: new OperatorDeployment(sim, invariants), clients, until },
     scenario,
   ).then(
     () => undefined,
@@ -119,149 +119,149 @@ export async function runClusterWorld(
     events: queue.count,
     operations: clients.history.operations().length,
     completed: clients.completed,
-    faults: world.counts,
-    trace: `${queue.count}/${net.delivered}/${safety.checked}/${world.server.version}/${net.digest}`,
+    faults: sim.counts,
+    trace: `${queue.count}/${net.delivered}/${safety.checked}/${sim.server.version}/${net.digest}`,
   };
 }
 
-async function live(sim: SimContext, scenario: ClusterScenario): Promise<void> {
-  const { world, clients, until } = sim;
-  const { machines, random, groundTruth } = world;
+async function runScenario(run: ClusterRun, scenario: ClusterScenario): Promise<void> {
+  const { sim, clients, until } = run;
+  const { machines, random, groundTruth } = sim;
   const isDrain = scenario === "storeDrained" || scenario === "nodeFull";
   // These scenarios count the stores that are added.
-  if (isDrain || scenario === "nodeReturns" || scenario === "idleHour") world.misplacedRatio = 0;
+  if (isDrain || scenario === "nodeReturns" || scenario === "idleHour") sim.misplacedRatio = 0;
   const hasZones = random.chance(0.7);
   for (let i = isDrain ? 3 : random.between(3, 5); i > 0; i--)
     machines.add(`node-${i}`, hasZones ? `zone-${i % 3}` : undefined);
-  const drawn = drawSpec(
-    world,
+  const drawn = randomSpec(
+    sim,
     scenario === "twoVolumesLost" ? 1 : scenario === "losses" ? 0.5 : 0.15,
     scenario === "learners" ? 1 : 0,
   );
-  const first = scenario === "nodeReturns" ? onePerNode(world, drawn) : isDrain ? threeStores(world, drawn) : drawn;
-  world.spec = scenario === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
+  const first = scenario === "nodeReturns" ? onePerNode(sim, drawn) : isDrain ? threeStores(sim, drawn) : drawn;
+  sim.spec = scenario === "idleHour" ? { ...first, pd: { ...first.pd, replicas: 1 } } : first;
   // Some clusters are disturbed from their first second on.
-  const isBornInChaos = scenario === "chaos" && random.chance(0.2);
-  if (!isBornInChaos) {
+  const startsWithFaults = scenario === "chaos" && random.chance(0.2);
+  if (!startsWithFaults) {
     const regions = random.between(2, 4);
-    await until(BIRTH_MS, "no regions", () => (groundTruth.regions.size >= regions ? "" : `split at ${split(world)}`));
-    await settle(sim, "a new cluster", BIRTH_MS, 0);
+    await until(STARTUP_MS, "no regions", () => (groundTruth.regions.size >= regions ? "" : `split at ${split(sim)}`));
+    await settle(run, "a new cluster", STARTUP_MS, 0);
   }
-  if (scenario === "idleHour") return rest(sim, 3_600_000, 0);
-  const before = isBornInChaos ? undefined : picture(world);
+  if (scenario === "idleHour") return checkIdle(run, 3_600_000, 0);
+  const before = startsWithFaults ? undefined : normalizedObjects(sim);
   clients.start();
-  if (scenario === "claimsMarked" || scenario === "claimsRemoved") await loseClaims(sim, scenario === "claimsRemoved");
-  else if (scenario === "nodeReturns") await loseNodeForLong(sim);
-  else if (scenario === "twoVolumesLost") await loseTwoVolumes(sim);
-  else if (isDrain) await replaceStore(sim, scenario === "nodeFull");
-  else await disturb(sim, COMMON[scenario] ?? []);
-  await settle(sim, "after healing", SETTLE_MS, 12_000);
+  if (scenario === "claimsMarked" || scenario === "claimsRemoved") await loseClaims(run, scenario === "claimsRemoved");
+  else if (scenario === "nodeReturns") await loseNodeForLong(run);
+  else if (scenario === "twoVolumesLost") await loseTwoVolumes(run);
+  else if (isDrain) await replaceStore(run, scenario === "nodeFull");
+  else await injectFaults(run, COMMON[scenario] ?? []);
+  await settle(run, "after healing", SETTLE_MS, 12_000);
   const made = groundTruth.allStores.length;
-  await awaitSpread(sim);
+  await awaitSpread(run);
   const added = groundTruth.allStores.length - made;
   if (scenario === "nodeReturns" && added !== 1)
     throw new Error(`${added} stores were made for the node that came back`);
-  if (added > 0) world.count("storesParted");
-  if (before !== undefined && isSame(world.spec, first))
-    await until(SETTLE_MS, "back at the first spec, objects differ", () => comparePictures(before, picture(world)));
+  if (added > 0) sim.count("storesParted");
+  if (before !== undefined && isSame(sim.spec, first))
+    await until(SETTLE_MS, "back at the first spec, objects differ", () => diffObjects(before, normalizedObjects(sim)));
   clients.stop();
   await until(SETTLE_MS, "the last reads did not end", () => (clients.running > 0 ? "clients run" : clients.readAll()));
-  await rest(sim, 45_000, 2);
+  await checkIdle(run, 45_000, 2);
   await until(SETTLE_MS, "replicas lag", () => isConverged(groundTruth.engines, "still", first.regions));
   await until(SETTLE_MS, "replicas differ", () => compareReplicas(groundTruth.engines).then(() => ""));
-  const wrong = clients.judge();
-  if (wrong !== undefined) throw new Error(wrong);
+  const problem = clients.check();
+  if (problem !== undefined) throw new Error(problem);
 }
 
-function wait({ world: { queue }, until }: SimContext, durationMs: number): Promise<void> {
+function wait({ sim: { queue }, until }: ClusterRun, durationMs: number): Promise<void> {
   const endMs = queue.nowMs + durationMs;
   return until(Infinity, "", () => (queue.nowMs < endMs ? "waits" : ""));
 }
 
 /** Users and faults act for a while. Then everything heals, and the user wants the first spec again, or another one that can be had. */
-async function disturb(sim: SimContext, common: readonly string[]): Promise<void> {
-  const { world, deployment } = sim;
-  const { random, queue, spec: first } = world;
-  const faults = { ...FAULTS, ...userActs(first) };
+async function injectFaults(run: ClusterRun, common: readonly string[]): Promise<void> {
+  const { sim, deployment } = run;
+  const { random, queue, spec: first } = sim;
+  const faults = { ...FAULTS, ...userActions(first) };
   const names = [...Object.keys(faults), ...Object.keys(OPERATOR_FAULTS)];
   if (random.chance(0.3)) deployment.size = 2;
   const endMs = queue.nowMs + random.between(30_000, random.chance(0.1) ? 300_000 : 120_000);
-  const paceMs = random.between(2_000, 12_000);
+  const maxIntervalMs = random.between(2_000, 12_000);
   while (queue.nowMs < endMs) {
     const name = random.pick(random.chance(0.3) ? common : names);
-    const operator = world.any(deployment.running);
+    const operator = sim.pickAny(deployment.running);
     const fault = OPERATOR_FAULTS[name];
     const what =
-      fault && operator ? `${operator.name} ${JSON.stringify(fault(world, operator) ?? "")}` : faults[name]?.(world);
+      fault && operator ? `${operator.name} ${JSON.stringify(fault(sim, operator) ?? "")}` : faults[name]?.(sim);
     if (what !== undefined) {
-      world.count(name);
-      world.tell(`-- ${name}: ${what}`);
+      sim.count(name);
+      sim.trace(`-- ${name}: ${what}`);
     }
-    await wait(sim, random.between(0, paceMs));
+    await wait(run, random.between(0, maxIntervalMs));
   }
-  world.heal();
-  queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(world));
+  sim.heal();
+  queue.plan(MANUAL_INTERVENTION_MS, () => endWaits(sim));
   const replicas = leastStores(first) + random.int(3);
   const other: RheaClusterSpec = {
     ...first,
     image: random.pick([IMAGES.first, IMAGES.next]),
-    pd: world.spec.pd ?? {},
+    pd: sim.spec.pd ?? {},
     stores: { ...first.stores, replicas },
   };
-  world.spec = random.chance(0.5) ? first : other;
-  world.tell(`-- healed; wanted: ${JSON.stringify(world.spec)}`);
+  sim.spec = random.chance(0.5) ? first : other;
+  sim.trace(`-- healed; wanted: ${JSON.stringify(sim.spec)}`);
 }
 
 /** Waits for the operator and PD to correct the placement, which may take a retry. */
-async function awaitSpread(sim: SimContext): Promise<void> {
-  const { world, until } = sim;
-  if (isSkewed(world)) await wait(sim, NODE_BACK_MS);
-  await until(2 * SETTLE_MS, "replicas are not spread", () => spreadViolation(world));
-  await settle(sim, "after stores were spread", SETTLE_MS, 12_000);
+async function awaitSpread(run: ClusterRun): Promise<void> {
+  const { sim, until } = run;
+  if (isSkewed(sim)) await wait(run, NODE_BACK_MS);
+  await until(2 * SETTLE_MS, "replicas are not spread", () => spreadViolation(sim));
+  await settle(run, "after stores were spread", SETTLE_MS, 12_000);
 }
 
-async function replaceStore(sim: SimContext, isNodeFull: boolean): Promise<void> {
-  const { world, until } = sim;
+async function replaceStore(run: ClusterRun, isNodeFull: boolean): Promise<void> {
+  const { sim, until } = run;
   const added = new Set<string>();
-  world.server.onChange(({ plural, type, object }) => {
+  sim.server.onChange(({ plural, type, object }) => {
     if (plural === "rheastores" && type === "ADDED") added.add(object.metadata.name);
   });
-  const { name, node } = drainBesidePd(world);
-  if (isNodeFull) world.fullNodes.add(node);
-  await until(SETTLE_MS, "not replaced", () => (world.groundTruth.hasLeft(name) ? "" : name));
-  if (isNodeFull) await wait(sim, 2 * NODE_BACK_MS);
-  await settle(sim, "after the replacement", BIRTH_MS, 12_000);
-  const violation = spreadViolation(world);
+  const { name, node } = drainBesidePd(sim);
+  if (isNodeFull) sim.fullNodes.add(node);
+  await until(SETTLE_MS, "not replaced", () => (sim.groundTruth.hasLeft(name) ? "" : name));
+  if (isNodeFull) await wait(run, 2 * NODE_BACK_MS);
+  await settle(run, "after the replacement", STARTUP_MS, 12_000);
+  const violation = spreadViolation(sim);
   if (violation !== "") throw new Error(`after the replacement, ${violation}`);
   // The replacement, and one attempt to use the full node.
   if (added.size !== (isNodeFull ? 2 : 1)) throw new Error(`added ${[...added].join(", ")} to replace ${name}`);
-  world.fullNodes.clear();
+  sim.fullNodes.clear();
 }
 
-async function loseTwoVolumes({ world, until }: SimContext): Promise<void> {
-  const names = world.groundTruth.stores.slice(0, 2).map(({ name }) => name);
-  if (!world.mayDestroy(names)) throw new Error(`a region cannot survive the loss of ${names.join(" and ")}`);
+async function loseTwoVolumes({ sim, until }: ClusterRun): Promise<void> {
+  const names = sim.groundTruth.stores.slice(0, 2).map(({ name }) => name);
+  if (!sim.mayDestroy(names)) throw new Error(`a region cannot survive the loss of ${names.join(" and ")}`);
   for (const name of names) {
-    world.volumes.lose(keyOf(`data-${name}`));
-    world.kubelets.crash(name, 8);
+    sim.volumes.lose(keyOf(`data-${name}`));
+    sim.kubelets.crash(name, 8);
   }
-  await until(SETTLE_MS, "not replaced", () => names.filter((name) => !world.groundTruth.hasLeft(name)).join());
+  await until(SETTLE_MS, "not replaced", () => names.filter((name) => !sim.groundTruth.hasLeft(name)).join());
 }
 
-async function loseNodeForLong(sim: SimContext): Promise<void> {
-  const { world, until } = sim;
-  const turnOn = powerOffNode(world);
+async function loseNodeForLong(run: ClusterRun): Promise<void> {
+  const { sim, until } = run;
+  const turnOn = powerOffNode(sim);
   const isReplaced = () =>
-    world.groundTruth.allStores.some(({ lifecycle }) => lifecycle === "tombstone") && isSkewed(world);
+    sim.groundTruth.allStores.some(({ lifecycle }) => lifecycle === "tombstone") && isSkewed(sim);
   await until(SETTLE_MS, "its store was not replaced", () => (isReplaced() ? "" : "waits"));
-  await wait(sim, 5_000); // Kubernetes keeps times in whole seconds
+  await wait(run, 5_000); // Kubernetes keeps times in whole seconds
   turnOn();
 }
 
 /** What is on a deleted claim goes with its pod: no pod may go before its data have moved, also while the operator has not learned of it. */
-async function loseClaims(sim: SimContext, withFinalizers: boolean): Promise<void> {
-  const { world, deployment, until } = sim;
-  const { server, groundTruth, spec } = world;
+async function loseClaims(run: ClusterRun, withFinalizers: boolean): Promise<void> {
+  const { sim, deployment, until } = run;
+  const { server, groundTruth, spec } = sim;
   const claims = RESOURCES.persistentVolumeClaims;
   for (const { faults } of deployment.running) faults.watchLagMs.set(claims.plural, 30_000);
   const marked = groundTruth.names.map((name) => keyOf(`data-${name}`));
@@ -271,37 +271,37 @@ async function loseClaims(sim: SimContext, withFinalizers: boolean): Promise<voi
   }
   const countMembers = (): void => {
     const { length } = groundTruth.members;
-    if (length < (spec.pd?.replicas ?? 3)) world.violation(`PD is down to ${length} members`);
-    world.queue.plan(1_000, countMembers);
+    if (length < (spec.pd?.replicas ?? 3)) sim.violation(`PD is down to ${length} members`);
+    sim.queue.plan(1_000, countMembers);
   };
   countMembers();
-  world.spec = { ...spec, suspend: true };
-  await wait(sim, 60_000);
+  sim.spec = { ...spec, suspend: true };
+  await wait(run, 60_000);
   for (const { faults } of deployment.running) faults.watchLagMs.clear();
-  world.spec = spec;
+  sim.spec = spec;
   await until(SETTLE_MS, "not replaced", () => marked.find((key) => server.find(claims, key))?.name ?? "");
 }
 
 /** Runs until nothing differs from what is wanted, and has not for `steadyMs`. */
-async function settle({ world, until }: SimContext, when: string, limitMs: number, steadyMs: number): Promise<void> {
-  let differedMs = world.queue.nowMs;
+async function settle({ sim, until }: ClusterRun, when: string, limitMs: number, steadyMs: number): Promise<void> {
+  let differedMs = sim.queue.nowMs;
   let left = "";
   await until(limitMs, `${when}: not settled`, () => {
-    if (world.queue.nowMs - differedMs < 1_000 && left !== "") return left;
-    left = differences(world).join("; ");
-    if (left !== "") differedMs = world.queue.nowMs;
-    return left || (world.queue.nowMs - differedMs >= steadyMs ? "" : "only just");
+    if (sim.queue.nowMs - differedMs < 1_000 && left !== "") return left;
+    left = differences(sim).join("; ");
+    if (left !== "") differedMs = sim.queue.nowMs;
+    return left || (sim.queue.nowMs - differedMs >= steadyMs ? "" : "only just");
   });
-  world.tell(`-- settled: ${when}`);
+  sim.trace(`-- settled: ${when}`);
 }
 
 /** A settled cluster costs nothing: no writes, no lists, no changes of PD. */
-async function rest(sim: SimContext, durationMs: number, allowedMoves: number): Promise<void> {
-  const { deployment } = sim;
+async function checkIdle(run: ClusterRun, durationMs: number, allowedMoves: number): Promise<void> {
+  const { deployment } = run;
   const countSilent = (): number => deployment.running.reduce((sum, { client }) => sum + client.silentWatches(), 0);
   const silentWatches = countSilent();
-  const hasMoved = watchMoves(sim.world);
-  await wait(sim, 15_000); // late counts may still be written
+  const hasMoved = watchMoves(run.sim);
+  await wait(run, 15_000); // late counts may still be written
   const { length: operators } = deployment.running;
   const limits = {
     write: 0,
@@ -311,13 +311,13 @@ async function rest(sim: SimContext, durationMs: number, allowedMoves: number): 
     watch: 11 * operators * Math.ceil(durationMs / 300_000),
   };
   const bounds = Object.entries(limits).map(([kind, limit]) => ({ kind, limit, before: deployment.calls(kind) }));
-  await wait(sim, durationMs);
+  await wait(run, durationMs);
   // Healing does not end a silent watch: the operator notices it minutes later, lists, and may have something to catch up with.
-  if (countSilent() < silentWatches) return rest(sim, durationMs, allowedMoves);
+  if (countSilent() < silentWatches) return checkIdle(run, durationMs, allowedMoves);
   // A move that the invariant does not need may be due only now: after a backoff, or five minutes after a node's return.
   if (hasMoved() && allowedMoves > 0) {
-    await settle(sim, "after a late move", SETTLE_MS, 12_000);
-    return rest(sim, durationMs, allowedMoves - 1);
+    await settle(run, "after a late move", SETTLE_MS, 12_000);
+    return checkIdle(run, durationMs, allowedMoves - 1);
   }
   for (const { kind, limit, before } of bounds) {
     const made = deployment.calls(kind) - before;
@@ -326,10 +326,10 @@ async function rest(sim: SimContext, durationMs: number, allowedMoves: number): 
   }
 }
 
-/** Returns what has gone and come; empty if nothing has. */
-function comparePictures(before: readonly string[], after: readonly string[]): string {
-  const gone = before.filter((line) => !after.includes(line));
-  const come = after.filter((line) => !before.includes(line));
-  const isEqual = gone.length + come.length === 0 && before.length === after.length;
-  return isEqual ? "" : `\n- ${gone.join("\n- ")}\n+ ${come.join("\n+ ")}`;
+/** Lists the removed and added objects; empty if there are none. */
+function diffObjects(before: readonly string[], after: readonly string[]): string {
+  const removed = before.filter((line) => !after.includes(line));
+  const added = after.filter((line) => !before.includes(line));
+  const isEqual = removed.length + added.length === 0 && before.length === after.length;
+  return isEqual ? "" : `\n- ${removed.join("\n- ")}\n+ ${added.join("\n+ ")}`;
 }

@@ -8,7 +8,7 @@ import { addressOf, engineAddressOf, Stores } from "./stores.js";
 
 const DELAY_MS = 0.1;
 /** Work this soon after a response still belongs to its operation: the slower follower's append, and the commit notification. */
-const AFTERMATH_MS = 1;
+const TRAILING_WORK_MS = 1;
 
 const NO_WORK = {
   messages: 0,
@@ -73,7 +73,7 @@ async function measure(time: VirtualTime, work: Work, operation: () => Promise<u
     await settle();
     const perStep = work.promises;
     let endMs = time.nowMs + 10_000;
-    const end = (): void => void (endMs = time.nowMs + AFTERMATH_MS);
+    const end = (): void => void (endMs = time.nowMs + TRAILING_WORK_MS);
     const outcome = operation().finally(end);
     do {
       await settle();
@@ -87,15 +87,15 @@ async function measure(time: VirtualTime, work: Work, operation: () => Promise<u
   }
 }
 
-/** `borders`: between the regions. `count` tells the work of an operation. */
-export async function makeCountedWorld(borders: readonly string[]) {
+/** `splitKeys`: between the regions. `count` tells the work of an operation. */
+export async function makeCountedSimulation(splitKeys: readonly string[]) {
   const [time, work] = [new VirtualTime(), { ...NO_WORK }];
   countCalls(time.scheduler, work);
   const network = new TestNet(time, DELAY_MS);
   const stores = new Stores(time, network, 3);
   stores.makeDisk = () => new CountedDisk(work);
   await new FaultProxy(time, network, stores).start(PD);
-  await stores.start(borders);
+  await stores.start(splitKeys);
   network.sim.intercept = (_path, _from, _to, bytes) => {
     work.messages++;
     work.netBytes += bytes.length;

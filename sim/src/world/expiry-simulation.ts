@@ -6,15 +6,15 @@ import { InvariantError } from "@rhea/common";
 import { ADMIN_FAULTS } from "./admin-faults.js";
 import { ExpiryClients, EXPIRING } from "./expiry-clients.js";
 import type { SimStore } from "./sim-store.js";
-import type { WorldReport } from "./sim-world.js";
+import type { SimulationReport } from "./store-simulation.js";
 import { restartAll } from "./sim-cluster.js";
 import { startSmallCluster } from "./small-cluster.js";
 import { createSimContext } from "./context.js";
 import { STORE_FAULTS } from "./store-faults.js";
-import { isConverged } from "./world-checks.js";
+import { isConverged } from "./invariants.js";
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS };
-const OFTEN = [
+const WEIGHTED_FAULTS = [
   ...["crash", "kill", "kill", "partition", "pause", "clockJump", "stormyLeader"],
   ...["split", "split", "transfer", "transfer", "move", "merge", "merge"],
 ] as const;
@@ -23,18 +23,18 @@ const BURSTS = 6;
 const BURST_EVERY_MS = 3_500;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runExpiryWorld(seed: number): Promise<WorldReport> {
+export async function runExpirySimulation(seed: number): Promise<SimulationReport> {
   const settings = { disconnectedAfterMs: 6_000 };
-  const site = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, settings });
-  const { queue, random, violations, later, until } = site;
-  const stores = site.stores();
+  const cluster = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, settings });
+  const { queue, random, violations, later, until } = cluster;
+  const stores = cluster.stores();
   let isChaos = true;
-  const clients = new ExpiryClients(site, site.pd, () => {
-    if (isChaos && random.chance(0.25)) restartAll(site);
+  const clients = new ExpiryClients(cluster, cluster.pd, () => {
+    if (isChaos && random.chance(0.25)) restartAll(cluster);
   });
   const fault = (): void => {
     if (!isChaos) return;
-    FAULTS[random.pick(OFTEN)](site);
+    FAULTS[random.pick(WEIGHTED_FAULTS)](cluster);
     later(200, 1_500, fault);
   };
   fault();
@@ -45,15 +45,15 @@ export async function runExpiryWorld(seed: number): Promise<WorldReport> {
   isChaos = false;
   await until("keys did not expire", () => (clients.running > 0 ? `${clients.running} stories go on` : ""));
   await until("the last reads did not end", () => clients.readAll());
-  await until("not swept", async () => isConverged(stores) || whatIsNotSwept(stores, clients.reborn));
+  await until("not swept", async () => isConverged(stores) || findExpiredRows(stores, clients.rewritten));
 
-  const wrong = violations.length === 0 ? clients.judge() : undefined;
-  if (wrong !== undefined) violations.push(new InvariantError(wrong));
-  return site.end(clients);
+  const problem = violations.length === 0 ? clients.check() : undefined;
+  if (problem !== undefined) violations.push(new InvariantError(problem));
+  return cluster.end(clients);
 }
 
 /** Looks at the rows themselves, which reads would hide. Empty if all replicas hold the same bytes, and of keys with a TTL just those written again. */
-async function whatIsNotSwept(stores: readonly SimStore[], reborn: ReadonlyMap<string, boolean>): Promise<string> {
+async function findExpiredRows(stores: readonly SimStore[], rewritten: ReadonlyMap<string, boolean>): Promise<string> {
   const regions = stores.flatMap(({ engine }) => [...(engine?.internals() ?? [])]);
   const expiring = new Set<string>();
   for (const leader of regions.filter(({ isLeader }) => isLeader)) {
@@ -74,7 +74,8 @@ async function whatIsNotSwept(stores: readonly SimStore[], reborn: ReadonlyMap<s
     }
     if (states.size !== 1) return `the replicas of region ${regionId} differ`;
   }
-  for (const key of expiring) if (!reborn.has(key)) return `${key} is still there`;
-  for (const [key, isSure] of reborn) if (isSure && !expiring.has(key)) return `${key} was swept though it had no TTL`;
+  for (const key of expiring) if (!rewritten.has(key)) return `${key} is still there`;
+  for (const [key, isAcknowledged] of rewritten)
+    if (isAcknowledged && !expiring.has(key)) return `${key} was swept though it had no TTL`;
   return "";
 }

@@ -24,14 +24,14 @@ interface Durable {
   readonly votes: Map<number, number>;
 }
 
-/** The account of one store's disk. It outlives processes. */
-export class LogAccount {
+/** Tracks what one store's log has reported durable, across restarts. */
+export class DurabilityChecker {
   readonly #storeId: number;
   readonly #checker: ConsensusChecker;
   #durable: LogModel = new Map();
   #pending: (readonly LogRecord[])[] = [];
-  #life = 0;
-  readonly #marks = new Map<string, Durable>();
+  #incarnation = 0;
+  readonly #durableByPeer = new Map<string, Durable>();
   /** Indexes of membership changes in each group's log. */
   readonly #changes = new Map<number, number[]>();
 
@@ -41,11 +41,11 @@ export class LogAccount {
   }
 
   /**
-   * Compares a log that was just opened with the account. On a disk that was damaged on purpose it may have corrupt groups.
+   * Compares a log that was just opened with the model. On a disk that was damaged on purpose it may have corrupt groups.
    * @throws InvariantError where something durable is missing and the log does not say so.
    */
   open(log: RaftLog, isDamaged: boolean): void {
-    this.#life++;
+    this.#incarnation++;
     this.#changes.clear();
     const candidate = copyTable(this.#durable);
     const first = differenceOf(candidate, log, isDamaged);
@@ -62,12 +62,12 @@ export class LogAccount {
     }
     this.#durable = isDamaged ? readTable(log) : candidate;
     this.#pending = [];
-    this.#noteAll();
+    this.#recordAllDurable();
   }
 
   /** Wraps an opened log. `nodeOf` gives what the checks need of the running host; `onInstall` is called for installs that are durable. */
   watch(log: RaftLog, nodeOf: (groupId: number) => WatchedNode | undefined, onInstall: () => void): RaftLog {
-    const own = this.#life;
+    const own = this.#incarnation;
     return {
       get wasClosedCleanly() {
         return log.wasClosedCleanly;
@@ -95,10 +95,10 @@ export class LogAccount {
         this.#pending.push(records);
         appended.then(
           () => {
-            if (own !== this.#life) return;
+            if (own !== this.#incarnation) return;
             for (const record of this.#pending.shift() ?? []) {
               applyRecord(this.#durable, record);
-              this.#note(record.groupId);
+              this.#recordDurable(record.groupId);
               if (record.kind === "install") onInstall();
             }
           },
@@ -111,10 +111,10 @@ export class LogAccount {
 
   /** Checks an append response about to leave: what it acknowledges must be durable. */
   checkAck(groupId: number, peerId: number, term: number, index: number): void {
-    const mark = this.#markOf(groupId, peerId);
-    const { highest } = mark;
+    const durable = this.#durableOf(groupId, peerId);
+    const { highest } = durable;
     // A later term that is durable makes what was said in an earlier one harmless: nothing of it can count any more.
-    if (index <= highest || mark.term > term) return;
+    if (index <= highest || durable.term > term) return;
     throw new InvariantError(
       `durable before acknowledged: group ${groupId} peer ${peerId} acknowledges ${index}, ${highest} is durable`,
     );
@@ -122,34 +122,34 @@ export class LogAccount {
 
   /** Checks a vote about to leave. */
   checkVote(groupId: number, peerId: number, term: number, candidate: number): void {
-    const mark = this.#markOf(groupId, peerId);
-    const vote = mark.votes.get(term) ?? 0;
-    if (vote === candidate || mark.term > term) return;
+    const durable = this.#durableOf(groupId, peerId);
+    const vote = durable.votes.get(term) ?? 0;
+    if (vote === candidate || durable.term > term) return;
     throw new InvariantError(
       `durable before acknowledged: group ${groupId} peer ${peerId} votes for ${candidate} in term ${term}, durable is a vote for ${vote}`,
     );
   }
 
-  #markOf(groupId: number, peerId: number): Durable {
+  #durableOf(groupId: number, peerId: number): Durable {
     const key = `${groupId}/${peerId}`;
-    let mark = this.#marks.get(key);
-    if (mark === undefined) this.#marks.set(key, (mark = { highest: 0, term: 0, votes: new Map() }));
-    return mark;
+    let durable = this.#durableByPeer.get(key);
+    if (durable === undefined) this.#durableByPeer.set(key, (durable = { highest: 0, term: 0, votes: new Map() }));
+    return durable;
   }
 
-  #note(groupId: number): void {
-    const shadow = this.#durable.get(groupId);
-    if (shadow === undefined || shadow.state !== "live") return;
-    const mark = this.#markOf(groupId, shadow.peerId);
-    const last = lastIndexOf(shadow);
-    if (mark.term !== shadow.term) Object.assign(mark, { term: shadow.term, highest: last });
-    else mark.highest = Math.max(mark.highest, last);
-    if (shadow.vote !== 0) mark.votes.set(shadow.term, shadow.vote);
-    this.#checker.onDurable(groupId, shadow.peerId, shadow.term, shadow.vote);
+  #recordDurable(groupId: number): void {
+    const model = this.#durable.get(groupId);
+    if (model === undefined || model.state !== "live") return;
+    const durable = this.#durableOf(groupId, model.peerId);
+    const last = lastIndexOf(model);
+    if (durable.term !== model.term) Object.assign(durable, { term: model.term, highest: last });
+    else durable.highest = Math.max(durable.highest, last);
+    if (model.vote !== 0) durable.votes.set(model.term, model.vote);
+    this.#checker.onDurable(groupId, model.peerId, model.term, model.vote);
   }
 
-  #noteAll(): void {
-    for (const groupId of this.#durable.keys()) this.#note(groupId);
+  #recordAllDurable(): void {
+    for (const groupId of this.#durable.keys()) this.#recordDurable(groupId);
   }
 
   /** `before`: the entry or snapshot that an earlier record of the same append puts before these. */

@@ -12,10 +12,10 @@ import { regionsOf, splitAt } from "../merges/merge-context.js";
 import { ADMIN_FAULTS } from "../world/admin-faults.js";
 import { createSimContext } from "../world/context.js";
 import { restartAll } from "../world/sim-cluster.js";
-import type { WorldReport } from "../world/sim-world.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import { startSmallCluster, type SmallCluster } from "../world/small-cluster.js";
 import { STORE_FAULTS } from "../world/store-faults.js";
-import { compareReplicas, isConverged } from "../world/world-checks.js";
+import { compareReplicas, isConverged } from "../world/invariants.js";
 import { TransactionClients } from "./clients.js";
 import { StepFaults } from "./step-faults.js";
 
@@ -41,7 +41,7 @@ const CLUSTER_FAULTS = [
 ] as const;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runTransactionWorld(seed: number): Promise<WorldReport> {
+export async function runTransactionSimulation(seed: number): Promise<SimulationReport> {
   const steps = new StepFaults();
   const procedures = compileProcedures([{ file: "update.mjs", text: TRANSACTION_PROCEDURE }]);
   const cluster = await startSmallCluster(createSimContext(seed), {
@@ -86,12 +86,12 @@ export async function runTransactionWorld(seed: number): Promise<WorldReport> {
 
 function injectFault(cluster: SmallCluster, clients: TransactionClients): void {
   const { random } = cluster;
-  const dice = random.int(100);
-  if (dice < 20) ADMIN_FAULTS.split(cluster);
-  else if (dice < 40) ADMIN_FAULTS[regionsOf(cluster).length > 2 ? "merge" : "split"](cluster);
-  else if (dice < 65) ADMIN_FAULTS[random.pick(["transfer", "move"] as const)](cluster);
-  else if (dice < 82) FAULTS[random.pick(CLUSTER_FAULTS)](cluster);
-  else if (dice < 91) clients.killOne();
+  const roll = random.int(100);
+  if (roll < 20) ADMIN_FAULTS.split(cluster);
+  else if (roll < 40) ADMIN_FAULTS[regionsOf(cluster).length > 2 ? "merge" : "split"](cluster);
+  else if (roll < 65) ADMIN_FAULTS[random.pick(["transfer", "move"] as const)](cluster);
+  else if (roll < 82) FAULTS[random.pick(CLUSTER_FAULTS)](cluster);
+  else if (roll < 91) clients.killOne();
   else clients.blockResponses();
 }
 

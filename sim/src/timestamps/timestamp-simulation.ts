@@ -8,7 +8,7 @@ import { ConsensusChecker } from "../world/consensus-checker.js";
 import { createUntil } from "../world/progress.js";
 import { SimPd } from "../world/sim-pd.js";
 import { SimStore } from "../world/sim-store.js";
-import type { WorldReport } from "../world/sim-world.js";
+import type { SimulationReport } from "../world/store-simulation.js";
 import { createSimContext, outcomeOf, type SimContext } from "../world/context.js";
 import { TimestampClients } from "./timestamp-clients.js";
 
@@ -16,7 +16,7 @@ const CHAOS_MS = 20_000;
 const LIMIT_MS = 60_000;
 const RAFT = { tickMs: 50, electionTicks: 5, heartbeatTicks: 2, maxMessageBytes: 1 << 20 };
 
-interface World extends SimContext {
+interface Simulation extends SimContext {
   readonly members: readonly SimPd[];
   readonly stores: readonly SimStore[];
   readonly admin: Admin;
@@ -24,7 +24,7 @@ interface World extends SimContext {
   readonly until: (what: string, missing: () => string | Promise<string>) => Promise<void>;
 }
 
-const FAULTS: Record<string, (world: World, leader: SimPd) => void> = {
+const FAULTS: Record<string, (sim: Simulation, leader: SimPd) => void> = {
   kill(_world, leader) {
     leader.kill();
     leader.startLater(10, 2_000);
@@ -50,50 +50,50 @@ const FAULTS: Record<string, (world: World, leader: SimPd) => void> = {
 };
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runTimestampWorld(seed: number): Promise<WorldReport> {
-  const world = await startWorld(createSimContext(seed));
-  const { queue, random, members, stores, timestampClients, violations } = world;
+export async function runTimestampSimulation(seed: number): Promise<SimulationReport> {
+  const sim = await startSimulation(createSimContext(seed));
+  const { queue, random, members, stores, timestampClients, violations } = sim;
   const restores = members.map(({ disk }) => disk.image());
   timestampClients.start();
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(200, 2_000));
     const name = random.pick(Object.keys(FAULTS));
-    FAULTS[name]?.(world, await leaderOf(world));
-    world.count(name);
+    FAULTS[name]?.(sim, await leaderOf(sim));
+    sim.count(name);
   }
-  world.partitions.healAll();
-  await untilServed(world, "after healing");
-  await loseRecords(world, seed % 2 === 0 ? restores : undefined);
+  sim.partitions.healAll();
+  await untilServed(sim, "after healing");
+  await loseMetadata(sim, seed % 2 === 0 ? restores : undefined);
   timestampClients.checkDistinct();
-  const report = { ...outcomeOf(world, timestampClients), faults: { ...world.counts } };
+  const report = { ...outcomeOf(sim, timestampClients), faults: { ...sim.counts } };
   await timestampClients.close();
-  world.admin.close();
+  sim.admin.close();
   for (const one of [...stores, ...members]) one.kill();
   return report;
 }
 
-async function startWorld(sim: SimContext): Promise<World> {
-  const members = [1, 2, 3].map((ordinal) => new SimPd({ ...sim, settings: {}, clusterId: 1 }, ordinal));
+async function startSimulation(context: SimContext): Promise<Simulation> {
+  const members = [1, 2, 3].map((ordinal) => new SimPd({ ...context, settings: {}, clusterId: 1 }, ordinal));
   const pd = members.map(({ address }) => address);
-  const setting = { ...sim, safety: new ConsensusChecker(), pd, raft: RAFT, procedures: () => [], compareMs: 0 };
+  const setting = { ...context, safety: new ConsensusChecker(), pd, raft: RAFT, procedures: () => [], compareMs: 0 };
   const stores = [new SimStore(setting, "s1")];
-  const until = createUntil(sim.queue, sim.violations).bind(undefined, LIMIT_MS);
-  const world = {
-    ...sim,
+  const until = createUntil(context.queue, context.violations).bind(undefined, LIMIT_MS);
+  const sim = {
+    ...context,
     members,
     stores,
     until,
-    admin: createSimAdmin(sim, pd),
-    timestampClients: new TimestampClients(sim, pd),
+    admin: createSimAdmin(context, pd),
+    timestampClients: new TimestampClients(context, pd),
   };
   for (const one of [...members, ...stores]) one.start();
-  await untilWhole(world);
-  return world;
+  await untilHealthy(sim);
+  return sim;
 }
 
 /** Where none says that it leads, any member. */
-async function leaderOf({ admin, members, queue, random }: World): Promise<SimPd> {
+async function leaderOf({ admin, members, queue, random }: Simulation): Promise<SimPd> {
   let leader: SimPd | undefined;
   admin.members({ timeoutMs: 100 }).then(
     (list) => (leader = members.find(({ node }) => node === list.find(({ isLeader }) => isLeader)?.name)),
@@ -103,27 +103,27 @@ async function leaderOf({ admin, members, queue, random }: World): Promise<SimPd
   return leader ?? random.pick(members);
 }
 
-function untilWhole(world: World): Promise<void> {
-  return world.until("PD has no three voters and a store", async () => {
-    const voters = (await world.admin.members()).filter(({ isVoter, isHealthy }) => isVoter && isHealthy);
-    const { bootstrapped } = await world.admin.clusterInfo();
-    const hasStore = (await world.admin.stores()).some(({ connected }) => connected);
+function untilHealthy(sim: Simulation): Promise<void> {
+  return sim.until("PD has no three voters and a store", async () => {
+    const voters = (await sim.admin.members()).filter(({ isVoter, isHealthy }) => isVoter && isHealthy);
+    const { bootstrapped } = await sim.admin.clusterInfo();
+    const hasStore = (await sim.admin.stores()).some(({ connected }) => connected);
     return voters.length === 3 && bootstrapped && hasStore ? "" : `${voters.length} voters`;
   });
 }
 
-function untilServed({ until, timestampClients }: World, when: string): Promise<void> {
+function untilServed({ until, timestampClients }: Simulation, when: string): Promise<void> {
   const wanted = timestampClients.completed + 50;
   return until(`no timestamps ${when}`, () => (timestampClients.completed < wanted ? "clients wait" : ""));
 }
 
 /** The whole cluster stops, after the store has had time to write down the last window. Without `restores` PD's disks are empty afterwards. */
-async function loseRecords(world: World, restores: readonly (() => void)[] | undefined): Promise<void> {
-  const { queue, members, stores, timestampClients, admin, until } = world;
+async function loseMetadata(sim: Simulation, restores: readonly (() => void)[] | undefined): Promise<void> {
+  const { queue, members, stores, timestampClients, admin, until } = sim;
   await queue.runUntil(queue.nowMs + 8_000); // the longest pause is over
-  await untilWhole(world);
+  await untilHealthy(sim);
   for (const member of members) member.jumpWall(3_600_000);
-  await untilServed(world, "after the clocks have jumped");
+  await untilServed(sim, "after the clocks have jumped");
   timestampClients.stop();
   await until("calls do not end", () =>
     timestampClients.running > 0 ? `${timestampClients.running} callers wait` : "",
@@ -132,7 +132,7 @@ async function loseRecords(world: World, restores: readonly (() => void)[] | und
   for (const one of [...members, ...stores]) one.crash();
   if (restores === undefined) for (const { disk } of members) disk.wipe();
   else for (const restore of restores) restore();
-  world.count(restores === undefined ? "recordsLost" : "oldCopy");
+  sim.count(restores === undefined ? "recordsLost" : "oldCopy");
   for (const member of members) member.start();
   for (const store of stores) store.startLater(1_000, 2_500);
   timestampClients.start();
@@ -145,6 +145,6 @@ async function loseRecords(world: World, restores: readonly (() => void)[] | und
       await admin.rebuildRecords({ preview: false, incomplete: true });
     return "they are lost";
   });
-  await untilServed(world, "after the loss of PD's records");
+  await untilServed(sim, "after the loss of PD's records");
   timestampClients.stop();
 }

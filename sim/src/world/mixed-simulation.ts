@@ -5,15 +5,15 @@ import { MIX_PROCEDURE, Mix } from "@rhea/history";
 import { compileProcedures } from "@rhea/store";
 import { createProcessTime } from "@rhea/testkit";
 import { ADMIN_FAULTS } from "./admin-faults.js";
-import type { WorldReport } from "./sim-world.js";
+import type { SimulationReport } from "./store-simulation.js";
 import { restartAll } from "./sim-cluster.js";
 import { startSmallCluster, type SmallCluster } from "./small-cluster.js";
 import { createSimContext } from "./context.js";
 import { STORE_FAULTS } from "./store-faults.js";
-import { compareReplicas, isConverged } from "./world-checks.js";
+import { compareReplicas, isConverged } from "./invariants.js";
 
 const FAULTS = { ...STORE_FAULTS, ...ADMIN_FAULTS, restartAll };
-const OFTEN = [
+const WEIGHTED_FAULTS = [
   ...[
     "crash",
     "crash",
@@ -36,17 +36,17 @@ const CLIENTS = 8;
 const KEYS = ["k02", "k05", "k08", "k11", "k14", "k17", "k20", "k23"];
 
 /** Runs one seed. A violation is returned in the report, not thrown. Its counts include the commands that were answered. */
-export async function runMixedWorld(seed: number): Promise<WorldReport> {
+export async function runMixedSimulation(seed: number): Promise<SimulationReport> {
   const procedures = () => compileProcedures([{ file: "swap.mjs", text: MIX_PROCEDURE }]);
-  const site = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, procedures });
-  const { queue, random, stores, violations, until } = site;
-  const clients = new MixedClients(site);
+  const cluster = await startSmallCluster(createSimContext(seed), { storeCount: 4, raft: RAFT, procedures });
+  const { queue, random, stores, violations, until } = cluster;
+  const clients = new MixedClients(cluster);
   const endMs = queue.nowMs + CHAOS_MS;
   while (queue.nowMs < endMs && violations.length === 0) {
     await queue.runUntil(queue.nowMs + random.between(100, 900));
-    FAULTS[random.pick(OFTEN)](site);
+    FAULTS[random.pick(WEIGHTED_FAULTS)](cluster);
   }
-  site.heal();
+  cluster.heal();
   clients.stop();
   await until("no progress after healing", () => (clients.running > 0 ? `${clients.running} calls go on` : ""));
   await until("the last reads did not end", () => clients.readBack());
@@ -54,9 +54,9 @@ export async function runMixedWorld(seed: number): Promise<WorldReport> {
     "the replicas did not converge",
     async () => isConverged(stores()) || compareReplicas(stores()).then(() => ""),
   );
-  const [wrong] = clients.mix.judge();
-  if (wrong !== undefined) violations.push(new InvariantError(`not linearizable: ${wrong.witness}`));
-  return site.end(clients);
+  const [problem] = clients.mix.check();
+  if (problem !== undefined) violations.push(new InvariantError(`not linearizable: ${problem.witness}`));
+  return cluster.end(clients);
 }
 
 /** They start when constructed, each with one call at a time. */
@@ -65,14 +65,14 @@ export class MixedClients {
   operations = 0;
   completed = 0;
   running = CLIENTS;
-  readonly #site: SmallCluster;
+  readonly #cluster: SmallCluster;
   readonly #callers;
   #isStopping = false;
 
-  constructor(site: SmallCluster) {
-    const { queue, random, net, pd } = site;
+  constructor(cluster: SmallCluster) {
+    const { queue, random, net, pd } = cluster;
     const { clock, scheduler } = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
-    this.#site = site;
+    this.#cluster = cluster;
     this.mix = new Mix({
       keys: KEYS,
       hasProcedure: true,
@@ -94,11 +94,11 @@ export class MixedClients {
           const { command, outcome } = await this.mix.call(caller);
           const isAnswered = outcome === "read" || outcome === "written";
           if (isAnswered) this.completed++;
-          site.count(isAnswered ? command : outcome);
+          cluster.count(isAnswered ? command : outcome);
           await sleep(scheduler, random.between(1, 80));
         }
       };
-      work().then(() => this.running--, site.onViolation);
+      work().then(() => this.running--, cluster.onViolation);
     }
   }
 
@@ -106,9 +106,9 @@ export class MixedClients {
     this.#isStopping = true;
   }
 
-  /** Says what is missing. */
+  /** Returns the unmet condition, or "" on success. */
   async readBack(): Promise<string> {
-    return (await this.mix.readBack(this.#site.random.pick(this.#callers))).error?.message ?? "";
+    return (await this.mix.readBack(this.#cluster.random.pick(this.#callers))).error?.message ?? "";
   }
 
   async close(): Promise<void> {

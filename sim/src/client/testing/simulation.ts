@@ -40,9 +40,9 @@ class Sockets implements Pick<Net, "connect"> {
   }
 }
 
-/** `borders`: between the regions, whose ids count from 10. `timers`: those of the client that are set. */
-export async function makeWorld(
-  borders: readonly string[] = [],
+/** `splitKeys`: between the regions, whose ids count from 10. `timers`: those of the client that are set. */
+export async function makeSimulation(
+  splitKeys: readonly string[] = [],
   options: Partial<ConnectOptions> = {},
   count = 3,
   setting: Partial<Pick<Stores, "limits" | "featureLevel" | "proceduresOf">> = {},
@@ -53,7 +53,7 @@ export async function makeWorld(
   Object.assign(stores, setting);
   const proxy = new FaultProxy(time, network, stores);
   await proxy.start(PD, ...stores.ids);
-  await stores.start(borders);
+  await stores.start(splitKeys);
   const sockets = new Sockets(network.of("client"));
   const net = { ...network.of("client"), connect: (address: string) => sockets.connect(address) };
   const timers = new Set<object>();
@@ -75,8 +75,8 @@ export async function makeWorld(
 }
 
 /** A simulation whose client has written "0" to "a", so it has a session, a route and a stream. */
-export async function makeWarmWorld(...how: Parameters<typeof makeWorld>) {
-  const world = await makeWorld(...how);
-  await world.time.finish(world.client.put("a", "0"));
-  return world;
+export async function makeWarmSimulation(...how: Parameters<typeof makeSimulation>) {
+  const sim = await makeSimulation(...how);
+  await sim.time.finish(sim.client.put("a", "0"));
+  return sim;
 }

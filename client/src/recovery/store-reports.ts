@@ -5,8 +5,8 @@ import type { PdClient } from "../admin/pd-client.js";
 import type { RecoveryOptions } from "./api.js";
 import { END, type Replica } from "./plan.js";
 
-/** A store that stays silent for this long is down. */
-const SILENT_MS = 5_000;
+/** A store that stays unreachable for this long is down. */
+const UNREACHABLE_MS = 5_000;
 const REPORT_MS = 5_000;
 export const POLL_MS = 200;
 
@@ -18,7 +18,7 @@ export interface Dependencies extends Pick<Environment, "net" | "scheduler" | "c
 
 export type Report = StoreReport & { readonly store: Store };
 
-export interface Survey {
+export interface ClusterReports {
   /** The reports of all survivors, by store id. */
   readonly reports: readonly Report[];
   readonly lost: readonly Store[];
@@ -46,26 +46,29 @@ export async function callStore<Init, Request, ResponseInit, Response>(
   }
 }
 
-/** Surveys all stores. Without `named`, the silent ones count as lost. */
-export async function surveyCluster(dependencies: Dependencies, named: RecoveryOptions["lost"]): Promise<Survey> {
-  const survey = await pollStores(dependencies, named);
-  requireLost(survey, named);
-  return survey;
+/** Collects a report from each store. Without `named`, the unreachable ones count as lost. */
+export async function collectReports(
+  dependencies: Dependencies,
+  named: RecoveryOptions["lost"],
+): Promise<ClusterReports> {
+  const collected = await pollStores(dependencies, named);
+  requireLost(collected, named);
+  return collected;
 }
 
-/** Waits a few seconds for silent stores, unless they are `named`. */
-export async function pollStores(dependencies: Dependencies, named?: RecoveryOptions["lost"]): Promise<Survey> {
+/** Waits a few seconds for unreachable stores, unless they are `named`. */
+export async function pollStores(dependencies: Dependencies, named?: RecoveryOptions["lost"]): Promise<ClusterReports> {
   const { clock, scheduler } = dependencies;
   let untilMs: number | undefined;
   for (;;) {
     const { stores, connected, recordsLost } = await locate(dependencies);
-    untilMs ??= clock.monotonicMs() + SILENT_MS;
+    untilMs ??= clock.monotonicMs() + UNREACHABLE_MS;
     const isLate = clock.monotonicMs() >= untilMs;
     const tombstones = stores.filter(({ state }) => state === StoreState.STORE_TOMBSTONE);
-    const { reports, silent } = await collect(dependencies, stores);
+    const { reports, unreachable } = await collect(dependencies, stores);
     const isExpected = (store: Store): boolean => isAmong(store, named) && !connected.includes(store.storeId);
-    if (isLate || (reports.length > 0 && silent.every(isExpected)))
-      return { reports, lost: silent, tombstones, connected, recordsLost };
+    if (isLate || (reports.length > 0 && unreachable.every(isExpected)))
+      return { reports, lost: unreachable, tombstones, connected, recordsLost };
     await sleep(scheduler, POLL_MS);
   }
 }
@@ -73,8 +76,8 @@ export async function pollStores(dependencies: Dependencies, named?: RecoveryOpt
 const isAmong = ({ storeId, name }: Store, named: RecoveryOptions["lost"] = []): boolean =>
   named.some((one) => one === name || String(one) === String(storeId));
 
-function requireLost(survey: Survey, named: RecoveryOptions["lost"]): void {
-  const { reports, lost, tombstones, connected } = survey;
+function requireLost(collected: ClusterReports, named: RecoveryOptions["lost"]): void {
+  const { reports, lost, tombstones, connected } = collected;
   if (reports.length === 0) throw refusal("no store answers: start the surviving stores, or restore a backup");
   for (const one of named ?? []) {
     if ([...lost, ...tombstones].some((store) => isAmong(store, [one]))) continue;
@@ -115,8 +118,8 @@ export async function locate({ pd, timeoutMs }: Dependencies) {
 async function collect(dependencies: Dependencies, listed: readonly Store[]) {
   const seen = new Set(listed.map(({ storeId }) => storeId));
   const reports: Report[] = [];
-  const silent: Store[] = [];
-  const ask = async (store: Store): Promise<void> => {
+  const unreachable: Store[] = [];
+  const fetchReport = async (store: Store): Promise<void> => {
     const report = await callStore(dependencies, store, RecoveryMethods.Report, {}, REPORT_MS).catch(
       (thrown: unknown) => {
         const error = RheaError.from(thrown);
@@ -124,7 +127,7 @@ async function collect(dependencies: Dependencies, listed: readonly Store[]) {
           throw new RheaError("VERSION_UNSUPPORTED", `store ${store.name} is too old for a recovery: upgrade it first`);
         const isReplaced = error.code === "NOT_FOUND" || error.code === "CLUSTER_MISMATCH";
         if (!isReplaced && !isTransient(error)) throw error;
-        silent.push(store);
+        unreachable.push(store);
         return undefined;
       },
     );
@@ -133,10 +136,10 @@ async function collect(dependencies: Dependencies, listed: readonly Store[]) {
     const others = report.knownStores.filter(({ storeId }) => !seen.has(storeId));
     for (const { storeId } of others) seen.add(storeId);
     // Stores also set diskLost for a stale disk whose data is still needed.
-    await Promise.all(others.map((other) => ask({ ...other, diskLost: false })));
+    await Promise.all(others.map((other) => fetchReport({ ...other, diskLost: false })));
   };
-  await Promise.all(listed.filter(({ state }) => state !== StoreState.STORE_TOMBSTONE).map(ask));
-  return { reports: reports.sort((a, b) => a.store.storeId - b.store.storeId), silent };
+  await Promise.all(listed.filter(({ state }) => state !== StoreState.STORE_TOMBSTONE).map(fetchReport));
+  return { reports: reports.sort((a, b) => a.store.storeId - b.store.storeId), unreachable };
 }
 
 export const isTransient = ({ code, retryable }: RheaError): boolean =>

@@ -13,7 +13,7 @@ const KEYSPACES = "e";
 export type SeenStore = Pick<SimStore, "node" | "storeId" | "engine">;
 
 /** Voters and learners of each region. */
-export interface Copies {
+export interface ReplicaCounts {
   readonly replicas?: number;
   readonly learners?: number;
 }
@@ -22,7 +22,7 @@ export interface Copies {
  * Checks every live store: its regions do not overlap; regions with equal epochs are equal on all stores; no comparison found replicas that
  * differ. Throws InvariantError.
  */
-export function checkWorld(stores: readonly SeenStore[]): void {
+export function checkRegionInvariants(stores: readonly SeenStore[]): void {
   const byEpoch = new Map<string, string>();
   for (const { storeId, engine } of stores) {
     if (engine === undefined) continue;
@@ -61,7 +61,7 @@ export function checkWorld(stores: readonly SeenStore[]): void {
 export function isConverged(
   stores: readonly SeenStore[],
   how: "members" | "still" = "still",
-  { replicas = 3, learners = 0 }: Copies = {},
+  { replicas = 3, learners = 0 }: ReplicaCounts = {},
 ): string {
   const down = stores.find((store) => store.engine === undefined);
   if (down !== undefined) return `${down.node} is not up`;
@@ -132,10 +132,10 @@ export function compareWithPd(
 export async function keyspaceRows({ engine }: SeenStore, name: string): Promise<Row[]> {
   const [anyRegion] = engine?.internals() ?? [];
   const { start, end } = keyspaceRange(name);
-  const walk = anyRegion?.context.overlay.iterate({ start: KEYSPACES + start, end: KEYSPACES + end });
+  const iterator = anyRegion?.context.overlay.iterate({ start: KEYSPACES + start, end: KEYSPACES + end });
   const rows = [];
-  for (let slice = await walk?.next(512); slice?.length; slice = await walk?.next(512)) rows.push(...slice);
-  await walk?.close();
+  for (let slice = await iterator?.next(512); slice?.length; slice = await iterator?.next(512)) rows.push(...slice);
+  await iterator?.close();
   return rows;
 }
 

@@ -11,23 +11,23 @@ import { FigureEight } from "../world/figure-eight.js";
 import { createSimContext, outcomeOf, type Outcome } from "../world/context.js";
 import { acknowledgementsIn } from "../world/acknowledgements.js";
 import { retireStale } from "./disk-faults.js";
-import { shapeWorld, type Profile, type WorldShape } from "./profiles.js";
+import { randomParams, type Profile, type SimulationParams } from "./profiles.js";
 import { checkListOrder } from "./list-order.js";
 import { RaftClients } from "./raft-clients.js";
-import { whatIsMissing } from "./raft-convergence.js";
+import { convergenceProblem } from "./raft-convergence.js";
 import { Repairer } from "./raft-repairer.js";
 import { RaftNemesis } from "./raft-nemesis.js";
-import { confStateOf, RaftProcess, type RaftSetting } from "./raft-process.js";
+import { confStateOf, RaftProcess, type RaftProcessOptions } from "./raft-process.js";
 import type { RaftContext } from "./raft-context.js";
 
-export interface RaftWorldOptions {
+export interface RaftSimulationOptions {
   /** Default: by the seed. */
   readonly profile?: Profile | undefined;
   /** Gets what the stores log; default: nobody. */
   readonly logger?: Logger;
 }
 
-export interface RaftWorldReport extends Outcome {
+export interface RaftSimulationReport extends Outcome {
   readonly profile: Profile;
   /** How often each fault was done and each rare case seen. */
   readonly marks: Readonly<Record<string, number>>;
@@ -40,66 +40,69 @@ const STEP_MS = 50;
 const MAX_CHECK_STEPS = 10_000;
 
 /** Runs one seed. A violation is returned in the report, not thrown. */
-export async function runRaftWorld(seed: number, options: RaftWorldOptions = {}): Promise<RaftWorldReport> {
-  const world = new RaftWorld(seed, options);
-  await world.chaos();
-  await world.heal();
-  return world.end();
+export async function runRaftSimulation(
+  seed: number,
+  options: RaftSimulationOptions = {},
+): Promise<RaftSimulationReport> {
+  const sim = new RaftSimulation(seed, options);
+  await sim.chaos();
+  await sim.heal();
+  return sim.end();
 }
 
-class RaftWorld {
+class RaftSimulation {
   readonly #sim: RaftContext;
-  readonly #shape: WorldShape;
-  readonly #setting: RaftSetting;
+  readonly #params: SimulationParams;
+  readonly #context: RaftProcessOptions;
   readonly #clients: RaftClients;
   readonly #repairer: Repairer;
   readonly #nemesis: RaftNemesis;
   readonly #scenario: FigureEight;
   readonly #ports = new Map<number, number>();
   /** Links on which a connection for a snapshot has begun, and is not answered yet. */
-  readonly #greeted = new Set<string>();
-  readonly #met = new Set<string>();
+  readonly #pendingSnapshots = new Set<string>();
+  readonly #handshakes = new Set<string>();
   #stores: RaftProcess[] = [];
   #lastStoreId = 0;
   #lastPeerId = 100;
   #swept = 0;
   #isHealing = false;
 
-  constructor(seed: number, { profile, logger }: RaftWorldOptions) {
+  constructor(seed: number, { profile, logger }: RaftSimulationOptions) {
     const bare = createSimContext(seed, logger);
-    const shape = (this.#shape = shapeWorld(bare.random, profile));
-    const groups = Array.from({ length: shape.groups }, (_, i) => i + 1);
+    const params = (this.#params = randomParams(bare.random, profile));
+    const groups = Array.from({ length: params.groups }, (_, i) => i + 1);
     const sim = (this.#sim = { ...bare, groups, stores: () => this.#stores, newPeerId: () => ++this.#lastPeerId });
-    Object.assign(sim.net.faults, { unreliable: [RaftMethods.Messages.path], stragglerRatio: shape.stragglerRatio });
-    this.#setting = this.#createSetting();
-    this.#clients = new RaftClients({ ...sim, ...shape.clients });
-    this.#repairer = new Repairer({ ...sim, replicas: shape.replicas, replace: (lost) => this.#replace(lost) });
+    Object.assign(sim.net.faults, { unreliable: [RaftMethods.Messages.path], stragglerRatio: params.stragglerRatio });
+    this.#context = this.#createContext();
+    this.#clients = new RaftClients({ ...sim, ...params.clients });
+    this.#repairer = new Repairer({ ...sim, replicas: params.replicas, replace: (lost) => this.#replace(lost) });
     this.#nemesis = new RaftNemesis({
       ...sim,
       repairer: this.#repairer,
-      hasMet: (store, other) => this.#met.has(meeting(store, other)),
-      weights: shape.weights,
-      restMs: shape.restMs,
+      hasHandshake: (store, other) => this.#handshakes.has(handshakeKey(store, other)),
+      weights: params.weights,
+      faultIntervalMs: params.faultIntervalMs,
       move: (storeId) => this.#ports.set(storeId, (this.#ports.get(storeId) ?? 7410) + 1),
     });
     this.#scenario = new FigureEight(sim, { waitLimitMs: 900, stayMs: [50, 300] });
-    sim.net.tap = (from, to, path, message, isAnswer) => this.#tap(from, to, path, message, isAnswer);
+    sim.net.tap = (from, to, path, message, isResponse) => this.#tap(from, to, path, message, isResponse);
   }
 
   async chaos(): Promise<void> {
     const { queue, random, groups } = this.#sim;
-    for (const { groupId, peers } of this.#setting.initialGroups)
+    for (const { groupId, peers } of this.#context.initialGroups)
       this.#repairer.onMembers(groupId, confStateOf(peers), peers, 0);
-    for (let i = 0; i < this.#shape.hosts; i++) this.#stores.push(this.#addStore());
+    for (let i = 0; i < this.#params.hosts; i++) this.#stores.push(this.#addStore());
     for (const store of this.#stores) store.start();
     await this.#step(400);
     this.#clients.start();
     this.#nemesis.start();
-    const chaosEndMs = queue.nowMs + this.#shape.chaosMs;
+    const chaosEndMs = queue.nowMs + this.#params.chaosMs;
     let nextScenarioMs = queue.nowMs + random.between(100, 600);
-    while (this.#isSound() && queue.nowMs < chaosEndMs) {
+    while (this.#hasNoViolation() && queue.nowMs < chaosEndMs) {
       await this.#step(STEP_MS);
-      if (!this.#shape.scenarios || queue.nowMs < nextScenarioMs || this.#scenario.isRunning) continue;
+      if (!this.#params.scenarios || queue.nowMs < nextScenarioMs || this.#scenario.isRunning) continue;
       nextScenarioMs = queue.nowMs + random.between(50, 400);
       const groupId = random.pick(groups);
       const leader = this.#stores.find((store) => store.leads(groupId));
@@ -115,9 +118,9 @@ class RaftWorld {
     this.#clients.stop();
     this.#isHealing = true;
     const endMs = queue.nowMs + HEAL_LIMIT_MS;
-    while (this.#isSound()) {
+    while (this.#hasNoViolation()) {
       await this.#step(STEP_MS);
-      const missing = this.#isSound() ? this.#whatIsMissing() : undefined;
+      const missing = this.#hasNoViolation() ? this.#convergenceProblem() : undefined;
       if (missing === undefined) return;
       if (queue.nowMs > endMs)
         onViolation(new InvariantError(`did not converge within ${HEAL_LIMIT_MS} ms of healing: ${missing}`));
@@ -125,23 +128,23 @@ class RaftWorld {
   }
 
   /** Checks the history and stops the stores. */
-  end(): RaftWorldReport {
+  end(): RaftSimulationReport {
     const { net, counts } = this.#sim;
     if (net.stragglers > 0) counts["straggler"] = net.stragglers;
-    if (this.#isSound()) this.#checkHistory();
+    if (this.#hasNoViolation()) this.#checkHistory();
     for (const store of this.#stores) store.kill();
-    const outcome = outcomeOf(this.#sim, this.#clients, this.#setting.checker.checked);
-    return { ...outcome, profile: this.#shape.profile, marks: counts };
+    const outcome = outcomeOf(this.#sim, this.#clients, this.#context.checker.checked);
+    return { ...outcome, profile: this.#params.profile, marks: counts };
   }
 
-  #isSound(): boolean {
+  #hasNoViolation(): boolean {
     return this.#sim.violations.length === 0;
   }
 
-  #whatIsMissing(): string | undefined {
+  #convergenceProblem(): string | undefined {
     if (this.#clients.waiting > 0) return `${this.#clients.waiting} clients wait`;
     if (!this.#repairer.isRepaired) return `something lost is not replaced: ${this.#repairer.describe()}`;
-    return whatIsMissing(this.#stores, this.#sim.groups, this.#repairer);
+    return convergenceProblem(this.#stores, this.#sim.groups, this.#repairer);
   }
 
   #checkHistory(): void {
@@ -155,11 +158,11 @@ class RaftWorld {
     else onViolation(new InvariantError(`not linearizable (${verdict.kind}): key ${verdict.key}\n${verdict.witness}`));
   }
 
-  #placeGroups(): RaftSetting["initialGroups"] {
+  #placeGroups(): RaftProcessOptions["initialGroups"] {
     const { random, groups, newPeerId } = this.#sim;
     return groups.map((groupId) => {
-      const storeIds = Array.from({ length: this.#shape.hosts }, (_, i) => i + 1);
-      const peers = Array.from({ length: this.#shape.replicas }, (): PeerInfo => {
+      const storeIds = Array.from({ length: this.#params.hosts }, (_, i) => i + 1);
+      const peers = Array.from({ length: this.#params.replicas }, (): PeerInfo => {
         const [storeId = 0] = storeIds.splice(random.int(storeIds.length), 1);
         return { peerId: newPeerId(), storeId, role: "voter" };
       });
@@ -171,30 +174,30 @@ class RaftWorld {
   #crashSoon(store: RaftProcess, name: string): void {
     const { queue, random, count } = this.#sim;
     if (!this.#nemesis.isActive) return;
-    const { life } = store;
+    const { incarnation } = store;
     queue.plan(random.fraction() ** 2 * 3, () => {
-      if (store.life !== life || !store.isUp || store.hasStaleDisk) return;
+      if (store.incarnation !== incarnation || !store.isUp || store.hasStaleDisk) return;
       count(name);
-      this.#nemesis.strike(store, "crashNow");
+      this.#nemesis.takeDown(store, "crashNow");
     });
   }
 
   /** What the stores are given, and what happens when they report. */
-  #createSetting(): RaftSetting {
+  #createContext(): RaftProcessOptions {
     return {
       ...this.#sim,
       checker: new ConsensusChecker(),
       initialGroups: this.#placeGroups(),
-      shape: this.#shape.process,
+      params: this.#params.process,
       addressOf: (storeId) => `s${storeId}:${this.#ports.get(storeId) ?? 7410}`,
       register: (storeId, incarnation) => this.#repairer.register(storeId, incarnation),
       onLeader: (store, groupId, term) => this.#onLeader(store, groupId, term),
       onMembers: (store, groupId, conf, peers, index) => this.#onMembers(store, groupId, conf, peers, index),
       onCommitted: (store, groupId, firstTerm) => this.#scenario.onCommitted(store.node, groupId, firstTerm),
       onInstall: (store) => {
-        if (this.#sim.random.chance(this.#shape.crashAtInstallRatio)) this.#crashSoon(store, "crashAtInstall");
+        if (this.#sim.random.chance(this.#params.crashAtInstallRatio)) this.#crashSoon(store, "crashAtInstall");
       },
-      onAnswer: (context) => this.#clients.onAnswer(context),
+      onApplied: (context) => this.#clients.onApplied(context),
       onDropped: (context, error) => this.#clients.onDropped(context, error),
     };
   }
@@ -203,12 +206,12 @@ class RaftWorld {
     const { random, count } = this.#sim;
     count("elected");
     this.#scenario.onLeader(store.node, groupId, term);
-    if (this.#nemesis.isActive && random.chance(this.#shape.cutNewLeaderRatio)) {
+    if (this.#nemesis.isActive && random.chance(this.#params.isolateNewLeaderRatio)) {
       count("newLeaderCut");
-      this.#nemesis.cutOff(store, 50, 500);
+      this.#nemesis.isolate(store, 50, 500);
     }
     // Whoever leads by then has said much, and may have little of it on disk.
-    if (random.chance(this.#shape.crashNewLeaderRatio)) this.#crashSoon(store, "newLeaderCrashed");
+    if (random.chance(this.#params.crashNewLeaderRatio)) this.#crashSoon(store, "newLeaderCrashed");
   }
 
   #onMembers(store: RaftProcess, groupId: number, conf: ConfState, peers: readonly PeerInfo[], index: number): void {
@@ -221,17 +224,17 @@ class RaftWorld {
     if (random.chance(0.5)) {
       // The new half is on its own with the leader: before the others learn that the change is committed.
       const isNew = ({ peerId }: PeerInfo): boolean => !conf.votersOutgoing.includes(peerId);
-      this.#nemesis.divide([store.node, ...peers.filter(isNew).map(({ storeId }) => `s${storeId}`)], 150, 500);
+      this.#nemesis.partition([store.node, ...peers.filter(isNew).map(({ storeId }) => `s${storeId}`)], 150, 500);
       return;
     }
     queue.plan(random.fraction() ** 2 * 20, () => {
-      if (random.chance(0.3)) this.#nemesis.cutOff(store, 100, 500);
-      else if (store.isUp && !store.hasStaleDisk) this.#nemesis.strike(store, random.chance(0.5) ? "kill" : "crash");
+      if (random.chance(0.3)) this.#nemesis.isolate(store, 100, 500);
+      else if (store.isUp && !store.hasStaleDisk) this.#nemesis.takeDown(store, random.chance(0.5) ? "kill" : "crash");
     });
   }
 
   #addStore(): RaftProcess {
-    return new RaftProcess(this.#setting, ++this.#lastStoreId);
+    return new RaftProcess(this.#context, ++this.#lastStoreId);
   }
 
   #replace(lost: RaftProcess): void {
@@ -244,35 +247,35 @@ class RaftWorld {
   /** In simulations of snapshots, connections break when a part of one has come. */
   #onSnapshotReply(from: string, to: string, { writtenBytes = 0 }: SnapshotReplyInit): void {
     const { queue, random, net, count } = this.#sim;
-    const isFirstAnswer = this.#greeted.delete(`${to}>${from}`);
+    const isFirstResponse = this.#pendingSnapshots.delete(`${to}>${from}`);
     if (writtenBytes === 0) return;
-    if (isFirstAnswer) count("snapshotResumed");
-    if (this.#shape.profile === "snapshots" && !this.#isHealing && random.chance(SNAPSHOT_BREAK_RATIO))
+    if (isFirstResponse) count("snapshotResumed");
+    if (this.#params.profile === "snapshots" && !this.#isHealing && random.chance(SNAPSHOT_BREAK_RATIO))
       queue.plan(0, () => net.reset(from, to));
   }
 
-  #tap(from: string, to: string, path: string, message: unknown, isAnswer: boolean): void {
+  #tap(from: string, to: string, path: string, message: unknown, isResponse: boolean): void {
     if (path === RaftMethods.Snapshot.path) {
-      if (isAnswer) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);
-      else if ("header" in (message as object)) this.#greeted.add(`${from}>${to}`);
+      if (isResponse) this.#onSnapshotReply(from, to, message as SnapshotReplyInit);
+      else if ("header" in (message as object)) this.#pendingSnapshots.add(`${from}>${to}`);
     }
     if (path !== RaftMethods.Messages.path) return;
     const { onViolation } = this.#sim;
     const sender = this.#stores.find(({ node }) => node === from);
     if (sender === undefined || sender.hasStaleDisk) return;
-    if (isAnswer) {
-      const asker = this.#stores.find(({ node }) => node === to);
+    if (isResponse) {
+      const requester = this.#stores.find(({ node }) => node === to);
       const { handshake } = message as RaftBatchReplyInit;
-      if (handshake === undefined || handshake === null || asker === undefined) return;
-      if (asker.hasStaleDisk && this.#hasMetNewer(sender, asker))
+      if (handshake === undefined || handshake === null || requester === undefined) return;
+      if (requester.hasStaleDisk && this.#knowsNewerIncarnation(sender, requester))
         onViolation(new InvariantError(`stale identity: ${from} accepts ${to}, which runs from an older image`));
-      this.#met.add(meeting(sender, asker));
+      this.#handshakes.add(handshakeKey(sender, requester));
       return;
     }
     try {
       for (const { isVote, groupId, fromPeer, toPeer, term, index } of acknowledgementsIn(message)) {
-        if (isVote) sender.account.checkVote(groupId, fromPeer, term, toPeer);
-        else sender.account.checkAck(groupId, fromPeer, term, index);
+        if (isVote) sender.durability.checkVote(groupId, fromPeer, term, toPeer);
+        else sender.durability.checkAck(groupId, fromPeer, term, index);
       }
     } catch (error) {
       onViolation(RheaError.from(error));
@@ -280,8 +283,10 @@ class RaftWorld {
   }
 
   /** Whether the other store has seen a newer incarnation than the one on the stale disk. */
-  #hasMetNewer(store: RaftProcess, staleStore: RaftProcess): boolean {
-    return this.#met.has(`${store.storeId}.${store.life}/${staleStore.storeId}.${staleStore.life - 1}`);
+  #knowsNewerIncarnation(store: RaftProcess, staleStore: RaftProcess): boolean {
+    return this.#handshakes.has(
+      `${store.storeId}.${store.incarnation}/${staleStore.storeId}.${staleStore.incarnation - 1}`,
+    );
   }
 
   #afterEach(): void {
@@ -306,6 +311,6 @@ class RaftWorld {
   }
 }
 
-function meeting(store: RaftProcess, other: RaftProcess): string {
-  return `${store.storeId}.${store.life}/${other.storeId}.${other.life}`;
+function handshakeKey(store: RaftProcess, other: RaftProcess): string {
+  return `${store.storeId}.${store.incarnation}/${other.storeId}.${other.incarnation}`;
 }

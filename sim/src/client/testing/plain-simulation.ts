@@ -4,9 +4,9 @@ import { createRandom, createSimDisk, TestNet, VirtualTime } from "@rhea/testkit
 import { FaultProxy, PD } from "./fault-proxy.js";
 import { addressOf, Stores } from "./stores.js";
 
-/** A simulation of three real stores without faults, for any number of clients. `borders`: the split keys. */
-export async function openClientWorld(
-  borders: readonly string[],
+/** A simulation of three real stores without faults, for any number of clients. `splitKeys`: the split keys. */
+export async function openClientSimulation(
+  splitKeys: readonly string[],
   procedures: readonly Procedure[],
 ): Promise<{ readonly time: VirtualTime; readonly connect: () => RheaClient }> {
   const time = new VirtualTime();
@@ -16,7 +16,7 @@ export async function openClientWorld(
   stores.makeDisk = () => createSimDisk(time, createRandom(1));
   stores.proceduresOf = () => procedures;
   await new FaultProxy(time, network, stores).start(PD, ...stores.ids);
-  await stores.start(borders);
+  await stores.start(splitKeys);
   let clients = 0;
   const connect = (): RheaClient => {
     const { clock, scheduler } = time;

@@ -8,7 +8,7 @@ import { EventQueue, createProcessTime, createRandom, createSimNet } from "@rhea
 import type { SimNet, SimRandom } from "@rhea/testkit";
 import { ApiServer } from "../kubernetes/api-server/api-server.js";
 import { startControllers } from "../kubernetes/nodes/controllers.js";
-import { Kubelets, type Run } from "../kubernetes/nodes/kubelet.js";
+import { Kubelets, type PodRuntime } from "../kubernetes/nodes/kubelet.js";
 import { Machines } from "../kubernetes/nodes/machines.js";
 import { PodNetwork } from "../kubernetes/nodes/pod-network.js";
 import { injectSidecars, SIDECAR_LAYOUTS } from "../kubernetes/nodes/sidecars.js";
@@ -23,7 +23,7 @@ import { launchProgram } from "./programs.js";
 /** PD, by the name of its Service. */
 export const PD = [`${CLUSTER.name}-pd.${NAMESPACE}.svc:7400`];
 
-export class World {
+export class ClusterSimulation {
   readonly queue = new EventQueue();
   readonly server = new ApiServer(() => timestampOf(this.queue.nowMs));
   readonly groundTruth = new GroundTruth();
@@ -43,16 +43,16 @@ export class World {
   /** uids of pods that the operator took away without waiting for their end, on nodes that can be reached. */
   readonly forced = new Set<string>();
   /** Members whose data a fault has destroyed, or will when their pod goes. */
-  readonly doomed = new Set<string>();
+  readonly destroyed = new Set<string>();
   /** Whether the scheduler finds capacity for another pod. */
-  hasRoom = true;
+  hasCapacity = true;
   /** The `--default-image` of operators that start from now on. */
   defaultImage: string = IMAGES.first;
   /** Nodes that look free to the operator, but have no capacity for another pod. */
   readonly fullNodes = new Set<string>();
   /** Chance that the scheduler ignores a pod's soft constraints. */
   misplacedRatio = 0.1;
-  readonly #lasting = new Set<() => void>();
+  readonly #activeFaults = new Set<() => void>();
   readonly #trace: ((line: string) => void) | undefined;
 
   constructor(seed: number, trace?: (line: string) => void) {
@@ -78,7 +78,7 @@ export class World {
     });
     startControllers({
       ...parts,
-      podsPerNode: (node) => (this.hasRoom && !this.fullNodes.has(node) ? 12 : 0),
+      podsPerNode: (node) => (this.hasCapacity && !this.fullNodes.has(node) ? 12 : 0),
       misplacedRatio: () => this.misplacedRatio,
     });
     const time = createProcessTime(queue, random, { rate: 1, wallOffsetMs: 0 });
@@ -100,26 +100,26 @@ export class World {
   }
 
   /** One of the items; undefined for none. */
-  any<T>(items: readonly T[]): T | undefined {
+  pickAny<T>(items: readonly T[]): T | undefined {
     return items[this.random.int(items.length)];
   }
 
   /** Ends a fault after a time in that range of ms, or when the simulation heals. */
-  lasts(fromMs: number, toMs: number, end: () => void): void {
+  healAfter(fromMs: number, toMs: number, end: () => void): void {
     const once = (): void => {
-      if (this.#lasting.delete(once)) end();
+      if (this.#activeFaults.delete(once)) end();
     };
-    this.#lasting.add(once);
+    this.#activeFaults.add(once);
     this.queue.plan(this.random.between(fromMs, toMs), once);
   }
 
-  /** Ends all faults that last. */
+  /** Heals all active faults. */
   heal(): void {
-    for (const end of [...this.#lasting]) end();
+    for (const end of [...this.#activeFaults]) end();
   }
 
   /** Appends a line to the trace. */
-  tell(line: string): void {
+  trace(line: string): void {
     this.#trace?.(`${(this.queue.nowMs / 1000).toFixed(3).padStart(9)}  ${line}`);
   }
 
@@ -130,7 +130,7 @@ export class World {
   /** Records an invariant violation. */
   violation(what: string): void {
     this.violations.push(new Error(`at ${(this.queue.nowMs / 1000).toFixed(1)} s: ${what}`));
-    this.tell(`!! ${what}`);
+    this.trace(`!! ${what}`);
   }
 
   /** Adds a process's log to the trace. A logged bug is a violation. */
@@ -138,7 +138,7 @@ export class World {
     const logger: Logger = {
       isEnabled: (level) => this.#trace !== undefined && level !== "debug",
       log: (level, message, fields) => {
-        if (logger.isEnabled(level)) this.tell(`${name}: ${level}: ${message} ${JSON.stringify(fields ?? {})}`);
+        if (logger.isEnabled(level)) this.trace(`${name}: ${level}: ${message} ${JSON.stringify(fields ?? {})}`);
         if (fields?.["code"] === "INTERNAL") this.violation(`${name} logs a bug: ${message} ${JSON.stringify(fields)}`);
       },
       child: () => logger,
@@ -149,13 +149,13 @@ export class World {
   /** A process may exit when its disk fails, when PD is unreachable at its first start, and permanently when its data are lost or it was decommissioned. */
   onFailure(name: string, error: RheaError): void {
     const what = `${name} exits with ${error.code}: ${error.message}`;
-    const { names, members } = this.groundTruth.look();
-    const isLetGo =
+    const { names, members } = this.groundTruth.refresh();
+    const isDecommissioned =
       this.groundTruth.hasLeft(name) || members.some((member) => member.name === name && member.isLeaving);
-    const isFinal = FINAL.has(error.code) && (this.doomed.has(name) || isLetGo);
+    const isFinal = FINAL.has(error.code) && (this.destroyed.has(name) || isDecommissioned);
     const isFirstStart = !names.includes(name) || !this.hasData(name);
     const missesPd = isFirstStart && error.code === "UNAVAILABLE";
-    if (isFinal || missesPd || isPlannedFault(error)) this.tell(what);
+    if (isFinal || missesPd || isPlannedFault(error)) this.trace(what);
     else this.violation(what);
   }
 
@@ -181,23 +181,23 @@ export class World {
 
   /** Marks these members' data for destruction if every group keeps a majority, also when its learners become voters or PD shrinks as requested. */
   mayDestroy(names: readonly string[]): boolean {
-    const isLost = (name: string): boolean => names.includes(name) || this.doomed.has(name) || !this.hasData(name);
-    const { groups, pdGroup, regions } = this.groundTruth.look();
-    const bears = (peers: readonly string[], voters: number): boolean => peers.filter(isLost).length * 2 < voters;
+    const isLost = (name: string): boolean => names.includes(name) || this.destroyed.has(name) || !this.hasData(name);
+    const { groups, pdGroup, regions } = this.groundTruth.refresh();
+    const tolerates = (peers: readonly string[], voters: number): boolean => peers.filter(isLost).length * 2 < voters;
     const survives =
       regions.size > 0 &&
-      bears(pdGroup.peers, this.spec.pd?.replicas ?? 3) &&
-      groups.every(({ voters, peers }) => voters.every(({ length }) => bears(peers, length)));
+      tolerates(pdGroup.peers, this.spec.pd?.replicas ?? 3) &&
+      groups.every(({ voters, peers }) => voters.every(({ length }) => tolerates(peers, length)));
     if (!survives) return false;
-    for (const name of names) this.doomed.add(name);
+    for (const name of names) this.destroyed.add(name);
     return true;
   }
 
   /**
-   * Two pods on one claim are a violation unless somebody else tore the older one's object away by force: then its process still ends, and its lock
+   * Two pods on one claim are a violation unless somebody else force-deleted the older pod: then its process still ends, and its lock
    * on the directory holds the new one back.
    */
-  #checkSharing(run: Run): void {
+  #checkSharing(run: PodRuntime): void {
     for (const other of this.kubelets.runs.values()) {
       if (other === run || other.process === undefined) continue;
       const shared = run.claims.find(
